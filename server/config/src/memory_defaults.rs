@@ -49,9 +49,14 @@ impl StaticConfig {
     /// The bytes of a budget in a process that may use `memory_bytes`.
     #[doc(hidden)]
     pub fn budget(&self, budget: Budget, memory_bytes: usize) -> usize {
-        let given = self.entries().get(budget.key);
-        let given = given.and_then(|text| text.trim().parse().ok());
-        (given.filter(|bytes| *bytes > 0)).unwrap_or(budget.within(memory_bytes))
+        (self.given_budget(budget)).unwrap_or(budget.within(memory_bytes))
+    }
+
+    /// The bytes of a budget, if it is set.
+    #[doc(hidden)]
+    pub fn given_budget(&self, budget: Budget) -> Option<usize> {
+        let given = self.entries().get(budget.key)?.trim().parse().ok();
+        given.filter(|bytes| *bytes > 0)
     }
 
     /// Warns of a default that the memory has lowered below a setting that needs it.

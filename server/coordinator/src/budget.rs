@@ -4,11 +4,14 @@
 //! is admitted by a rough estimate from above, and the shard is measured again when those estimates have become a
 //! noticeable part of it. So the walks cost a constant share of the requests' work, and no error adds up. Loading is never
 //! refused.
+//!
+//! A budget that is not set has a [`Loan`], which raises each of its thresholds by what can be borrowed at the time.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
+use highwater_host::loan::Loan;
 use kafka_protocol::ResponseError;
 
 /// What a client is told at the limit. It tries again, so it waits until something has ended or expired.
@@ -19,6 +22,7 @@ pub const NO_ROOM: ResponseError = ResponseError::CoordinatorNotAvailable;
 pub struct StateBudget {
     limit: usize,
     max_weight: usize,
+    loan: Option<Box<dyn Loan>>,
     used: AtomicUsize,
     /// What the shards have [set aside](Charge::set_aside).
     working: AtomicUsize,
@@ -28,10 +32,17 @@ pub struct StateBudget {
 impl StateBudget {
     /// A budget of `limit` bytes, on a broker where one request may have `max_weight`.
     pub fn new(limit: usize, max_weight: usize) -> Arc<Self> {
+        Self::with_loan(limit, max_weight, None)
+    }
+
+    /// The same, but the state may also grow into what `loan` gives.
+    #[doc(hidden)]
+    pub fn with_loan(limit: usize, max_weight: usize, loan: Option<Box<dyn Loan>>) -> Arc<Self> {
         let (used, working, has_warned) = Default::default();
         Arc::new(StateBudget {
             limit,
             max_weight,
+            loan,
             used,
             working,
             has_warned,
@@ -41,6 +52,12 @@ impl StateBudget {
     /// In bytes.
     pub fn limit(&self) -> usize {
         self.limit
+    }
+
+    /// Tells the lender what is held beyond the part for [new](Growth::New) names, and returns what can be borrowed now.
+    fn draw(&self) -> usize {
+        let beyond = self.used.load(Relaxed).saturating_sub(self.limit / 8 * 5);
+        self.loan.as_ref().map_or(0, |loan| loan.draw(beyond))
     }
 }
 
@@ -81,7 +98,9 @@ impl Charge {
                 Growth::Addition if bytes <= budget.limit / 256 => 6,
                 _ => 5,
             };
-            bytes == 0 || budget.used.load(Relaxed) + bytes <= budget.limit / 8 * eighths
+            let missing =
+                (budget.used.load(Relaxed) + bytes).saturating_sub(budget.limit / 8 * eighths);
+            bytes == 0 || missing == 0 || missing <= budget.draw()
         })
     }
 
@@ -98,10 +117,10 @@ impl Charge {
             self.note(bytes);
             return Ok(());
         };
-        let (limit, used) = (budget.limit, budget.used.load(Relaxed));
+        let (limit, used, loan) = (budget.limit, budget.used.load(Relaxed), budget.draw());
         let message = format!(
-            "{api} needs {bytes} bytes, but the coordinators hold {used} of coordinator.state.max.bytes={limit}, \
-             of which three eighths are kept for members and ids that they know."
+            "{api} needs {bytes} bytes, but the coordinators hold {used}. They may borrow {loan} beyond \
+             coordinator.state.max.bytes={limit}, of which three eighths are kept for members and ids that they know."
         );
         if !budget.has_warned.swap(true, Relaxed) {
             tracing::warn!(
@@ -114,19 +133,21 @@ impl Charge {
     /// The most that an operation should [set aside](Self::set_aside), so that its result leaves most of the room to
     /// others. `None` without a budget.
     pub fn max_working_bytes(&self) -> Option<usize> {
-        self.budget.as_ref().map(|budget| budget.limit / 4)
+        let budget = self.budget.as_ref()?;
+        Some(budget.limit / 4 + budget.loan.as_ref().map_or(0, |loan| loan.most() / 3 * 2))
     }
 
     /// Counts so many bytes until the end of this operation, which is about to work something out in them. False if there
-    /// is no room. A [change](Growth::Change) needs none while no other shard is at such work, so it gets its turn however
-    /// large the state is.
+    /// is no room. A [change](Growth::Change) that could do without a loan needs none while no other shard is at such work,
+    /// so it gets its turn however large the state is.
     pub fn set_aside(&mut self, bytes: usize, growth: Growth) -> bool {
         let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
         else {
             return true;
         };
-        let free = budget.limit.saturating_sub(budget.used.load(Relaxed));
-        let has_turn = |all| growth == Growth::Change && all == self.working;
+        let free = (budget.limit + budget.draw()).saturating_sub(budget.used.load(Relaxed));
+        let needs_loan = budget.loan.is_some() && bytes > budget.max_weight.max(budget.limit / 4);
+        let has_turn = |all| growth == Growth::Change && !needs_loan && all == self.working;
         let add = |all| (has_turn(all) || all + bytes <= free).then_some(all + bytes);
         let fits = budget.working.fetch_update(Relaxed, Relaxed, add).is_ok();
         self.working += if fits { bytes } else { 0 };
@@ -143,6 +164,12 @@ impl Charge {
     /// The memory that one request may take while it is worked on; `None` without a budget.
     pub fn max_weight(&self) -> Option<usize> {
         self.budget.as_ref().map(|budget| budget.max_weight)
+    }
+
+    /// The shard's memory, from above.
+    #[doc(hidden)]
+    pub fn estimate(&self) -> usize {
+        self.measured.saturating_add(self.changed)
     }
 
     /// Takes note that the state has grown or shrunk by about so many bytes.
@@ -181,6 +208,7 @@ impl Charge {
             if budget.used.fetch_add(change, Relaxed).wrapping_add(change) < budget.limit / 2 {
                 budget.has_warned.store(false, Relaxed);
             }
+            budget.draw();
             (self.measured, self.changed, self.measure_at_ms) = (bytes, 0, None);
         }
     }
@@ -227,6 +255,35 @@ mod tests {
         assert!(own.has_room(0, Growth::New) && !own.has_room(1, Growth::Change));
         drop(other);
         assert!(own.has_room(39 * MIB, Growth::New));
+    }
+
+    /// Gives so many bytes.
+    #[derive(Debug)]
+    struct Fixed(Arc<AtomicUsize>);
+
+    impl Loan for Fixed {
+        fn most(&self) -> usize {
+            60 * MIB
+        }
+
+        fn draw(&self, _: usize) -> usize {
+            self.0.load(Relaxed)
+        }
+    }
+
+    #[test]
+    fn a_loan_raises_each_threshold_and_work_that_needs_it_takes_no_turn() {
+        let spare = Arc::new(AtomicUsize::new(60 * MIB));
+        let loan = Box::new(Fixed(Arc::clone(&spare)));
+        let budget = StateBudget::with_loan(64 * MIB, MIB, Some(loan));
+        let mut own = charge_of(&budget, 90 * MIB);
+        assert!(own.has_room(10 * MIB, Growth::New) && !own.has_room(11 * MIB, Growth::New));
+        spare.store(45 * MIB, Relaxed);
+        assert!(!own.has_room(1, Growth::New) && own.has_room(1, Growth::Addition));
+        assert!(!own.set_aside(20 * MIB, Growth::Change) && own.set_aside(19 * MIB, Growth::New));
+        own.is_due(0);
+        spare.store(0, Relaxed);
+        assert!(own.set_aside(16 * MIB, Growth::Change));
     }
 
     #[test]

@@ -225,7 +225,7 @@ impl FrameReader {
     pub(crate) fn shrink(&mut self, room: Room) -> usize {
         self.release();
         let (needed, slack) = match room {
-            Room::Arrived => (self.buffer.len(), READ_AHEAD_BYTES),
+            Room::Arrived => (self.buffer.len(), 0),
             _ => (self.buffer.len().max(self.front_bytes()), MAX_BATCH_BYTES),
         };
         if self.allocated_bytes > 2 * needed + slack {

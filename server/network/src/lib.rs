@@ -34,6 +34,8 @@ pub use context::RequestContext;
 pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 #[doc(hidden)]
+pub use memory::Draft;
+#[doc(hidden)]
 pub use metrics::Stages;
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
 pub use registry::NetworkSettings;

@@ -10,7 +10,7 @@ use highwater_wire::{API_KEYS, CloseReason};
 use kafka_protocol::messages::ApiKey;
 
 use crate::census::Census;
-use crate::memory::Shortage;
+use crate::memory::{Drafts, Shortage};
 use crate::response_queue::RequestStamp;
 
 /// Error codes from -1 to 255 have a counter each.
@@ -77,6 +77,7 @@ pub struct NetworkMetrics {
     /// Requests that had to wait for memory.
     pub memory_waits: AtomicU64,
     pub(crate) shortages: [AtomicU64; Shortage::NAMES.len()],
+    pub(crate) drafts: std::sync::Arc<Drafts>,
 }
 
 impl Default for NetworkMetrics {
@@ -97,6 +98,7 @@ impl Default for NetworkMetrics {
             accept_pauses: AtomicU64::new(0),
             memory_waits: AtomicU64::new(0),
             shortages: Default::default(),
+            drafts: Default::default(),
         }
     }
 }

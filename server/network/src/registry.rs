@@ -13,6 +13,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use highwater_config::settings::NetworkConfig;
 use highwater_host::clock;
+use highwater_host::loan::Loan;
 use highwater_quotas::Crowd;
 use highwater_wire::CloseReason;
 use parking_lot::Mutex;
@@ -24,7 +25,7 @@ use self::entry::StopSignal;
 pub(super) use self::room::{MAX_SILENCE, NoRoom};
 use super::connection_rates::{AddressRates, ConnectionRates, Pace};
 use super::listener::{Listener, ListenerConfig, ListenerKind};
-use super::memory::Memory;
+use super::memory::{Borrower, Memory};
 use super::metrics::NetworkMetrics;
 use super::security::ListenerSecurity;
 
@@ -37,7 +38,7 @@ pub(super) struct Shared {
     /// By the name of the listener.
     security: ArcSwap<BTreeMap<String, ListenerSecurity>>,
     rates: Mutex<ConnectionRates>,
-    memory: Memory,
+    memory: Arc<Memory>,
     /// The most strangers of a listener without a login: a quarter of the process's file descriptors.
     max_silent: usize,
     began: Instant,
@@ -97,7 +98,11 @@ impl Shared {
         Shared {
             security: ArcSwap::default(),
             rates: Mutex::default(),
-            memory: Memory::new(memory_bytes, &config),
+            memory: Arc::new(Memory::new(
+                memory_bytes,
+                &config,
+                Arc::clone(&metrics.drafts),
+            )),
             max_silent: highwater_host::system::descriptor_limit() / 4,
             began: clock::now(),
             config: ArcSwap::from_pointee(config),
@@ -174,7 +179,8 @@ impl Shared {
         let limit = *limit.unwrap_or(&config.max_connections_per_ip);
         let id = self.next_connection_id.fetch_add(1, Ordering::Relaxed);
         let signal = Arc::new(StopSignal::new(listener, ip, self.ms_at(clock::now())));
-        let max_connections = self.memory.max_connections(&config);
+        let max_connections =
+            self.memory.max_connections(&config) + self.memory.borrowed_connections(&config);
         let (max_strangers, reason) = match self.max_logins(listener, &config) {
             Some(limit) => (limit, CloseReason::TooManyLogins),
             None => (self.max_silent, CloseReason::MadeRoom),
@@ -197,6 +203,7 @@ impl Shared {
                 stranger.cut_off(reason);
             }
             open.by_kind[listener.kind as usize] += 1;
+            self.note_count(&open);
             let is_too_many = listener.kind == ListenerKind::Broker
                 && listener.is_protected(&config)
                 && open.by_kind[listener.kind as usize] > max_connections;
@@ -223,6 +230,7 @@ impl Shared {
             counts.open -= 1;
             counts.strangers.remove(ip, id);
             open.by_kind[signal.listener.kind as usize] -= 1;
+            self.note_count(&open);
             if let Some(from_ip) = open.by_ip.get_mut(&ip) {
                 *from_ip -= 1;
                 if *from_ip == 0 {
@@ -233,6 +241,13 @@ impl Shared {
         self.metrics.connections.fetch_sub(1, Ordering::Relaxed);
         self.metrics.census().on_closed(id);
         self.changed.notify_waiters();
+    }
+
+    fn note_count(&self, open: &OpenConnections) {
+        let count = open.by_kind[ListenerKind::Broker as usize];
+        if self.memory.on_connections(count, &self.config.load()) {
+            open.signals.values().for_each(|signal| signal.nudge());
+        }
     }
 
     fn wake_all(&self) {
@@ -265,15 +280,22 @@ impl NetworkSettings {
         self.0.changed.notify_waiters();
     }
 
-    /// Sets `queued.max.waiting.bytes` and `queued.max.response.bytes`.
+    /// Sets `queued.max.waiting.bytes` and `queued.max.response.bytes`, as far as they are given.
     #[doc(hidden)]
-    pub fn set_budgets(&self, waiting_bytes: usize, response_bytes: usize) {
-        let memory = &self.0.memory;
-        memory.waiting.limit.store(waiting_bytes, Ordering::Relaxed);
-        memory
-            .responses
-            .limit
-            .store(response_bytes, Ordering::Relaxed);
+    pub fn set_budgets(
+        &self,
+        waiting_bytes: impl Into<Option<usize>>,
+        response_bytes: impl Into<Option<usize>>,
+    ) {
+        self.0.memory.waiting.set(waiting_bytes.into());
+        self.0.memory.responses.set(response_bytes.into());
+    }
+
+    /// Lets one more kind of state borrow what requests and responses leave free.
+    #[doc(hidden)]
+    pub fn loan(&self) -> Box<dyn Loan> {
+        let (memory, drawn) = (Arc::clone(&self.0.memory), 0.into());
+        Box::new(Borrower { memory, drawn })
     }
 
     /// Gives listeners, by name, their TLS and SASL for the connections to come.

@@ -96,3 +96,83 @@ fn a_classic_group_may_fill_one_batch_and_a_join_8_mib() {
         [8 * MIB + 1, 8 * MIB - KIB].map(|bytes| client.call(&join("c", bytes), 3).error_code);
     assert_eq!(errors, [UNKNOWN_SERVER_ERROR, 0]);
 }
+
+/// With 16 MiB a response may take 4 MiB, and each group takes 0.75 MiB of that.
+#[test]
+fn offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again() {
+    use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+    use offset_fetch_request::OffsetFetchRequestGroup;
+
+    let node = Node::within(16 * MIB, &[]).with_coordinators();
+    node.create_topic("t", 64, &[]);
+    let mut client = node.connect();
+    let offset =
+        OffsetCommitRequestPartition::default().with_committed_metadata(Some(letters(4000)));
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(text("t").into())
+        .with_partitions(
+            (0..64)
+                .map(|index| offset.clone().with_partition_index(index))
+                .collect(),
+        );
+    let mut missing = Vec::from_iter((0..12).map(|id| GroupId(text(&id.to_string()))));
+    for group in &missing {
+        let request = OffsetCommitRequest::default().with_group_id(group.clone());
+        let response = client.call(&request.with_topics(vec![topic.clone()]), 8);
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
+    }
+    let mut served = Vec::new();
+    while !missing.is_empty() {
+        let all_of = |group| {
+            OffsetFetchRequestGroup::default()
+                .with_group_id(group)
+                .with_topics(None)
+        };
+        let request =
+            OffsetFetchRequest::default().with_groups(missing.drain(..).map(all_of).collect());
+        let (whole, refused): (Vec<_>, Vec<_>) =
+            (client.call(&request, 8).groups.into_iter()).partition(|group| group.error_code == 0);
+        assert!(!whole.is_empty() && whole.iter().all(|it| it.topics[0].partitions.len() == 64));
+        served.push(whole.len());
+        for group in refused {
+            assert_eq!(
+                group.error_code,
+                ResponseError::CoordinatorNotAvailable.code()
+            );
+            missing.push(group.group_id);
+        }
+    }
+    assert_eq!(served, [5, 5, 2]);
+}
+
+/// With 48 MiB its subscriptions may have 4 MiB.
+#[test]
+fn a_classic_group_may_be_as_large_as_can_be_described() {
+    let node = Node::within(48 * MIB, &[("message.max.bytes", "5000000")]).with_coordinators();
+    let request = join("g", 1000 * KIB);
+    let mut leader = node.connect();
+    let leader_id = leader.call(&request, 3).member_id;
+    let mut others = [(); 3].map(|()| node.connect());
+    others
+        .iter_mut()
+        .for_each(|other| _ = other.send(&request, 3));
+    let describe = DescribeGroupsRequest::default().with_groups(vec![text("g").into()]);
+    until(|| leader.call(&describe, 5).groups[0].members.len() == 4);
+    let refused = node.connect().call(&request, 3);
+    assert_eq!(
+        refused.error_code,
+        ResponseError::GroupMaxSizeReached.code()
+    );
+
+    let joined = leader.call(&request.with_member_id(leader_id), 3);
+    let sync = SyncGroupRequest::default()
+        .with_group_id(text("g").into())
+        .with_generation_id(joined.generation_id)
+        .with_member_id(joined.member_id);
+    assert_eq!(leader.call(&sync, 3).error_code, 0);
+    let members = leader.call(&describe, 5).groups.remove(0).members;
+    assert_eq!(
+        Vec::from_iter(members.iter().map(|it| it.member_metadata.len())),
+        [1000 * KIB; 4]
+    );
+}

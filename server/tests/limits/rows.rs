@@ -38,6 +38,7 @@ http.max.response.bytes
 max.connections, also
     both    server/tests/network/serving.rs::at_max_connections_a_client_waits_until_another_ends
     both    server/tests/network/limits.rs::a_listener_at_its_own_limit_accepts_again_when_a_connection_ends
+    both    server/tests/network/memory.rs::connections_beyond_the_default_borrow_and_then_small_frames_count_too
 max.connections.before.login
     refused server/tests/network/limits.rs::connections_that_do_not_log_in_are_few_and_leave_the_others_alone
     served  server/tests/network/limits.rs::a_fleet_that_returns_at_once_logs_in_in_turn
@@ -72,6 +73,9 @@ elements in all its arrays
     both    server/tests/limits/requests.rs::a_request_may_have_a_million_elements_and_strings_of_32_767_bytes
 how often a response describes
     both    server/tests/broker/limits.rs::nothing_is_described_more_than_twice_in_one_response
+responses that describe state
+    refused server/tests/memory/every_api.rs::no_response_about_a_full_broker_takes_it_beyond_its_memory
+    served  server/tests/limits/groups.rs::offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again
 invalid records
     both    server/tests/limits/requests.rs::a_response_lists_1000_invalid_records_of_a_batch_and_5000_in_all
 fetch.max.bytes
@@ -116,6 +120,8 @@ size of one offset commit
     both    server/tests/limits/groups.rs::a_commit_may_fill_one_batch
     both    server/tests/limits/groups.rs::a_classic_group_may_fill_one_batch_and_a_join_8_mib
     both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
+subscriptions of a classic group
+    both    server/tests/limits/groups.rs::a_classic_group_may_be_as_large_as_can_be_described
 a subscription's regular expression
     both    server/wire/src/re2/tests.rs::size_and_depth_are_bounded
 group.share.max.share.sessions

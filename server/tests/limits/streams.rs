@@ -159,22 +159,22 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
         node.create_topic("t", 64, &[]);
         node
     };
-    let node = start(240 * MIB, &[]);
+    let node = start(64 * MIB, &[]);
     let mut client = node.connect();
-    let response = client.call(&joining("above", parts(854)), 0);
+    let response = client.call(&joining("above", parts(825)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
-    assert!(detail.contains("54656 tasks") && detail.contains("queued.max.request.bytes"));
-    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(853)));
-    assert_eq!(tasks, 54_592);
-    heartbeat.active_tasks = Some(all_tasks(parts(853), 64));
+    assert!(detail.contains("52800 tasks") && detail.contains("queued.max.request.bytes"));
+    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(824)));
+    assert_eq!(tasks, 52_736);
+    heartbeat.active_tasks = Some(all_tasks(parts(824), 64));
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
     for key in ["queued.max.request.bytes", "coordinator.state.max.bytes"] {
-        let node = start(240 * MIB, &[(key, "134217728")]);
-        assert_eq!(run(&mut node.connect(), joining("g", parts(854))).1, 54_656);
+        let node = start(64 * MIB, &[(key, "134217728")]);
+        assert_eq!(run(&mut node.connect(), joining("g", parts(825))).1, 52_800);
     }
 }
 
@@ -185,7 +185,7 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
         ("group.streams.initial.rebalance.delay.ms", "0"),
         ("group.streams.assignment.interval.ms", "0"),
     ];
-    let node = Node::within(240 * MIB, &settings).with_coordinators();
+    let node = Node::within(64 * MIB, &settings).with_coordinators();
     node.create_topic("t", 64, &[]);
     node.create_topic("changelog", 64, &[]);
     let stateful = |id: usize| Subtopology {

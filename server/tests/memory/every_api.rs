@@ -13,8 +13,8 @@ use crate::requests::{Maker, Series};
 
 /// So little that each budget fills within seconds.
 const MEMORY: usize = 16 * MIB;
-/// The largest budget of what stays, and a broker without clients.
-const MAX_KEPT: usize = MEMORY / 3 + 3 * MIB / 2;
+/// The largest budget of what stays, what it may borrow, and a broker without clients.
+const MAX_KEPT: usize = MEMORY / 3 + LENT * MEMORY / 64 + 3 * MIB / 2;
 /// A list begins with so many elements, and is halved until the request is not too heavy.
 const MOST: usize = 1 << 11;
 /// These have to fill a budget. Otherwise their requests have not got far enough to test anything.
@@ -73,7 +73,7 @@ fn is_served(node: &Node, client: &mut Client, api: Api, version: i16, body: &[u
 }
 
 /// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
-fn repeat(node: &Node, api: Api, version: i16, mut maker: Maker) -> Client {
+fn repeat(node: &Node, api: Api, version: i16, maker: &mut Maker) -> Client {
     let mut client = node.connect();
     while !is_served(node, &mut client, api, version, &maker.next_body()) {
         client = node.connect();
@@ -134,7 +134,7 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
                 &node,
                 api,
                 version,
-                Maker::new(api, version, node.topic_id, series, seed),
+                &mut Maker::new(api, version, node.topic_id, series, seed),
             );
             let (kept, peak) = (node.meter.in_use(), node.meter.peak());
             let mut line = format!(
@@ -168,4 +168,55 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
         .iter()
         .filter(|name| is_chosen(name) && !filled.contains(*name));
     assert_eq!(Vec::from_iter(untested), [&""; 0]);
+}
+
+/// A few bytes of a request can name megabytes of state.
+#[test]
+fn no_response_about_a_full_broker_takes_it_beyond_its_memory() {
+    let _turn = take_turn();
+    let series = |name_bytes, elements| Series {
+        has_fresh_groups: true,
+        has_fresh_topics: false,
+        name_bytes,
+        elements,
+    };
+    let mut readers = Vec::from_iter(apis(ListenerKind::Broker));
+    readers.sort_by_key(|entry| entry.name.contains("Delete"));
+    // Without topic ids and the handshake of a new member.
+    let fillers = [
+        ("OffsetCommit", 8, 16),
+        ("OffsetCommit", 8, 32_000),
+        ("JoinGroup", 3, 32_000),
+        ("InitProducerId", 4, 32_000),
+        ("ConsumerGroupHeartbeat", 1, 4096),
+    ];
+    for (name, version, name_bytes) in fillers {
+        let node = Node::within(MEMORY);
+        let entry = readers.iter().find(|entry| entry.name == name).unwrap();
+        let api = Api::of(entry.key).unwrap();
+        let inner = if name_bytes == 16 {
+            PARTITIONS as usize
+        } else {
+            1
+        };
+        let mut filler = Maker::new(
+            api,
+            version,
+            node.topic_id,
+            series(name_bytes, [1, inner]),
+            1,
+        );
+        filler.payload_bytes = 32_000;
+        repeat(&node, api, version, &mut filler);
+        assert!(node.meter.in_use() > MEMORY / 8, "{name}");
+        for entry in &readers {
+            let (api, version) = (Api::of(entry.key).unwrap(), entry.max_version);
+            let elements = (2 * filler.ids.len()).min(MEMORY / 8 / (2048 + 4 * name_bytes));
+            let mut maker = Maker::new(api, version, node.topic_id, series(16, [elements, 1]), 2);
+            (maker.ids, maker.asks_for_known) = (filler.ids.clone(), true);
+            is_answered(&mut node.connect(), api, version, &maker.next_body());
+            let peak = node.meter.peak();
+            assert!(peak <= MEMORY, "{} after {name}: {peak}", entry.name);
+        }
+    }
 }

@@ -34,7 +34,7 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let flood = Vec::from_iter(names.take_while(|name| commit(&mut client, name, 1) == 0));
     let taken = node.meter.in_use() - before;
     assert!(
-        taken > MEMORY / 8,
+        taken > MEMORY / 3,
         "refused while most of the budget is free: {taken}"
     );
 
@@ -105,7 +105,7 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
     }
     let taken = node.meter.in_use() - before;
     assert!(
-        joined >= 8 && taken < MEMORY / 4,
+        joined >= 20 && taken < MEMORY / 4 + LENT * MEMORY / 64,
         "{joined} groups take {taken}"
     );
 }
@@ -143,12 +143,12 @@ fn a_flood_of_producers_stops_no_known_one() {
         .map(|id| (id, produce(id, 0)))
         .find(|(_, answer)| answer.error_code != 0);
     let (served, refused) = refused.unwrap();
-    assert!(served * i64::from(PARTITIONS) > 20_000);
+    assert!(served * i64::from(PARTITIONS) > 75_000);
     assert!(
         refused
             .error_message
             .unwrap()
-            .contains("producer.state.max.bytes=8388608")
+            .contains("producer.state.max.bytes: producers may hold 30408704 bytes")
     );
     assert_eq!(produce(0, 1).error_code, 0);
 }
@@ -170,10 +170,13 @@ fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
         let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
         client.call(&request, 1).markers[0].topics[0].partitions[0].error_code
     };
-    // The budget has room for 328 producers in each partition.
-    (0..400).for_each(|id| assert_eq!(abort(id), 0));
+    // The budget has room for 1,188 producers in each partition.
+    (0..1300).for_each(|id| assert_eq!(abort(id), 0));
     let kept = highwater_storage::producer_state::producer_state_bytes();
-    assert!(kept.abs_diff(MEMORY / 8) < 1000, "{kept}");
+    assert!(
+        kept.abs_diff(MEMORY / 8 + LENT * MEMORY / 64) < 1000,
+        "{kept}"
+    );
 }
 
 #[test]

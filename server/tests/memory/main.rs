@@ -25,6 +25,8 @@ use uuid::Uuid;
 const MIB: usize = 1 << 20;
 /// What the broker is told that it has.
 const MEMORY: usize = 64 * MIB;
+/// How many 64ths of it state may borrow.
+const LENT: usize = 21;
 const TOPIC: &str = "t";
 const PARTITIONS: i32 = 64;
 const COORDINATOR_NOT_AVAILABLE: i16 = 15;

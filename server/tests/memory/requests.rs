@@ -60,6 +60,12 @@ pub(crate) struct Maker {
     fields: Vec<Field>,
     topic_id: Uuid,
     pub(crate) series: Series,
+    /// The ids of groups and transactions that it has made up.
+    pub(crate) ids: Vec<String>,
+    /// Names those ids in turn instead, and asks for everything where a null list does so.
+    pub(crate) asks_for_known: bool,
+    /// The length of metadata and other payloads; that of a name at first.
+    pub(crate) payload_bytes: usize,
     serial: u64,
     out: Vec<u8>,
 }
@@ -74,6 +80,9 @@ impl Maker {
             fields,
             topic_id,
             series,
+            ids: Vec::new(),
+            asks_for_known: false,
+            payload_bytes: series.name_bytes,
             serial: seed << 32,
             out: Vec::new(),
         }
@@ -94,6 +103,10 @@ impl Maker {
             }
             if !field.is_array {
                 self.value(field, depth, index);
+                continue;
+            }
+            if self.asks_for_known && field.nullable_from <= self.version {
+                self.length(None, 4);
                 continue;
             }
             let count = match (self.api.name(), &*field.name) {
@@ -121,7 +134,19 @@ impl Maker {
                 self.fields(&field.fields, depth, index);
             }
             "string" => {
-                let text = self.text(field, is_nullable);
+                let mut text = self.text(field, is_nullable);
+                if field.name == "GroupId" || ["group", "transaction"].contains(&&*field.role) {
+                    match self.asks_for_known {
+                        true => {
+                            text = self
+                                .ids
+                                .get(index % self.ids.len().max(1))
+                                .cloned()
+                                .or(text)
+                        }
+                        false => self.ids.extend(text.clone()),
+                    }
+                }
                 self.length(text.as_ref().map(String::len), 2);
                 self.out.extend(text.unwrap_or_default().as_bytes());
             }
@@ -133,7 +158,7 @@ impl Maker {
                         batch.append(highwater_host::clock::now_ms(), None, None);
                         batch.build().unwrap().to_vec()
                     }
-                    _ => vec![0; self.series.name_bytes],
+                    _ => vec![0; self.payload_bytes],
                 };
                 self.length(Some(bytes.len()), 4);
                 self.out.extend(bytes);
@@ -199,7 +224,7 @@ impl Maker {
             (_, "Principal", _) => format!("User:{}", fresh(100)),
             (_, "Host", _) => "*".to_owned(),
             (_, "SubtopologyId" | "ProcessId", _) => fresh(255),
-            (_, "CommittedMetadata", _) => fresh(4096),
+            (_, "CommittedMetadata", _) => "x".repeat(self.payload_bytes.min(4096)),
             (_, "MemberId" | "EntityName", _) | (_, _, "group" | "transaction") => {
                 fresh(usize::MAX)
             }

@@ -235,7 +235,7 @@ impl Served {
     }
 
     /// Waits until `condition` holds; it must come about by itself.
-    fn wait_until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
+    fn wait_until(&self, what: &str, mut condition: impl FnMut(&Self) -> bool) {
         let start = Instant::now();
         while !condition(self) {
             assert!(

@@ -13,6 +13,8 @@ pub mod fs;
 mod host;
 #[doc(hidden)]
 pub mod java;
+#[doc(hidden)]
+pub mod loan;
 #[cfg(feature = "tokio")]
 pub mod net;
 pub mod random;

@@ -19,7 +19,10 @@ mod snapshot;
 pub mod snapshot_file;
 mod verification;
 
-pub use census::{exceeded_producer_limit, limit_producer_state, producer_state_bytes};
+pub use census::{
+    exceeded_producer_limit, lend_to_producers, limit_producer_state, producer_limit,
+    producer_state_bytes,
+};
 pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;

@@ -12,7 +12,7 @@ use highwater_host::{clock, task};
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::Log;
-use highwater_storage::producer_state::producer_state_bytes;
+use highwater_storage::producer_state::{producer_limit, producer_state_bytes};
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
@@ -99,28 +99,39 @@ impl Background {
         background
     }
 
-    /// From half of `max_bytes` on, watches which producers are idle. From seven eighths on, those do not get all of
+    /// From half of their limit on, watches which producers are idle. From seven eighths on, those do not get all of
     /// `producer.id.expiration.ms`.
-    pub(super) fn start_forgetting_producers(&mut self, max_bytes: usize) {
+    pub(super) fn start_forgetting_producers(&mut self) {
         let (interval, has_warned) = (HOUSEKEEPING_INTERVAL, AtomicBool::new(false));
         let is_short = move |_| async move {
             while {
                 tokio::time::sleep(interval).await;
-                producer_state_bytes() <= max_bytes / 2
+                producer_state_bytes() <= producer_limit() / 2
             } {}
         };
         self.every_and_on("idle producers", YEAR, YEAR, is_short, move |replicas| {
-            let logs = replicas.logs().logs();
+            let (logs, max_bytes) = (replicas.logs().logs(), producer_limit());
             let is_nearly_full = producer_state_bytes() > max_bytes / 8 * 7;
-            let idle_ms = if is_nearly_full { IDLE_PRODUCER_MS } else { i64::MAX };
+            let idle_ms = if is_nearly_full {
+                IDLE_PRODUCER_MS
+            } else {
+                i64::MAX
+            };
             let forget = |log: &Arc<Log>| log.forget_idle_producers(now_ms(), idle_ms);
             let producers: usize = logs.iter().map(forget).sum();
             if producers > 0 {
-                tracing::info!(producers, "forgot idle producers early, for producer.state.max.bytes={max_bytes}");
+                tracing::info!(
+                    producers,
+                    max_bytes,
+                    "forgot idle producers early, for producer.state.max.bytes"
+                );
             }
             let is_full = producer_state_bytes() > max_bytes;
             if !has_warned.swap(is_full, Relaxed) && is_full {
-                tracing::warn!("Produce is refused for new producers: producer.state.max.bytes={max_bytes} is used up");
+                tracing::warn!(
+                    max_bytes,
+                    "Produce is refused for new producers: producer.state.max.bytes is used up"
+                );
             }
         });
     }

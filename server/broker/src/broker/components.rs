@@ -7,7 +7,7 @@ use highwater_authorizer::Authorizer;
 use highwater_config::{Budget, DynamicConfig, MetricsConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_coordinator::StateBudget;
-use highwater_network::NetworkMetrics;
+use highwater_network::{NetworkMetrics, NetworkSettings};
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::ControllerChannels;
 use highwater_peer::producer_ids::ProducerIdManager;
@@ -38,7 +38,7 @@ const FETCH_SESSION_EVICTION_MS: i64 = 120_000;
 
 /// The components of the node; a node without the broker role hosts nothing and coordinates nothing.
 pub(super) fn components(
-    network_metrics: Arc<NetworkMetrics>,
+    (network_metrics, network): (Arc<NetworkMetrics>, &NetworkSettings),
     metrics_config: MetricsConfig,
     replicas: Arc<ReplicaManager>,
     controller: ControllerHandle,
@@ -53,10 +53,14 @@ pub(super) fn components(
     let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
     let memory_bytes = highwater_host::process_memory();
     let budget = |budget| config.static_config().budget(budget, memory_bytes);
+    // A budget that is set is meant as a bound.
+    let loan =
+        |budget| (config.static_config().given_budget(budget).is_none()).then(|| network.loan());
     let fetch_sessions =
         FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
             .within(budget(Budget::FETCH_SESSIONS));
     highwater_storage::producer_state::limit_producer_state(budget(Budget::PRODUCERS));
+    highwater_storage::producer_state::lend_to_producers(loan(Budget::PRODUCERS));
     highwater_storage::record_batch::limit_decoders(budget(Budget::DECOMPRESSION));
     let groups = group_coordinator(&current, &replicas);
     let producer_ids = ProducerIdManager::new(
@@ -94,9 +98,10 @@ pub(super) fn components(
         auto_topics.clone(),
         stop.clone(),
     ));
-    let state_budget = StateBudget::new(
+    let state_budget = StateBudget::with_loan(
         budget(Budget::COORDINATORS),
         current.network().max_weight(memory_bytes),
+        loan(Budget::COORDINATORS),
     );
     groups.set_budget(&state_budget);
     transactions.set_budget(&state_budget);

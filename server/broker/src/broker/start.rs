@@ -97,9 +97,8 @@ impl RunningBroker {
         let image = Arc::clone(replica.image());
         let current = apply_dynamic_config(&config, &image, id);
         server.settings().replace(current.network());
-        let memory_bytes = highwater_host::process_memory();
-        let budget = |budget| config.static_config().budget(budget, memory_bytes);
-        (server.settings()).set_budgets(budget(Budget::WAITING), budget(Budget::RESPONSES));
+        let given = |budget| config.static_config().given_budget(budget);
+        (server.settings()).set_budgets(given(Budget::WAITING), given(Budget::RESPONSES));
         server.settings().set_listeners(current.network_listeners());
         configure_logs(&logs, &config);
         let security = NodeSecurity::start(&config, &configured.security, server.settings())
@@ -124,7 +123,7 @@ impl RunningBroker {
             current.controller_client(),
         );
         let broker = components(
-            network_metrics,
+            (network_metrics, &server.settings()),
             metrics_config,
             Arc::new(replicas),
             controller,
@@ -238,11 +237,7 @@ impl RunningBroker {
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
         let mut background = Background::start(&broker.replicas, current);
-        let producers = broker
-            .config
-            .static_config()
-            .budget(Budget::PRODUCERS, highwater_host::process_memory());
-        background.start_forgetting_producers(producers);
+        background.start_forgetting_producers();
         background.start_cleaner(&broker.config, broker.controller.publisher());
         self.background = Some(background);
         Ok(())

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_coordinator::NO_ROOM;
 use kafka_protocol::ResponseError;
 
 use super::change::{MAX_REQUEST_BYTES, TOO_LARGE};
@@ -83,15 +82,15 @@ impl GroupShard {
                     }
                 }
             }
-            _ if self.admit_join(&request).is_err() => {
-                effects.join(token, JoinReply::error(NO_ROOM, &request.member_id));
-            }
-            None if self.groups.contains_key(&group_id) => {
-                self.with_group(&group_id, now, &mut effects, |group, step| {
-                    group.join(step, request, token);
-                });
-            }
-            Some(true) | None => self.join_new_group(request, token, now, &mut effects),
+            kind => match self.admit_join(&request) {
+                Err(error) => effects.join(token, JoinReply::error(error, &request.member_id)),
+                Ok(()) if kind.is_none() && self.groups.contains_key(&group_id) => {
+                    self.with_group(&group_id, now, &mut effects, |group, step| {
+                        group.join(step, request, token);
+                    });
+                }
+                Ok(()) => self.join_new_group(request, token, now, &mut effects),
+            },
         }
         effects
     }

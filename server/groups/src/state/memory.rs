@@ -51,6 +51,12 @@ fn hash_bytes(protocols: &[MemberProtocol]) -> usize {
     topics.max().unwrap_or(0) * size_of::<u64>()
 }
 
+/// The most that a classic member takes in its leader's response.
+fn listed_bytes(protocols: &[MemberProtocol], texts: [&str; 2]) -> usize {
+    let largest = protocols.iter().map(|it| it.metadata.len()).max();
+    largest.unwrap_or(0) + texts[0].len() + texts[1].len()
+}
+
 impl Footprint for GroupShard {
     fn heap_bytes(&self) -> usize {
         #[rustfmt::skip]
@@ -251,6 +257,24 @@ impl GroupShard {
                 Growth::New,
             ),
         };
+        if let Some((group, weight)) = group.zip(self.charge.max_weight()) {
+            // A description of the group, and its record, take three times that. A response may take two weights.
+            let most = weight / 3 * 2;
+            let others = (group.members.values()).filter(|it| it.id != request.member_id);
+            let others = others.map(|it| listed_bytes(&it.protocols, [&it.client_id, &it.id]));
+            let own = listed_bytes(&request.protocols, texts);
+            if bytes > 0
+                && self.charge.estimate() > most.saturating_sub(own)
+                && own + others.sum::<usize>() > most
+            {
+                tracing::warn!(
+                    group = &*group.id,
+                    "JoinGroup is refused: the subscriptions of a classic group may have {most} bytes, and \
+                     queued.max.request.bytes raises that limit"
+                );
+                return Err(ResponseError::GroupMaxSizeReached);
+            }
+        }
         (self.charge.admit("JoinGroup", bytes, growth)).or(Err(NO_ROOM))
     }
 

@@ -113,7 +113,7 @@ impl Connection {
         let is_short = memory.received.is_above(if is_large { 7 } else { 8 });
         let needs_room = is_short
             && missing > 0
-            && frame_bytes > UNREPORTED_BYTES
+            && frame_bytes > memory.unreported_bytes()
             && self.holdings.frame.granted().is_none()
             // A frame whose rest is in the kernel cannot stall, so it need not queue behind slow ones.
             && (memory.received.is_above(12) || self.stream.socket().unread_bytes() < missing);
@@ -132,7 +132,7 @@ impl Connection {
             return Poll::Pending;
         }
         Poll::Ready(match memory.received.is_above(7) {
-            true => missing + READ_AHEAD_BYTES,
+            true => missing + READ_AHEAD_BYTES.min(memory.unreported_bytes()),
             false if is_large => usize::MAX,
             false => MAX_BATCH_BYTES,
         })

@@ -7,26 +7,38 @@
 //!
 //! Requests that have partly arrived could fill their account and wait for each other for ever. So they get only half
 //! of `queued.max.request.bytes`. The other half is a [`Pool`] in which each in turn gets room for all of its rest.
+//!
+//! State that has outgrown its own budget [borrows](loans) from the accounts.
 
+mod draft;
+mod loans;
 mod pool;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
 use highwater_config::Budget;
 use highwater_config::settings::NetworkConfig;
 use highwater_wire::API_KEYS;
 
+pub use self::draft::Draft;
+pub(crate) use self::draft::Drafts;
+pub(crate) use self::loans::Borrower;
+use self::loans::Loans;
 pub(crate) use self::pool::{Grant, Pool, Reservation};
 
 const MIB: usize = 1024 * 1024;
 /// Memory that is set aside for each connection: its task, its TLS session and what it holds without reporting it.
 const CONNECTION_BYTES: usize = 32 * 1024;
+/// What a connection beyond those borrows: its task and socket, and [`CROWDED_UNREPORTED_BYTES`] of two kinds.
+const BORROWED_CONNECTION_BYTES: usize = 7 * 1024;
 /// A TLS handshake may hold 128 KiB, and all of a listener together a quarter of the memory.
 const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
 /// So much of each kind is not reported, so that ordinary requests touch nothing that all connections share.
 pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
+/// The same while connections borrow.
+const CROWDED_UNREPORTED_BYTES: usize = 1024;
 
 /// Something that holds for a while after it was last said. Times are in ms since the server began.
 #[derive(Default)]
@@ -48,6 +60,9 @@ impl Mark {
 /// What all connections hold of one kind.
 #[derive(Default)]
 pub(crate) struct Account {
+    /// Its size if that is a default, of which state may borrow; otherwise 0.
+    lending_bytes: AtomicUsize,
+    /// Its size less what is lent.
     pub(crate) limit: AtomicUsize,
     pub(crate) used: AtomicUsize,
     /// Somebody has had to do without it.
@@ -55,10 +70,19 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    fn new(limit: usize) -> Self {
+    fn of_default(bytes: usize) -> Self {
         Account {
-            limit: limit.into(),
+            lending_bytes: bytes.into(),
+            limit: bytes.into(),
             ..Account::default()
+        }
+    }
+
+    /// Gives it the size that an operator has set, of which nothing is lent.
+    pub(crate) fn set(&self, bytes: Option<usize>) {
+        if let Some(bytes) = bytes {
+            self.lending_bytes.store(0, Relaxed);
+            self.limit.store(bytes, Relaxed);
         }
     }
 
@@ -106,22 +130,36 @@ pub(crate) struct Memory {
     pub(crate) responses: Account,
     /// By api key: a client is reading such a response, so waiting for its memory is of use.
     being_read: Box<[Mark]>,
+    /// Their limit is twice `max_weight`, and less while much is lent.
+    drafts: Arc<Drafts>,
+    loans: Loans,
+    /// What the connections have borrowed.
+    of_connections: AtomicUsize,
+    /// There are more connections than the memory has room for without a loan, or there were until lately.
+    is_crowded: AtomicBool,
 }
 
 impl Memory {
     /// The shares of a process that may use `bytes`.
-    pub(crate) fn new(bytes: usize, config: &NetworkConfig) -> Self {
+    pub(crate) fn new(bytes: usize, config: &NetworkConfig, drafts: Arc<Drafts>) -> Self {
         let queued = (config.queued_max_request_bytes).unwrap_or(Budget::REQUESTS.within(bytes));
         let max_weight = config.max_weight(bytes);
+        drafts.limit.store(max_weight.saturating_mul(2), Relaxed);
+        let received = Account::of_default(queued / 2);
+        received.set(config.queued_max_request_bytes.map(|given| given / 2));
         Memory {
             bytes,
-            received: Account::new(queued / 2),
+            received,
             frames: Pool::new(queued / 2),
             work: Pool::new(max_weight),
             max_weight,
-            waiting: Account::new(Budget::WAITING.within(bytes)),
-            responses: Account::new(Budget::RESPONSES.within(bytes)),
+            waiting: Account::of_default(Budget::WAITING.within(bytes)),
+            responses: Account::of_default(Budget::RESPONSES.within(bytes)),
             being_read: (0..API_KEYS).map(|_| Mark::default()).collect(),
+            drafts,
+            loans: Loans::default(),
+            of_connections: 0.into(),
+            is_crowded: false.into(),
         }
     }
 
@@ -150,6 +188,38 @@ impl Memory {
             set => set,
         }
     }
+
+    /// How many connections there may be now beyond [`max_connections`](Self::max_connections), if they have no TLS.
+    pub(crate) fn borrowed_connections(&self, config: &NetworkConfig) -> usize {
+        match config.max_connections {
+            default if default >= i32::MAX as usize => {
+                self.free_for(&self.of_connections) / BORROWED_CONNECTION_BYTES
+            }
+            _ => 0,
+        }
+    }
+
+    /// Takes note of the number of connections. True if they have just become a crowd, so that each has to report again.
+    pub(crate) fn on_connections(&self, count: usize, config: &NetworkConfig) -> bool {
+        let own = self.max_connections(config);
+        let beyond =
+            count.saturating_sub(own) * usize::from(config.max_connections >= i32::MAX as usize);
+        self.lend(&self.of_connections, beyond * BORROWED_CONNECTION_BYTES);
+        let was_crowded = self.is_crowded.load(Relaxed);
+        // A number that hovers at the limit must not wake all connections again and again.
+        let is_crowded = beyond > 0 || was_crowded && count > own / 8 * 7;
+        self.is_crowded.store(is_crowded, Relaxed);
+        is_crowded && !was_crowded
+    }
+
+    /// How much of each kind a connection may hold without reporting it.
+    #[inline]
+    pub(crate) fn unreported_bytes(&self) -> usize {
+        match self.is_crowded.load(Relaxed) {
+            true => CROWDED_UNREPORTED_BYTES,
+            false => UNREPORTED_BYTES,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -160,7 +230,7 @@ mod tests {
     fn defaults_follow_the_memory_and_settings_do_not() {
         let mut config = NetworkConfig::default();
         let limits = |bytes, config: &NetworkConfig| {
-            let memory = Memory::new(bytes, config);
+            let memory = Memory::new(bytes, config, Arc::default());
             let logins = [true, false].map(|has_tls| memory.max_logins(config, has_tls));
             (memory.max_weight, logins, memory.max_connections(config))
         };

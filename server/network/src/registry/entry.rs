@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::Shared;
 use super::admission::Admission;
 use crate::listener::Listener;
-use crate::memory::{Memory, UNREPORTED_BYTES};
+use crate::memory::Memory;
 
 /// What others know of a connection, and how it is told to end. Times are in ms since the server began.
 pub(super) struct StopSignal {
@@ -56,6 +56,14 @@ impl StopSignal {
     pub(super) fn end(&self) {
         self.is_to_end.store(true, Ordering::Release);
         self.waker.wake();
+    }
+
+    /// Has its task run once, and leaves that [registered](OpenConnection::register).
+    pub(super) fn nudge(&self) {
+        if let Some(waker) = self.waker.take() {
+            self.waker.register(&waker);
+            waker.wake();
+        }
     }
 
     /// Has the connection end at once. The first reason stays.
@@ -155,7 +163,8 @@ impl OpenConnection {
 
     /// Says how many bytes the connection holds of each of [`Memory::accounts`], and returns what it had reported before.
     pub(crate) fn report(&mut self, bytes: [usize; 3]) -> [usize; 3] {
-        let bytes = bytes.map(|bytes| if bytes > UNREPORTED_BYTES { bytes } else { 0 });
+        let unreported = self.memory().unreported_bytes();
+        let bytes = bytes.map(|bytes| if bytes > unreported { bytes } else { 0 });
         let before = std::mem::replace(&mut self.reported, bytes);
         for (at, account) in self.memory().accounts().into_iter().enumerate() {
             if bytes[at] != before[at] {

@@ -139,7 +139,12 @@ impl Shared {
         let own = own.and_then(|limits| limits.max_connections);
         let is_at_own = own.is_some_and(|limit| open.of(listener).open >= limit);
         let is_exempt = listener.kind == ListenerKind::Broker && listener.is_protected(&config);
-        let is_below = open.by_kind[listener.kind as usize] < self.memory.max_connections(&config);
+        // A TLS session has buffers that no account knows of.
+        let may_borrow = listener.kind == ListenerKind::Broker
+            && self.security(listener).is_some_and(|it| it.tls.is_none());
+        let borrowed = usize::from(may_borrow) * self.memory.borrowed_connections(&config);
+        let is_below =
+            open.by_kind[listener.kind as usize] < self.memory.max_connections(&config) + borrowed;
         if !is_at_own && (is_exempt || is_below) {
             return Ok(());
         }
@@ -147,11 +152,15 @@ impl Shared {
             other.name == listener.name || !is_at_own && other.kind == listener.kind
         };
         let reason = CloseReason::MadeRoom;
-        if let Err(no_room) =
+        if let Err(NoRoom(until)) =
             self.displace_silent(&mut open, (ip, reason), |other| helps(&other.listener))
         {
             let client = open.client_of_largest(ip, &config, helps);
-            client.ok_or(no_room)?.cut_off(reason);
+            // Nobody tells when more can be borrowed.
+            let again = (may_borrow && !is_at_own).then(|| clock::now() + MAX_FIRST_SILENCE);
+            client
+                .ok_or(NoRoom(until.into_iter().chain(again).min()))?
+                .cut_off(reason);
         }
         Ok(())
     }

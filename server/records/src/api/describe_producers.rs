@@ -2,7 +2,7 @@
 
 use highwater_authorizer::{Resource, denial_text};
 use highwater_error_code::ErrorCode;
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_producers_response::{
@@ -20,13 +20,13 @@ pub fn handle(
     ctx: &RequestContext,
     request: DescribeProducersRequest,
 ) -> Reply {
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let topics = request.topics.into_iter().map(|topic| {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partition_indexes.iter().map(|index| {
             let answer = PartitionResponse::default().with_partition_index(*index);
             let allowed = allowed.and_then(|()| repeats.admit((topic.name.0.clone(), *index)));
-            match allowed.and_then(|()| producers(part, &topic.name, *index)) {
+            match allowed.and_then(|()| producers(part, &draft, &topic.name, *index)) {
                 Ok(producers) => answer.with_active_producers(producers),
                 Err(error) => {
                     ctx.count_error(error);
@@ -53,6 +53,7 @@ fn no_such_partition(topic: &str, index: i32) -> StrBytes {
 
 fn producers(
     part: &RecordsPart,
+    draft: &Draft,
     topic: &str,
     index: i32,
 ) -> Result<Vec<ProducerState>, ResponseError> {
@@ -70,5 +71,5 @@ fn producers(
             .with_coordinator_epoch(state.coordinator_epoch)
             .with_current_txn_start_offset(state.current_txn_start_offset.unwrap_or(-1))
     });
-    Ok(described.collect())
+    draft.collect(described)
 }

@@ -15,19 +15,31 @@ pub use generated::*;
 use self::fields::{Output, Version};
 use crate::ResponseWriter;
 
+impl Version {
+    fn flexible(number: i16) -> Self {
+        let is_flexible = true;
+        Version {
+            number,
+            is_flexible,
+        }
+    }
+}
+
 impl ShareFetchResponse {
     /// Encodes the response with its records spliced in, not copied.
     pub fn write_to(&self, writer: &mut ResponseWriter, number: i16) {
-        let is_flexible = true;
-        Output::of(
-            self,
-            Version {
-                number,
-                is_flexible,
-            },
-        )
-        .splice_into(writer);
+        Output::of(self, Version::flexible(number)).splice_into(writer);
     }
+}
+
+/// The size of any struct of these messages, in a flexible version.
+#[doc(hidden)]
+#[expect(
+    private_bounds,
+    reason = "all of them have the trait, and nothing else may"
+)]
+pub fn encoded_bytes(part: &impl fields::Field, number: i16) -> usize {
+    Output::of(part, Version::flexible(number)).len()
 }
 
 #[cfg(test)]

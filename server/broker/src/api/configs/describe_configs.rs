@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use highwater_config::{BrokerConfigEntry, ConfigSource, ConfigValue, group_keys};
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_replication::cluster::{ClusterImage, ConfigResource, ResourceType, topic_name};
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
@@ -63,7 +63,7 @@ pub(super) fn handle(
         with_synonyms: request.include_synonyms,
         with_documentation: request.include_documentation,
     };
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     respond(ctx, &request, |resource| {
         let guard = guarding(resource.resource_type, &resource.resource_name);
         part.authorizer.check(ctx, guard).map_err(Refusal::denial)?;
@@ -74,7 +74,13 @@ pub(super) fn handle(
         let id = name.parse::<i32>().ok().filter(|_| is_broker);
         let admitted = repeats.admit((resource.resource_type, id.ok_or(name)));
         admitted.map_err(|_| invalid("The request names this resource more than twice."))?;
-        view.describe(resource)
+        let entries = view.describe(resource)?;
+        // The request's weight covers the entries, but not the length of their values.
+        let synonyms = entries.iter().flat_map(|entry| &entry.synonyms);
+        let values = (entries.iter().map(|it| &it.value)).chain(synonyms.map(|it| &it.value));
+        let bytes = values.flatten().map(|value| value.len()).sum::<usize>();
+        draft.add(bytes)?;
+        Ok(entries)
     })
 }
 

@@ -4,7 +4,7 @@ use highwater_authorizer::Resource;
 use highwater_groups::state::{
     ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions, Refusal,
 };
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::{
@@ -22,6 +22,8 @@ use crate::node::GroupsPart;
 const MEMBER_TYPE: i16 = 1;
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
+/// What a subscribed name counts besides its letters. Members share one list in the state, but not in a response.
+pub(super) const NAME_BYTES: usize = 16;
 
 /// Describes groups one by one. For a classic group the answer is GROUP_ID_NOT_FOUND, and clients ask DescribeGroups.
 pub(super) fn handle(
@@ -30,7 +32,7 @@ pub(super) fn handle(
     request: ConsumerGroupDescribeRequest,
 ) -> Reply {
     let is_served = part.groups.serves_consumer_protocol();
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let described = request.group_ids.into_iter().map(|group_id| {
         let found = if is_served {
             let admitted = repeats.admit(group_id.0.clone()).map_err(Refusal::from);
@@ -38,12 +40,12 @@ pub(super) fn handle(
         } else {
             Err(ResponseError::UnsupportedVersion.into())
         };
-        let described = match found {
+        let described = match found.and_then(|group| describe(ctx, &draft, group)) {
             Ok(group) if request.include_authorized_operations => {
                 let operations = part.authorizer.operations(ctx, Resource::Group(&group_id));
-                describe(ctx, group).with_authorized_operations(operations)
+                group.with_authorized_operations(operations)
             }
-            Ok(group) => describe(ctx, group),
+            Ok(group) => group,
             Err(refusal) => DescribedGroup::default()
                 .with_error_code(code(ctx, Some(refusal.error)))
                 .with_error_message(refusal.message.map(error_message)),
@@ -86,14 +88,21 @@ pub(super) fn require_described_topics<'a>(
     Ok(())
 }
 
-fn describe(ctx: &RequestContext, group: ConsumerGroupDescription) -> DescribedGroup {
+fn describe(
+    ctx: &RequestContext,
+    draft: &Draft,
+    group: ConsumerGroupDescription,
+) -> Result<DescribedGroup, Refusal> {
     let members = group.members.into_iter().map(|each| member(ctx, each));
-    DescribedGroup::default()
+    let members = draft.collect_by(members, |member| {
+        draft.encoded_bytes(member) + NAME_BYTES * member.subscribed_topic_names.len()
+    })?;
+    Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state.as_str()))
         .with_group_epoch(group.epoch)
         .with_assignment_epoch(group.assignment_epoch)
         .with_assignor_name(StrBytes::from_static_str(group.assignor))
-        .with_members(members.collect())
+        .with_members(members))
 }
 
 fn member(ctx: &RequestContext, member: ConsumerMemberDescription) -> Member {

@@ -3,7 +3,7 @@
 use highwater_authorizer::Resource;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::state::{GroupDescription, MemberDescription};
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -28,13 +28,16 @@ pub(super) fn handle(
 ) -> Reply {
     let reports_operations =
         request.include_authorized_operations && ctx.api_version >= AUTHORIZED_OPERATIONS;
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let described = request.groups.into_iter().map(|group_id| {
         let resource = Resource::Group(&group_id);
         let allowed = part.authorizer.check(ctx, resource);
         let allowed = allowed.and_then(|()| repeats.admit(group_id.0.clone()));
-        let mut described = match allowed.and_then(|()| part.groups.describe(&group_id)) {
-            Ok(Some(group)) => describe(group),
+        let found = allowed.and_then(|()| part.groups.describe(&group_id));
+        let described =
+            found.and_then(|group| group.map(|group| describe(&draft, group)).transpose());
+        let mut described = match described {
+            Ok(Some(described)) => described,
             Ok(None) => unknown(&part.groups, ctx, &group_id),
             Err(error) => DescribedGroup::default().with_error_code(code(ctx, Some(error))),
         };
@@ -61,12 +64,13 @@ fn unknown(groups: &GroupCoordinator, ctx: &RequestContext, group_id: &GroupId) 
         .with_error_message(Some(error_message(message)))
 }
 
-fn describe(group: GroupDescription) -> DescribedGroup {
-    DescribedGroup::default()
+fn describe(draft: &Draft, group: GroupDescription) -> Result<DescribedGroup, ResponseError> {
+    let members = draft.collect(group.members.into_iter().map(member))?;
+    Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state.as_str()))
         .with_protocol_type(text(&group.protocol_type))
         .with_protocol_data(text(&group.protocol))
-        .with_members(group.members.into_iter().map(member).collect())
+        .with_members(members))
 }
 
 fn member(member: MemberDescription) -> DescribedGroupMember {

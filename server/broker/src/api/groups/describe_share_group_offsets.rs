@@ -7,7 +7,7 @@ use futures_util::future::{FutureExt, join_all};
 use highwater_authorizer::{Purpose, Resource};
 use highwater_groups::state::Refusal;
 use highwater_groups::{Partitions, by_topic};
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_peer::share::LatestOffsets;
 use highwater_share::{Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
 use highwater_storage::TopicId;
@@ -31,6 +31,8 @@ use crate::node::GroupsPart;
 /// From this version on the lag is reported.
 const LAG: i16 = 1;
 const UNKNOWN_LAG: i64 = -1;
+/// What a partition counts in the draft: its look-up takes far more than its part of the response.
+const LOOK_UP_BYTES: usize = 256;
 
 /// A partition that its group has not initialized has no start offset, and that is no error.
 pub(super) fn handle(
@@ -38,12 +40,16 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: DescribeShareGroupOffsetsRequest,
 ) -> Reply {
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let mut keys = BTreeSet::new();
     let groups = request.groups.into_iter().map(|asked| {
         let initialized = admit(part, ctx, &asked.group_id)
             .and_then(|()| repeats.admit(asked.group_id.clone()))
-            .and_then(|()| part.groups.initialized_share_partitions(&asked.group_id));
+            .and_then(|()| part.groups.initialized_share_partitions(&asked.group_id))
+            .and_then(|known| {
+                let unnamed = usize::from(asked.topics.is_none()) * known.len();
+                draft.add(unnamed * LOOK_UP_BYTES).map(|()| known)
+            });
         let (error_code, error_message) =
             code_and_message(ctx, initialized.as_ref().err().map(|error| (*error).into()));
         let topics = initialized.map(|known| topics(part, ctx, &asked, &known, &mut keys));
@@ -64,6 +70,7 @@ pub(super) fn handle(
     let (persister, latest) = (part.persister.clone(), part.latest_offsets.clone());
     let ctx = ctx.clone();
     let answer = async move {
+        let _draft = draft;
         let found = look_up(
             &*persister,
             (ctx.api_version >= LAG).then_some(&*latest),

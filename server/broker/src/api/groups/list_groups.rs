@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use highwater_authorizer::{Purpose, Resource};
 use highwater_groups::runtime;
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_wire::Reply;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
@@ -30,21 +30,21 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: ListGroup
     let passes = |filter: &BTreeSet<String>, value: &str| {
         filter.is_empty() || filter.contains(&value.to_ascii_lowercase())
     };
-    let response = match part.groups.list() {
-        Err(error) => ListGroupsResponse::default().with_error_code(code(ctx, Some(error))),
-        Ok(groups) => {
-            let groups = groups
-                .into_iter()
-                .filter(|group| passes(&states, group.state))
-                .filter(|group| passes(&types, group.group_type.as_str()))
-                .filter(|group| {
-                    part.authorizer
-                        .permits(ctx, Purpose::See, Resource::Group(&group.group_id))
-                })
-                .map(|group| listed(ctx, &group));
-            ListGroupsResponse::default().with_groups(groups.collect())
-        }
-    };
+    let draft = Draft::of_list(ctx);
+    let listed = part.groups.list().and_then(|groups| {
+        let groups = groups
+            .into_iter()
+            .filter(|group| passes(&states, group.state))
+            .filter(|group| passes(&types, group.group_type.as_str()))
+            .filter(|group| {
+                part.authorizer
+                    .permits(ctx, Purpose::See, Resource::Group(&group.group_id))
+            });
+        draft.collect(groups.map(|group| listed(ctx, &group)))
+    });
+    let response =
+        ListGroupsResponse::default().with_error_code(code(ctx, listed.as_ref().err().copied()));
+    let response = response.with_groups(listed.unwrap_or_default());
     ctx.encode(&response).into()
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 use highwater_wire::messages::offset_fetch_request::{
@@ -32,12 +32,16 @@ const ALL_TOPICS: i16 = 2;
 /// What is reported of a partition without a committed offset.
 const NO_OFFSET: i64 = -1;
 
+/// What a partition takes in a response besides its metadata.
+const PARTITION_BYTES: usize = 20;
+
 /// The offsets of one group.
 #[derive(Clone, Copy)]
 struct Offsets<'a> {
     committed: Option<&'a TopicOffsets>,
     /// Partitions with an offset in an open transaction, if the client wants to wait for these (KIP-447).
     unstable: Option<&'a BTreeSet<(&'a str, i32)>>,
+    draft: &'a Draft,
 }
 
 impl Offsets<'_> {
@@ -57,6 +61,16 @@ impl Offsets<'_> {
         }
         partition_response(partition, committed)
     }
+
+    fn topic(
+        self,
+        partitions: impl Iterator<Item = OffsetFetchResponsePartitions>,
+    ) -> Result<OffsetFetchResponseTopics, ResponseError> {
+        let partitions = self.draft.collect_by(partitions, |partition| {
+            PARTITION_BYTES + partition.metadata.as_ref().map_or(0, |text| text.len())
+        });
+        Ok(OffsetFetchResponseTopics::default().with_partitions(partitions?))
+    }
 }
 
 /// Looks up committed offsets: of the partitions asked for, or of all that there are.
@@ -65,12 +79,12 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: OffsetFetchRequest,
 ) -> Reply {
-    let image = part.controller.image();
+    let (image, draft) = (part.controller.image(), Draft::new(ctx));
     if ctx.api_version >= BATCH {
         let groups = request.groups.into_iter();
         let mut repeats = Repeats::default();
         let groups = groups.map(|group| match repeats.admit(group.group_id.clone()) {
-            Ok(()) => fetch(part, ctx, &image, group, request.require_stable),
+            Ok(()) => fetch(part, ctx, &image, &draft, group, request.require_stable),
             Err(error) => refused_group(ctx, group, error),
         });
         let response = OffsetFetchResponse::default().with_groups(groups.collect());
@@ -93,7 +107,7 @@ pub(super) fn handle(
         topics,
         ..Default::default()
     };
-    let group = fetch(part, ctx, &image, group, request.require_stable);
+    let group = fetch(part, ctx, &image, &draft, group, request.require_stable);
     ctx.encode(&single_group(ctx, group, &asked)).into()
 }
 
@@ -153,6 +167,7 @@ fn fetch(
     part: &GroupsPart,
     ctx: &RequestContext,
     image: &ClusterImage,
+    draft: &Draft,
     group: OffsetFetchRequestGroup,
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
@@ -171,14 +186,17 @@ fn fetch(
         group.member_epoch,
         |committed, unstable| {
             let unstable = require_stable.then_some(unstable);
-            look(Offsets {
-                committed,
-                unstable,
+            draft.attempt(|| {
+                look(Offsets {
+                    committed,
+                    unstable,
+                    draft,
+                })
             })
         },
     );
     let response = OffsetFetchResponseGroup::default().with_group_id(group_id.into());
-    match looked_up {
+    match looked_up.flatten() {
         Ok(topics) => response.with_topics(topics),
         Err(error) => response.with_error_code(code(ctx, Some(error))),
     }
@@ -191,7 +209,7 @@ fn asked_partitions(
     image: &ClusterImage,
     offsets: Offsets<'_>,
     topics: Vec<OffsetFetchRequestTopics>,
-) -> Vec<OffsetFetchResponseTopics> {
+) -> Result<Vec<OffsetFetchResponseTopics>, ResponseError> {
     let (mut served, mut refused) = (Vec::with_capacity(topics.len()), Vec::new());
     let mut repeats = Repeats::default();
     for topic in topics {
@@ -208,7 +226,7 @@ fn asked_partitions(
         let (list, response) = match allowed {
             Ok(name) => (
                 &mut served,
-                some_partitions(ctx, image, offsets, name, indexes, &mut repeats),
+                some_partitions(ctx, image, offsets, name, indexes, &mut repeats)?,
             ),
             Err(error) => {
                 let partitions = indexes.iter().map(|partition| {
@@ -225,7 +243,7 @@ fn asked_partitions(
         );
     }
     served.append(&mut refused);
-    served
+    Ok(served)
 }
 
 fn some_partitions<'a>(
@@ -235,7 +253,7 @@ fn some_partitions<'a>(
     topic: &str,
     indexes: &[i32],
     repeats: &mut Repeats<(&'a str, i32)>,
-) -> OffsetFetchResponseTopics {
+) -> Result<OffsetFetchResponseTopics, ResponseError> {
     let stored = offsets.committed.and_then(|all| all.get_key_value(topic));
     let partitions = indexes.iter().map(|partition| {
         if let Some((topic, _)) = stored
@@ -247,7 +265,7 @@ fn some_partitions<'a>(
         let committed = committed.filter(|committed| is_current(image, topic, committed));
         offsets.response(ctx, topic, *partition, committed)
     });
-    OffsetFetchResponseTopics::default().with_partitions(partitions.collect())
+    offsets.topic(partitions)
 }
 
 /// Every partition with an offset that the client may know of; by topic id only those of topics that exist.
@@ -256,7 +274,7 @@ fn all_partitions(
     ctx: &RequestContext,
     image: &ClusterImage,
     offsets: Offsets<'_>,
-) -> Vec<OffsetFetchResponseTopics> {
+) -> Result<Vec<OffsetFetchResponseTopics>, ResponseError> {
     let by_id = ctx.api_version >= TOPIC_IDS;
     let topics = offsets
         .committed
@@ -270,15 +288,18 @@ fn all_partitions(
                 .map(|(partition, committed)| {
                     offsets.response(ctx, name, *partition, Some(committed))
                 });
-            let response = OffsetFetchResponseTopics::default().with_partitions(current.collect());
-            if by_id {
-                Some(response.with_topic_id(image.topic(name)?.id.0))
-            } else {
-                Some(response.with_name(TopicName(text(name))))
-            }
+            Some(match by_id {
+                true => {
+                    let id = image.topic(name)?.id.0;
+                    offsets.topic(current).map(|topic| topic.with_topic_id(id))
+                }
+                false => {
+                    (offsets.topic(current)).map(|topic| topic.with_name(TopicName(text(name))))
+                }
+            })
         });
     topics
-        .filter(|topic| !topic.partitions.is_empty())
+        .filter(|topic| !topic.as_ref().is_ok_and(|it| it.partitions.is_empty()))
         .collect()
 }
 

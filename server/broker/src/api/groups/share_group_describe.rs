@@ -2,7 +2,7 @@
 
 use highwater_authorizer::Resource;
 use highwater_groups::state::{ConsumerGroupDescription, ConsumerMemberDescription, Refusal};
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::messages::share_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
@@ -10,7 +10,7 @@ use kafka_protocol::messages::share_group_describe_response::{
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-use super::consumer_group_describe::require_described_topics;
+use super::consumer_group_describe::{NAME_BYTES, require_described_topics};
 use super::share_access::admit;
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
@@ -21,16 +21,16 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: ShareGroupDescribeRequest,
 ) -> Reply {
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let described = request.group_ids.into_iter().map(|group_id| {
         let admitted = admit(part, ctx, &group_id).and_then(|()| repeats.admit(group_id.0.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
-        let described = match found {
+        let described = match found.and_then(|group| describe(&draft, group)) {
             Ok(group) if request.include_authorized_operations => {
                 let operations = part.authorizer.operations(ctx, Resource::Group(&group_id));
-                describe(group).with_authorized_operations(operations)
+                group.with_authorized_operations(operations)
             }
-            Ok(group) => describe(group),
+            Ok(group) => group,
             Err(refusal) => DescribedGroup::default()
                 .with_error_code(code(ctx, Some(refusal.error)))
                 .with_error_message(refusal.message.map(error_message)),
@@ -53,13 +53,16 @@ fn find(
     Ok(group)
 }
 
-fn describe(group: ConsumerGroupDescription) -> DescribedGroup {
-    DescribedGroup::default()
+fn describe(draft: &Draft, group: ConsumerGroupDescription) -> Result<DescribedGroup, Refusal> {
+    let members = draft.collect_by(group.members.into_iter().map(member), |member| {
+        draft.encoded_bytes(member) + NAME_BYTES * member.subscribed_topic_names.len()
+    })?;
+    Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state.as_str()))
         .with_group_epoch(group.epoch)
         .with_assignment_epoch(group.assignment_epoch)
         .with_assignor_name(StrBytes::from_static_str(group.assignor))
-        .with_members(group.members.into_iter().map(member).collect())
+        .with_members(members))
 }
 
 fn member(member: ConsumerMemberDescription) -> Member {

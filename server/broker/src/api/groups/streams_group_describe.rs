@@ -8,12 +8,14 @@ use highwater_groups::state::{
     self, Refusal, StreamsGroupDescription, StreamsMemberDescription, TaskOffsets, Tasks,
     TasksByRole, by_subtopology,
 };
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_wire::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, Subtopology, TaskIds, TaskOffset,
     TopicInfo, Topology,
 };
-use highwater_wire::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
+use highwater_wire::messages::{
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, encoded_bytes,
+};
 use highwater_wire::{Repeats, Reply};
 
 use super::streams_group_heartbeat::admit;
@@ -29,12 +31,13 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: StreamsGroupDescribeRequest,
 ) -> Reply {
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let groups = request.group_ids.into_iter().map(|group_id| {
         let admitted = admit(part, ctx, &group_id).and_then(|()| repeats.admit(group_id.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
-        let mut described = match found {
-            Ok(group) => describe(&group),
+        let described = found.and_then(|group| draft.attempt(|| describe(ctx, &draft, &group)));
+        let mut described = match described {
+            Ok(described) => described,
             Err(refusal) => {
                 return DescribedGroup {
                     group_id,
@@ -81,19 +84,28 @@ fn find(
     Ok(group)
 }
 
-fn describe(group: &StreamsGroupDescription) -> DescribedGroup {
-    DescribedGroup {
+fn describe(
+    ctx: &RequestContext,
+    draft: &Draft,
+    group: &StreamsGroupDescription,
+) -> Result<DescribedGroup, Refusal> {
+    let parts = group.topology.iter().flat_map(|all| &all.subtopologies);
+    let parts = draft.collect_by(parts.map(subtopology), |it| {
+        encoded_bytes(it, ctx.api_version)
+    })?;
+    let members = group.members.iter().map(member);
+    Ok(DescribedGroup {
         group_state: text(group.state),
         group_epoch: group.epoch,
         assignment_epoch: group.assignment_epoch,
         topology: group.topology.as_ref().map(|topology| Topology {
             epoch: topology.epoch,
-            subtopologies: Some(topology.subtopologies.iter().map(subtopology).collect()),
+            subtopologies: Some(parts),
         }),
-        members: group.members.iter().map(member).collect(),
+        members: draft.collect_by(members, |it| encoded_bytes(it, ctx.api_version))?,
         assignor_name: Some(text(STICKY_ASSIGNOR)),
         ..DescribedGroup::default()
-    }
+    })
 }
 
 fn subtopology(part: &state::Subtopology) -> Subtopology {

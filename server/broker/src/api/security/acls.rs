@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use highwater_host::random;
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_replication::cluster::acls::{
     Acl, AclFilter, Operation, PatternType, Permission, ResourceType, create_acls, delete_acls,
 };
@@ -71,13 +71,15 @@ fn answer_here<R: Refusable>(
 /// Handles a DescribeAcls request.
 pub(super) fn describe(
     part: &ClusterPart,
-    _: &RequestContext,
+    ctx: &RequestContext,
     request: &DescribeAclsRequest,
 ) -> Result<DescribeAclsResponse, Refusal> {
     let filter = filter!(request);
     let image = part.controller.image();
     let mut by_pattern: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
+    let draft = Draft::of_list(ctx);
     for (_, acl) in image.acls().select(&filter) {
+        draft.add(acl.principal.len() + acl.host.len() + acl.resource_name.len())?;
         let description = AclDescription::default()
             .with_principal(text(&acl.principal))
             .with_host(text(&acl.host))

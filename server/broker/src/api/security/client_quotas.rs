@@ -1,6 +1,6 @@
 //! DescribeClientQuotas and AlterClientQuotas (KIP-546).
 
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_replication::cluster::quotas::{
     QuotaChange, QuotaEntity, QuotaFilter, QuotaValues, alter_client_quotas,
 };
@@ -19,7 +19,7 @@ use crate::node::ClusterPart;
 /// Handles a DescribeClientQuotas request.
 pub(super) fn describe(
     part: &ClusterPart,
-    _: &RequestContext,
+    ctx: &RequestContext,
     request: &DescribeClientQuotasRequest,
 ) -> Result<DescribeClientQuotasResponse, Refusal> {
     let components = request.components.iter();
@@ -29,8 +29,9 @@ pub(super) fn describe(
     let image = part.controller.image();
     let all = image.client_quotas().iter();
     let selected = all.filter(|(entity, _)| filter.matches(entity));
-    Ok(DescribeClientQuotasResponse::default()
-        .with_entries(Some(selected.map(description).collect())))
+    Ok(DescribeClientQuotasResponse::default().with_entries(Some(
+        Draft::of_list(ctx).collect(selected.map(description))?,
+    )))
 }
 
 fn description((entity, values): (&QuotaEntity, &QuotaValues)) -> described::EntryData {

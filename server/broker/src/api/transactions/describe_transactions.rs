@@ -1,9 +1,10 @@
 //! DescribeTransactions (key 65): the producer and the latest transaction of transactional ids.
 
 use highwater_authorizer::{Purpose, Resource};
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_transactions::TransactionMetadata;
 use highwater_wire::{Repeats, Reply};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use kafka_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ProducerId, TopicName,
@@ -18,14 +19,15 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: DescribeTransactionsRequest,
 ) -> Reply {
-    let mut repeats = Repeats::default();
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let states = request.transactional_ids.into_iter().map(|id| {
         let allowed = part.authorizer.check(ctx, Resource::TransactionalId(&id));
         let allowed = allowed.and_then(|()| repeats.admit(id.0.clone()));
-        let mut state = match allowed.and_then(|()| part.transactions.describe(&id)) {
-            Ok(metadata) => described(&metadata),
-            Err(error) => TransactionState::default().with_error_code(code(ctx, Some(error))),
-        };
+        let found = allowed.and_then(|()| part.transactions.describe(&id));
+        let mut state =
+            (found.and_then(|metadata| described(&draft, &metadata))).unwrap_or_else(|error| {
+                TransactionState::default().with_error_code(code(ctx, Some(error)))
+            });
         state.topics.retain(|each| {
             part.authorizer
                 .permits(ctx, Purpose::See, Resource::Topic(&each.topic))
@@ -37,7 +39,10 @@ pub(super) fn handle(
     ctx.encode(&response).into()
 }
 
-fn described(metadata: &TransactionMetadata) -> TransactionState {
+fn described(
+    draft: &Draft,
+    metadata: &TransactionMetadata,
+) -> Result<TransactionState, ResponseError> {
     let partitions = Vec::from_iter(&metadata.partitions);
     let topics = partitions
         .chunk_by(|a, b| a.topic == b.topic)
@@ -46,11 +51,11 @@ fn described(metadata: &TransactionMetadata) -> TransactionState {
                 .with_topic(TopicName(text(&of_topic[0].topic)))
                 .with_partitions(of_topic.iter().map(|each| each.partition).collect())
         });
-    TransactionState::default()
+    Ok(TransactionState::default()
         .with_transaction_state(StrBytes::from_static_str(metadata.state.as_str()))
         .with_transaction_timeout_ms(metadata.timeout_ms)
         .with_transaction_start_time_ms(metadata.start_ms)
         .with_producer_id(ProducerId(metadata.producer.id))
         .with_producer_epoch(metadata.producer.epoch)
-        .with_topics(topics.collect())
+        .with_topics(draft.collect(topics)?))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use highwater_authorizer::{Purpose, Resource};
 use highwater_host::clock::now_ms;
-use highwater_network::RequestContext;
+use highwater_network::{Draft, RequestContext};
 use highwater_transactions::TransactionState;
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
@@ -22,13 +22,16 @@ use crate::node::TransactionsPart;
 const TRANSIENT_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 /// The longest string that Apache Kafka reads.
 const MAX_PATTERN_BYTES: usize = i16::MAX as usize;
+/// What an entry counts besides its id.
+const LISTED_BYTES: usize = 56;
 
 pub(super) fn handle(
     part: &TransactionsPart,
     ctx: &RequestContext,
     request: ListTransactionsRequest,
 ) -> Reply {
-    let mut response = list(part, &request).unwrap_or_else(|error| {
+    let draft = Draft::of_list(ctx);
+    let mut response = list(part, &draft, &request).unwrap_or_else(|error| {
         ListTransactionsResponse::default().with_error_code(code(ctx, Some(error)))
     });
     response.transaction_states.retain(|listed| {
@@ -40,17 +43,22 @@ pub(super) fn handle(
 
 fn list(
     part: &TransactionsPart,
+    draft: &Draft,
     request: &ListTransactionsRequest,
 ) -> Result<ListTransactionsResponse, ResponseError> {
     let mut states = BTreeSet::from_iter(request.state_filters.iter().map(StrBytes::as_str));
     let producers = BTreeSet::from_iter(request.producer_id_filters.iter().map(|id| id.0));
     let (now_ms, min_age_ms) = (now_ms(), request.duration_filter);
-    let mut listed = Vec::new();
+    let (mut listed, mut room) = (Vec::new(), Ok(()));
     part.transactions.for_each(&mut |id, metadata| {
         if (states.is_empty() || states.contains(metadata.state.as_str()))
             && (producers.is_empty() || producers.contains(&metadata.producer.id))
             && (min_age_ms < 0 || now_ms.saturating_sub(metadata.start_ms) > min_age_ms)
         {
+            room = room.and_then(|()| draft.add(LISTED_BYTES + id.len()));
+            if room.is_err() {
+                return;
+            }
             listed.push(
                 Listed::default()
                     .with_transactional_id(TransactionalId(text(id)))
@@ -59,6 +67,7 @@ fn list(
             );
         }
     })?;
+    room?;
     let pattern = request.transactional_id_pattern.as_deref();
     if let Some(pattern) = pattern.filter(|pattern| !pattern.is_empty()) {
         let regex = whole_id(pattern).ok_or(ResponseError::InvalidRegularExpression)?;

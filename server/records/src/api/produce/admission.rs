@@ -56,7 +56,7 @@ pub(super) fn admit<'a>(
         // Every client retries this one, and idle producers are being forgotten meanwhile.
         return Err(Refusal {
             message: Some(format!(
-                "Produce is refused by {key}={limit}: there is no memory for another producer."
+                "Produce is refused by {key}: producers may hold {limit} bytes, and there are none for another."
             )),
             ..ResponseError::NotEnoughReplicas.into()
         });

@@ -138,16 +138,15 @@ impl Charge {
     }
 
     /// Counts so many bytes until the end of this operation, which is about to work something out in them. False if there
-    /// is no room. A [change](Growth::Change) that could do without a loan needs none while no other shard is at such work,
-    /// so it gets its turn however large the state is.
+    /// is no room. A [change](Growth::Change) needs none while no other shard is at such work, so it gets its turn however
+    /// large the state is.
     pub fn set_aside(&mut self, bytes: usize, growth: Growth) -> bool {
         let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
         else {
             return true;
         };
         let free = (budget.limit + budget.draw()).saturating_sub(budget.used.load(Relaxed));
-        let needs_loan = budget.loan.is_some() && bytes > budget.max_weight.max(budget.limit / 4);
-        let has_turn = |all| growth == Growth::Change && !needs_loan && all == self.working;
+        let has_turn = |all| growth == Growth::Change && all == self.working;
         let add = |all| (has_turn(all) || all + bytes <= free).then_some(all + bytes);
         let fits = budget.working.fetch_update(Relaxed, Relaxed, add).is_ok();
         self.working += if fits { bytes } else { 0 };
@@ -272,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loan_raises_each_threshold_and_work_that_needs_it_takes_no_turn() {
+    fn a_loan_raises_each_threshold() {
         let spare = Arc::new(AtomicUsize::new(60 * MIB));
         let loan = Box::new(Fixed(Arc::clone(&spare)));
         let budget = StateBudget::with_loan(64 * MIB, MIB, Some(loan));
@@ -280,10 +279,7 @@ mod tests {
         assert!(own.has_room(10 * MIB, Growth::New) && !own.has_room(11 * MIB, Growth::New));
         spare.store(45 * MIB, Relaxed);
         assert!(!own.has_room(1, Growth::New) && own.has_room(1, Growth::Addition));
-        assert!(!own.set_aside(20 * MIB, Growth::Change) && own.set_aside(19 * MIB, Growth::New));
-        own.is_due(0);
-        spare.store(0, Relaxed);
-        assert!(own.set_aside(16 * MIB, Growth::Change));
+        assert!(!own.set_aside(20 * MIB, Growth::New) && own.set_aside(19 * MIB, Growth::New));
     }
 
     #[test]

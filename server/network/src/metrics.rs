@@ -10,7 +10,7 @@ use highwater_wire::{API_KEYS, CloseReason};
 use kafka_protocol::messages::ApiKey;
 
 use crate::census::Census;
-use crate::memory::{Drafts, Shortage};
+use crate::memory::{Memory, Shortage};
 use crate::response_queue::RequestStamp;
 
 /// Error codes from -1 to 255 have a counter each.
@@ -77,7 +77,8 @@ pub struct NetworkMetrics {
     /// Requests that had to wait for memory.
     pub memory_waits: AtomicU64,
     pub(crate) shortages: [AtomicU64; Shortage::NAMES.len()],
-    pub(crate) drafts: std::sync::Arc<Drafts>,
+    /// That of the node's socket server, which handlers reach through here.
+    pub(crate) memory: OnceLock<std::sync::Arc<Memory>>,
 }
 
 impl Default for NetworkMetrics {
@@ -98,7 +99,7 @@ impl Default for NetworkMetrics {
             accept_pauses: AtomicU64::new(0),
             memory_waits: AtomicU64::new(0),
             shortages: Default::default(),
-            drafts: Default::default(),
+            memory: OnceLock::new(),
         }
     }
 }

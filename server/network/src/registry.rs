@@ -95,14 +95,12 @@ impl Shared {
         listeners: Vec<ListenerConfig>,
         metrics: Arc<NetworkMetrics>,
     ) -> Self {
+        let memory = Arc::new(Memory::new(memory_bytes, &config));
+        metrics.memory.get_or_init(|| Arc::clone(&memory));
         Shared {
             security: ArcSwap::default(),
             rates: Mutex::default(),
-            memory: Arc::new(Memory::new(
-                memory_bytes,
-                &config,
-                Arc::clone(&metrics.drafts),
-            )),
+            memory,
             max_silent: highwater_host::system::descriptor_limit() / 4,
             began: clock::now(),
             config: ArcSwap::from_pointee(config),

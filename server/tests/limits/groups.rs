@@ -97,13 +97,13 @@ fn a_classic_group_may_fill_one_batch_and_a_join_8_mib() {
     assert_eq!(errors, [UNKNOWN_SERVER_ERROR, 0]);
 }
 
-/// With 16 MiB a response may take 4 MiB, and each group takes 0.75 MiB of that.
+/// With 32 MiB responses may take 4 MiB, and each group takes 0.75 MiB of that.
 #[test]
 fn offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again() {
     use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     use offset_fetch_request::OffsetFetchRequestGroup;
 
-    let node = Node::within(16 * MIB, &[]).with_coordinators();
+    let node = Node::within(32 * MIB, &[]).with_coordinators();
     node.create_topic("t", 64, &[]);
     let mut client = node.connect();
     let offset =
@@ -137,7 +137,7 @@ fn offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again() {
         for group in refused {
             assert_eq!(
                 group.error_code,
-                ResponseError::CoordinatorNotAvailable.code()
+                ResponseError::CoordinatorLoadInProgress.code()
             );
             missing.push(group.group_id);
         }
@@ -153,15 +153,26 @@ fn a_classic_group_may_be_as_large_as_can_be_described() {
     let mut leader = node.connect();
     let leader_id = leader.call(&request, 3).member_id;
     let mut others = [(); 3].map(|()| node.connect());
-    others
-        .iter_mut()
-        .for_each(|other| _ = other.send(&request, 3));
+    others.iter_mut().for_each(|other| other.send(&request, 3));
     let describe = DescribeGroupsRequest::default().with_groups(vec![text("g").into()]);
     until(|| leader.call(&describe, 5).groups[0].members.len() == 4);
     let refused = node.connect().call(&request, 3);
     assert_eq!(
         refused.error_code,
         ResponseError::GroupMaxSizeReached.code()
+    );
+
+    // Many small protocols, and then a single one of their size.
+    let mut small = join("g", 50 * KIB);
+    small.protocols = vec![small.protocols[0].clone(); 20];
+    let mut swapping = node.connect();
+    small.member_id = swapping.call(&small, 4).member_id;
+    swapping.send(&small, 4);
+    until(|| leader.call(&describe, 5).groups[0].members.len() == 5);
+    let large = join("g", 990 * KIB).with_member_id(small.member_id);
+    assert_eq!(
+        node.connect().call(&large, 4).error_code,
+        refused.error_code
     );
 
     let joined = leader.call(&request.with_member_id(leader_id), 3);
@@ -171,8 +182,6 @@ fn a_classic_group_may_be_as_large_as_can_be_described() {
         .with_member_id(joined.member_id);
     assert_eq!(leader.call(&sync, 3).error_code, 0);
     let members = leader.call(&describe, 5).groups.remove(0).members;
-    assert_eq!(
-        Vec::from_iter(members.iter().map(|it| it.member_metadata.len())),
-        [1000 * KIB; 4]
-    );
+    let described = members.iter().map(|it| it.member_metadata.len());
+    assert_eq!(described.sum::<usize>(), 4050 * KIB);
 }

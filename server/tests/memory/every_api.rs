@@ -186,7 +186,7 @@ fn no_response_about_a_full_broker_takes_it_beyond_its_memory() {
     let fillers = [
         ("OffsetCommit", 8, 16),
         ("OffsetCommit", 8, 32_000),
-        ("JoinGroup", 3, 32_000),
+        ("JoinGroup", 3, 16),
         ("InitProducerId", 4, 32_000),
         ("ConsumerGroupHeartbeat", 1, 4096),
     ];

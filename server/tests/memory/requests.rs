@@ -214,7 +214,8 @@ impl Maker {
             }
             ("JoinGroup" | "OffsetCommit", "MemberId", _) => String::new(),
             (_, "MemberId", _) if api.starts_with("Share") => fresh(36),
-            (_, "ProtocolType", _) | ("JoinGroup", "Name", _) => "p".to_owned(),
+            (_, "ProtocolType", _) => "p".repeat(self.payload_bytes),
+            ("JoinGroup", "Name", _) => "p".to_owned(),
             ("AlterConfigs" | "IncrementalAlterConfigs", "Name", _) => {
                 "consumer.session.timeout.ms".to_owned()
             }

@@ -23,6 +23,7 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share_coordinator::ShareCoordinator;
 use highwater_transactions::TransactionCoordinator;
 
+use super::loan::UnlessReplicated;
 use super::wiring::group_coordinator;
 use crate::node::{
     Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag, TransactionsPart,
@@ -101,7 +102,7 @@ pub(super) fn components(
     let state_budget = StateBudget::with_loan(
         budget(Budget::COORDINATORS),
         current.network().max_weight(memory_bytes),
-        loan(Budget::COORDINATORS),
+        loan(Budget::COORDINATORS).map(|loan| Box::new(UnlessReplicated(loan, metadata())) as _),
     );
     groups.set_budget(&state_budget);
     transactions.set_budget(&state_budget);

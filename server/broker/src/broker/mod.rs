@@ -5,6 +5,7 @@ mod components;
 mod initial_topics;
 mod leadership_log;
 mod listeners;
+mod loan;
 mod membership;
 mod metadata_source;
 mod pages;

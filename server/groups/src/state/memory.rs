@@ -22,9 +22,10 @@ const GROUP_BYTES: usize = 8192;
 const TOPIC_BYTES: usize = 1536;
 const MEMBER_BYTES: usize = 1024;
 const OFFSET_BYTES: usize = 192;
-/// An offset's tombstone repeats the id of its group, and the tombstones of a whole shard may be made at once. So may a
-/// list of all groups.
+/// An offset's tombstone repeats the id of its group, and the tombstones of a whole shard may be made at once.
 const ID_COPIES: usize = 2;
+/// A list of all groups repeats the id and the protocol type of each.
+const LIST_COPIES: usize = 3;
 /// A part is also in the group's index, or is worked out into a form of that size.
 const PART_COPIES: usize = 3;
 /// How many refused heartbeats a shard remembers.
@@ -36,7 +37,7 @@ const MAX_REFUSED: usize = 1024;
 pub(super) type Refused = HashMap<u64, Option<(usize, Growth)>>;
 
 fn group_bytes(id: &str) -> usize {
-    GROUP_BYTES + (1 + ID_COPIES) * id.len()
+    GROUP_BYTES + (1 + LIST_COPIES) * id.len()
 }
 
 /// The most that a classic member adds to its group's hashes of subscribed topics, which are of one protocol.
@@ -78,7 +79,8 @@ impl Footprint for GroupShard {
         ];
         let tombstones = groups.values().map(|group| {
             let offsets = group.offsets.values().map(|partitions| partitions.len());
-            ID_COPIES * group.id.len() * (1 + offsets.sum::<usize>())
+            let listed = group.id.len() + group.protocol_type.as_deref().map_or(0, str::len);
+            ID_COPIES * group.id.len() * offsets.sum::<usize>() + LIST_COPIES * listed
         });
         // The end of a rebalance makes the hashes, and cannot be refused.
         let joining =
@@ -90,7 +92,7 @@ impl Footprint for GroupShard {
             .map(|part| part.heap_bytes())
             .chain(tombstones)
             .chain(joining.map(|member| hash_bytes(&member.protocols)))
-            .chain(listed.map(|id| ID_COPIES * id.len()))
+            .chain(listed.map(|id| LIST_COPIES * id.len()))
             .sum()
     }
 }
@@ -246,24 +248,28 @@ impl GroupShard {
         let group = self.groups.get(&request.group_id);
         let texts = [&*request.client_id, &request.new_member_id];
         let bytes = of(&request.protocols, texts);
-        let (bytes, growth) = match group.map(|group| group.members.get(&request.member_id)) {
+        let known_type = group.and_then(|group| group.protocol_type.as_deref());
+        let longer = (request.protocol_type.len()).saturating_sub(known_type.map_or(0, str::len));
+        let bytes = bytes + (1 + LIST_COPIES) * longer;
+        let member = group.map(|group| group.members.get(&request.member_id));
+        let (bytes, growth) = match member {
             Some(Some(member)) => (
                 bytes.saturating_sub(of(&member.protocols, texts)),
                 Growth::Change,
             ),
             Some(None) => (bytes, Growth::Addition),
-            None => (
-                bytes + group_bytes(&request.group_id) + request.protocol_type.len(),
-                Growth::New,
-            ),
+            None => (bytes + group_bytes(&request.group_id), Growth::New),
         };
         if let Some((group, weight)) = group.zip(self.charge.max_weight()) {
-            // A description of the group, and its record, take three times that. A response may take two weights.
+            // A description of the group, and its record, take three times that.
             let most = weight / 3 * 2;
             let others = (group.members.values()).filter(|it| it.id != request.member_id);
             let others = others.map(|it| listed_bytes(&it.protocols, [&it.client_id, &it.id]));
             let own = listed_bytes(&request.protocols, texts);
-            if bytes > 0
+            if own
+                > member
+                    .flatten()
+                    .map_or(0, |it| listed_bytes(&it.protocols, texts))
                 && self.charge.estimate() > most.saturating_sub(own)
                 && own + others.sum::<usize>() > most
             {

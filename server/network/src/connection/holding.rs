@@ -261,7 +261,8 @@ impl Connection {
                 .used
                 .load(Relaxed)
                 .saturating_sub(responses);
-            if of_others / if is_follower { 3 } else { 2 } > memory.responses.limit.load(Relaxed) {
+            let beyond = of_others.saturating_sub(memory.responses.limit.load(Relaxed));
+            if beyond / if is_follower { 2 } else { 1 } > memory.responses.size() {
                 return self.end_for(Shortage::Responses, "there is no memory for this response");
             }
         }

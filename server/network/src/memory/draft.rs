@@ -2,17 +2,18 @@
 //!
 //! The weight of a request does not bound them: a name takes a few bytes, and its description any number. So a handler
 //! counts each part as it adds it, and answers an entry that does not fit with an error. Clients ask again for such
-//! entries only, so a large answer comes in several responses.
+//! entries only, so a large answer comes in several responses. What cannot be divided may exceed the account, one
+//! response at a time.
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_config::Budget;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::Encodable;
 
+use super::Memory;
 use crate::{RequestContext, audit};
 
 /// A draft takes memory in steps of this size. The first is free, so an ordinary response is never refused.
@@ -20,55 +21,52 @@ const STEP_BYTES: usize = 256 * 1024;
 /// The bytes of a part are in its struct and in up to two buffers of the encoder.
 const COPIES: usize = 3;
 
-/// What the drafts of one node hold.
-#[derive(Debug, Default)]
-pub(crate) struct Drafts {
-    /// Zero for none.
-    pub(crate) limit: AtomicUsize,
-    used: AtomicUsize,
-}
-
-/// One response's part of that. Drop it once the response is encoded.
-#[derive(Debug)]
+/// One response's part of [`Memory::drafts`]. Drop it once the response is encoded.
 pub struct Draft {
-    all: Arc<Drafts>,
+    /// `None` for a request that has not come through a socket server.
+    memory: Option<Arc<Memory>>,
     api: (i16, i16),
+    is_whole: bool,
     bytes: Cell<usize>,
-    /// The most of those that count.
-    max_counted: usize,
+    /// Those that it had when the present entry began.
+    before_entry: Cell<usize>,
+    /// It has [`Memory::has_large_draft`], and nothing of the account.
+    is_large: Cell<bool>,
     has_warned: Cell<bool>,
 }
 
 impl Draft {
-    /// For the response to the request of `ctx`.
+    /// For a response whose entries clients ask for again if they are refused.
     pub fn new(ctx: &RequestContext) -> Self {
         Draft {
-            all: Arc::clone(&ctx.metrics.drafts),
+            memory: ctx.metrics.memory.get().cloned(),
             api: (ctx.api_key, ctx.api_version),
+            is_whole: false,
             bytes: Cell::new(0),
-            max_counted: usize::MAX,
+            before_entry: Cell::new(0),
+            is_large: Cell::new(false),
             has_warned: Cell::new(false),
         }
     }
 
-    /// For a list of all names, which cannot come in parts. The budget of that state has room for one such list, so it always
-    /// fits while no other large response is being made.
-    pub fn of_list(ctx: &RequestContext) -> Self {
+    /// For a response that is of use only as a whole, such as a list of all names. The budget of the state that it
+    /// describes must count one such response in.
+    pub fn whole(ctx: &RequestContext) -> Self {
         let mut draft = Self::new(ctx);
-        draft.max_counted = draft.all.limit.load(Relaxed);
+        draft.is_whole = true;
         draft
     }
 
     /// Counts a part that has so many bytes when it is encoded.
     ///
     /// # Errors
-    /// COORDINATOR_NOT_AVAILABLE, which clients retry, if there is no room for it.
+    /// COORDINATOR_LOAD_IN_PROGRESS, which clients retry at the same broker, if there is no room for it.
     pub fn add(&self, encoded_bytes: usize) -> Result<(), ResponseError> {
         let fits = self.resize(self.bytes.get() + COPIES * encoded_bytes);
         fits.then_some(()).ok_or_else(|| self.refuse())
     }
 
-    /// Counts and collects parts: all, or none.
+    /// Counts and collects parts.
     ///
     /// # Errors
     /// Those of [`add`](Self::add).
@@ -88,24 +86,17 @@ impl Draft {
         parts: impl Iterator<Item = T>,
         encoded_bytes: impl Fn(&T) -> usize,
     ) -> Result<Vec<T>, ResponseError> {
-        let before = self.bytes.get();
-        let counted = parts.map(|part| {
-            let added = self.add(size_of::<T>() / COPIES + encoded_bytes(&part));
-            // At once, or another draft would fail for memory that is just being freed.
-            added
+        let counted = |part: T| {
+            self.add(size_of::<T>() / COPIES + encoded_bytes(&part))
                 .map(|()| part)
-                .inspect_err(|_| _ = self.resize(before))
-        });
-        counted.collect()
+        };
+        parts.map(counted).collect()
     }
 
-    /// Makes one entry from several collections. If that fails, their memory is free for the next entry.
-    ///
-    /// # Errors
-    /// Those of `make`.
-    pub fn attempt<T, E>(&self, make: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
-        let before = self.bytes.get();
-        make().inspect_err(|_| _ = self.resize(before))
+    /// Begins an entry. If one of its parts is refused, the memory of the others is free again.
+    pub fn begin_entry(&self) -> &Self {
+        self.before_entry.set(self.bytes.get());
+        self
     }
 
     /// The size of a part in this response. One that cannot be encoded has none, and fails with the whole response.
@@ -115,35 +106,59 @@ impl Draft {
 
     /// False if there is no room for so many bytes.
     fn resize(&self, bytes: usize) -> bool {
-        let [old, new] = [self.bytes.get(), bytes]
-            .map(|bytes| bytes.min(self.max_counted) / STEP_BYTES * STEP_BYTES);
-        let Drafts { limit, used } = &*self.all;
-        let change = |used: usize| {
-            let (used, limit) = (used - old + new, limit.load(Relaxed));
-            (new < old || limit == 0 || used <= limit).then_some(used)
-        };
-        let fits = new == old || used.fetch_update(Relaxed, Relaxed, change).is_ok();
+        let [old, new] = [self.bytes.get(), bytes].map(|bytes| bytes / STEP_BYTES * STEP_BYTES);
+        let fits = new == old || (self.memory.as_ref()).is_none_or(|it| self.take(it, old, new));
         if fits {
             self.bytes.set(bytes);
         }
         fits
     }
 
+    /// Goes from `old` bytes of the memory to `new`.
+    fn take(&self, memory: &Memory, old: usize, new: usize) -> bool {
+        let (used, limit) = (&memory.drafts.used, memory.drafts.limit.load(Relaxed));
+        if !self.is_large.get() {
+            let change = |used| Some(used - old + new).filter(|used| new < old || *used <= limit);
+            if used.fetch_update(Relaxed, Relaxed, change).is_ok() {
+                return true;
+            }
+            // An unread response may be the last large one.
+            if !self.is_undivided()
+                || memory.responses.is_above(8)
+                || memory.has_large_draft.swap(true, Relaxed)
+            {
+                return false;
+            }
+            used.fetch_sub(old, Relaxed);
+            self.is_large.set(true);
+        }
+        new < old || self.is_undivided() && new <= memory.max_large_draft(self.is_whole)
+    }
+
+    fn is_undivided(&self) -> bool {
+        self.is_whole || self.before_entry.get() < STEP_BYTES
+    }
+
     fn refuse(&self) -> ResponseError {
+        let bytes = self.bytes.get();
+        self.resize(self.before_entry.get());
         if !self.has_warned.replace(true) {
             tracing::warn!(
                 api = audit::api_name(self.api.0),
-                limit = self.all.limit.load(Relaxed),
-                "no memory for a part of a response, which the client has to ask for again; {} raises the limit",
+                bytes,
+                "no memory for more of a response, so the client has to ask again; {} raises the limit",
                 Budget::REQUESTS.key
             );
         }
-        ResponseError::CoordinatorNotAvailable
+        ResponseError::CoordinatorLoadInProgress
     }
 }
 
 impl Drop for Draft {
     fn drop(&mut self) {
         self.resize(0);
+        if let Some(memory) = self.memory.as_ref().filter(|_| self.is_large.get()) {
+            memory.has_large_draft.store(false, Relaxed);
+        }
     }
 }

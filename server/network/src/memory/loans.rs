@@ -25,6 +25,10 @@ pub(super) struct Loans {
 }
 
 impl Memory {
+    pub(super) fn lent(&self) -> usize {
+        self.loans.bytes.load(Relaxed)
+    }
+
     /// Takes note that the borrower who has held `drawn` holds `bytes` now.
     pub(super) fn lend(&self, drawn: &AtomicUsize, bytes: usize) {
         if drawn.load(Relaxed) == bytes {
@@ -41,7 +45,7 @@ impl Memory {
         }
         // Each sixteenth of the memory that is lent takes an eighth from the drafts.
         let eighths = 8 - (lent / (self.bytes / 16).max(1)).min(5);
-        (self.drafts.limit).store(self.max_weight / 4 * eighths, Relaxed);
+        (self.drafts.limit).store(self.max_weight / 8 * eighths, Relaxed);
     }
 
     /// What the borrower who holds `drawn` may hold.
@@ -65,15 +69,10 @@ impl Memory {
 }
 
 /// The loan of state that lies outside of the socket server.
+#[derive(Debug)]
 pub(crate) struct Borrower {
     pub(crate) memory: Arc<Memory>,
     pub(crate) drawn: AtomicUsize,
-}
-
-impl std::fmt::Debug for Borrower {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Borrower").field(&self.drawn).finish()
-    }
 }
 
 impl Loan for Borrower {
@@ -83,8 +82,11 @@ impl Loan for Borrower {
     }
 
     fn draw(&self, bytes: usize) -> usize {
-        self.memory.lend(&self.drawn, bytes);
-        self.memory.free_for(&self.drawn)
+        let memory = &self.memory;
+        memory.lend(&self.drawn, bytes);
+        let left = memory.left_by_connections(memory.connections.load(Relaxed));
+        let of_others = memory.lent().saturating_sub(bytes);
+        (memory.free_for(&self.drawn)).min(left.saturating_sub(of_others))
     }
 }
 
@@ -108,11 +110,7 @@ mod tests {
 
     #[test]
     fn state_gets_what_requests_leave_free_and_requests_get_it_back() {
-        let memory = Arc::new(Memory::new(
-            256 * MIB,
-            &NetworkConfig::default(),
-            Arc::default(),
-        ));
+        let memory = Arc::new(Memory::new(256 * MIB, &NetworkConfig::default()));
         let [groups, producers] = [(); 2].map(|()| borrower(&memory));
         assert_eq!([groups.most(), groups.draw(30 * MIB)], [84 * MIB; 2]);
         assert_eq!((producers.draw(0), limits(&memory)), (54 * MIB, [22; 3]));
@@ -121,16 +119,26 @@ mod tests {
         // Stored state is loaded whatever it takes.
         groups.draw(200 * MIB);
         assert_eq!(limits(&memory), [4; 3]);
-        assert_eq!(memory.drafts.limit.load(Relaxed), 24 * MIB);
+        assert_eq!(memory.drafts.limit.load(Relaxed), 12 * MIB);
         groups.draw(0);
         assert_eq!(limits(&memory), [32; 3]);
+    }
+
+    #[test]
+    fn state_and_many_connections_leave_each_other_room_whichever_comes_first() {
+        let config = NetworkConfig::default();
+        let memory = Arc::new(Memory::new(256 * MIB, &config));
+        let groups = borrower(&memory);
+        assert!(!memory.on_connections(4096, &config));
+        assert_eq!(groups.draw(48 * MIB), 48 * MIB);
+        assert!(!memory.on_connections(4096, &config) && memory.on_connections(4097, &config));
     }
 
     #[test]
     fn a_budget_that_is_set_lends_nothing() {
         let mut config = NetworkConfig::default();
         config.queued_max_request_bytes = Some(64 * MIB);
-        let memory = Arc::new(Memory::new(256 * MIB, &config, Arc::default()));
+        let memory = Arc::new(Memory::new(256 * MIB, &config));
         memory.waiting.set(Some(100 * MIB));
         assert_eq!(borrower(&memory).draw(20 * MIB), 28 * MIB);
         assert_eq!(limits(&memory), [32, 100, 12]);
@@ -139,7 +147,7 @@ mod tests {
     #[test]
     fn connections_that_borrow_report_more_until_an_eighth_of_the_others_has_gone() {
         let mut config = NetworkConfig::default();
-        let memory = Memory::new(256 * MIB, &config, Arc::default());
+        let memory = Memory::new(256 * MIB, &config);
         assert_eq!(memory.borrowed_connections(&config), 12_288);
         let steps = [8192, 8193, 8000, 8193, 7168].map(|count| {
             let wakes_all = memory.on_connections(count, &config);

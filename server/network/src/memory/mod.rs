@@ -23,7 +23,6 @@ use highwater_config::settings::NetworkConfig;
 use highwater_wire::API_KEYS;
 
 pub use self::draft::Draft;
-pub(crate) use self::draft::Drafts;
 pub(crate) use self::loans::Borrower;
 use self::loans::Loans;
 pub(crate) use self::pool::{Grant, Pool, Reservation};
@@ -37,7 +36,7 @@ const BORROWED_CONNECTION_BYTES: usize = 7 * 1024;
 const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
 /// So much of each kind is not reported, so that ordinary requests touch nothing that all connections share.
 pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
-/// The same while connections borrow.
+/// The same for a [crowd](Memory::is_crowded).
 const CROWDED_UNREPORTED_BYTES: usize = 1024;
 
 /// Something that holds for a while after it was last said. Times are in ms since the server began.
@@ -86,6 +85,11 @@ impl Account {
         }
     }
 
+    /// Its limit if nothing is lent.
+    pub(crate) fn size(&self) -> usize {
+        (self.lending_bytes.load(Relaxed)).max(self.limit.load(Relaxed))
+    }
+
     /// Whether more than so many eighths of it are used.
     #[inline]
     pub(crate) fn is_above(&self, eighths: usize) -> bool {
@@ -130,21 +134,29 @@ pub(crate) struct Memory {
     pub(crate) responses: Account,
     /// By api key: a client is reading such a response, so waiting for its memory is of use.
     being_read: Box<[Mark]>,
-    /// Their limit is twice `max_weight`, and less while much is lent.
-    drafts: Arc<Drafts>,
+    /// Responses that describe state, while they are [made](Draft).
+    drafts: Account,
+    /// One of them exceeds that account.
+    has_large_draft: AtomicBool,
     loans: Loans,
-    /// What the connections have borrowed.
+    connections: AtomicUsize,
+    /// What they have borrowed.
     of_connections: AtomicUsize,
-    /// There are more connections than the memory has room for without a loan, or there were until lately.
+    /// What is lent leaves too little for the connections' unreported bytes, or did until lately.
     is_crowded: AtomicBool,
+}
+
+impl std::fmt::Debug for Memory {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Memory({})", self.bytes)
+    }
 }
 
 impl Memory {
     /// The shares of a process that may use `bytes`.
-    pub(crate) fn new(bytes: usize, config: &NetworkConfig, drafts: Arc<Drafts>) -> Self {
+    pub(crate) fn new(bytes: usize, config: &NetworkConfig) -> Self {
         let queued = (config.queued_max_request_bytes).unwrap_or(Budget::REQUESTS.within(bytes));
         let max_weight = config.max_weight(bytes);
-        drafts.limit.store(max_weight.saturating_mul(2), Relaxed);
         let received = Account::of_default(queued / 2);
         received.set(config.queued_max_request_bytes.map(|given| given / 2));
         Memory {
@@ -156,8 +168,10 @@ impl Memory {
             waiting: Account::of_default(Budget::WAITING.within(bytes)),
             responses: Account::of_default(Budget::RESPONSES.within(bytes)),
             being_read: (0..API_KEYS).map(|_| Mark::default()).collect(),
-            drafts,
+            drafts: Account::of_default(max_weight),
+            has_large_draft: false.into(),
             loans: Loans::default(),
+            connections: 0.into(),
             of_connections: 0.into(),
             is_crowded: false.into(),
         }
@@ -205,11 +219,28 @@ impl Memory {
         let beyond =
             count.saturating_sub(own) * usize::from(config.max_connections >= i32::MAX as usize);
         self.lend(&self.of_connections, beyond * BORROWED_CONNECTION_BYTES);
+        self.connections.store(count, Relaxed);
         let was_crowded = self.is_crowded.load(Relaxed);
         // A number that hovers at the limit must not wake all connections again and again.
-        let is_crowded = beyond > 0 || was_crowded && count > own / 8 * 7;
+        let count = count + usize::from(was_crowded) * count / 7;
+        let is_crowded =
+            self.lent() > self.left_by_connections(count) || was_crowded && count > own;
         self.is_crowded.store(is_crowded, Relaxed);
         is_crowded && !was_crowded
+    }
+
+    /// The most that may be lent beside so many connections that do not report all they hold.
+    fn left_by_connections(&self, count: usize) -> usize {
+        self.bytes.saturating_sub(count * CONNECTION_BYTES) / 8 * 3
+    }
+
+    /// The most that a draft may take which cannot be divided. For a whole one, the state has left room.
+    fn max_large_draft(&self, is_whole: bool) -> usize {
+        let most = match is_whole {
+            true => self.bytes / 2,
+            false => (self.bytes / 8 * 3).saturating_sub(self.lent() / 2),
+        };
+        most.max(self.drafts.limit.load(Relaxed).saturating_mul(3))
     }
 
     /// How much of each kind a connection may hold without reporting it.
@@ -230,7 +261,7 @@ mod tests {
     fn defaults_follow_the_memory_and_settings_do_not() {
         let mut config = NetworkConfig::default();
         let limits = |bytes, config: &NetworkConfig| {
-            let memory = Memory::new(bytes, config, Arc::default());
+            let memory = Memory::new(bytes, config);
             let logins = [true, false].map(|has_tls| memory.max_logins(config, has_tls));
             (memory.max_weight, logins, memory.max_connections(config))
         };

@@ -20,13 +20,13 @@ pub fn handle(
     ctx: &RequestContext,
     request: DescribeProducersRequest,
 ) -> Reply {
-    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
+    let (mut repeats, draft) = (Repeats::default(), Draft::whole(ctx));
     let topics = request.topics.into_iter().map(|topic| {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partition_indexes.iter().map(|index| {
             let answer = PartitionResponse::default().with_partition_index(*index);
             let allowed = allowed.and_then(|()| repeats.admit((topic.name.0.clone(), *index)));
-            match allowed.and_then(|()| producers(part, &draft, &topic.name, *index)) {
+            match allowed.and_then(|()| producers(part, draft.begin_entry(), &topic.name, *index)) {
                 Ok(producers) => answer.with_active_producers(producers),
                 Err(error) => {
                     ctx.count_error(error);

@@ -23,7 +23,7 @@ use crate::records::TransactionRecord;
 const ENTRY_BYTES: usize = 1536;
 const PARTITION_BYTES: usize = 320;
 /// A list of all transactions repeats their ids.
-const ID_COPIES: usize = 2;
+const ID_COPIES: usize = 3;
 
 pub(crate) struct TransactionShard {
     config: TransactionConfig,

@@ -31,6 +31,8 @@ const UNKNOWN_TYPE: i8 = 0;
 /// The source of a value that was set on the group itself.
 const GROUP_CONFIG_SOURCE: i8 = 8;
 
+const SHORT_VALUE_BYTES: usize = 256;
+
 /// The keys of one resource, or why it is not described.
 type Entries = Result<Vec<DescribeConfigsResourceResult>, Refusal>;
 
@@ -63,7 +65,7 @@ pub(super) fn handle(
         with_synonyms: request.include_synonyms,
         with_documentation: request.include_documentation,
     };
-    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
+    let (mut repeats, draft) = (Repeats::default(), Draft::whole(ctx));
     respond(ctx, &request, |resource| {
         let guard = guarding(resource.resource_type, &resource.resource_name);
         part.authorizer.check(ctx, guard).map_err(Refusal::denial)?;
@@ -75,11 +77,14 @@ pub(super) fn handle(
         let admitted = repeats.admit((resource.resource_type, id.ok_or(name)));
         admitted.map_err(|_| invalid("The request names this resource more than twice."))?;
         let entries = view.describe(resource)?;
-        // The request's weight covers the entries, but not the length of their values.
+        // The request's weight covers the entries, but not values of any length.
         let synonyms = entries.iter().flat_map(|entry| &entry.synonyms);
         let values = (entries.iter().map(|it| &it.value)).chain(synonyms.map(|it| &it.value));
-        let bytes = values.flatten().map(|value| value.len()).sum::<usize>();
-        draft.add(bytes)?;
+        let bytes = values
+            .flatten()
+            .map(|value| value.len().saturating_sub(SHORT_VALUE_BYTES))
+            .sum::<usize>();
+        draft.begin_entry().add(bytes)?;
         Ok(entries)
     })
 }

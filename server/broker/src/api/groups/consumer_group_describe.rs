@@ -40,7 +40,7 @@ pub(super) fn handle(
         } else {
             Err(ResponseError::UnsupportedVersion.into())
         };
-        let described = match found.and_then(|group| describe(ctx, &draft, group)) {
+        let described = match found.and_then(|group| describe(ctx, draft.begin_entry(), group)) {
             Ok(group) if request.include_authorized_operations => {
                 let operations = part.authorizer.operations(ctx, Resource::Group(&group_id));
                 group.with_authorized_operations(operations)

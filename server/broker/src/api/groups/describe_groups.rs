@@ -34,8 +34,11 @@ pub(super) fn handle(
         let allowed = part.authorizer.check(ctx, resource);
         let allowed = allowed.and_then(|()| repeats.admit(group_id.0.clone()));
         let found = allowed.and_then(|()| part.groups.describe(&group_id));
-        let described =
-            found.and_then(|group| group.map(|group| describe(&draft, group)).transpose());
+        let described = found.and_then(|group| {
+            group
+                .map(|group| describe(draft.begin_entry(), group))
+                .transpose()
+        });
         let mut described = match described {
             Ok(Some(described)) => described,
             Ok(None) => unknown(&part.groups, ctx, &group_id),

@@ -48,7 +48,10 @@ pub(super) fn handle(
             .and_then(|()| part.groups.initialized_share_partitions(&asked.group_id))
             .and_then(|known| {
                 let unnamed = usize::from(asked.topics.is_none()) * known.len();
-                draft.add(unnamed * LOOK_UP_BYTES).map(|()| known)
+                draft
+                    .begin_entry()
+                    .add(unnamed * LOOK_UP_BYTES)
+                    .map(|()| known)
             });
         let (error_code, error_message) =
             code_and_message(ctx, initialized.as_ref().err().map(|error| (*error).into()));

@@ -186,12 +186,10 @@ fn fetch(
         group.member_epoch,
         |committed, unstable| {
             let unstable = require_stable.then_some(unstable);
-            draft.attempt(|| {
-                look(Offsets {
-                    committed,
-                    unstable,
-                    draft,
-                })
+            look(Offsets {
+                committed,
+                unstable,
+                draft: draft.begin_entry(),
             })
         },
     );

@@ -25,7 +25,7 @@ pub(super) fn handle(
     let described = request.group_ids.into_iter().map(|group_id| {
         let admitted = admit(part, ctx, &group_id).and_then(|()| repeats.admit(group_id.0.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
-        let described = match found.and_then(|group| describe(&draft, group)) {
+        let described = match found.and_then(|group| describe(draft.begin_entry(), group)) {
             Ok(group) if request.include_authorized_operations => {
                 let operations = part.authorizer.operations(ctx, Resource::Group(&group_id));
                 group.with_authorized_operations(operations)

@@ -35,7 +35,7 @@ pub(super) fn handle(
     let groups = request.group_ids.into_iter().map(|group_id| {
         let admitted = admit(part, ctx, &group_id).and_then(|()| repeats.admit(group_id.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
-        let described = found.and_then(|group| draft.attempt(|| describe(ctx, &draft, &group)));
+        let described = found.and_then(|group| describe(ctx, draft.begin_entry(), &group));
         let mut described = match described {
             Ok(described) => described,
             Err(refusal) => {

@@ -77,7 +77,7 @@ pub(super) fn describe(
     let filter = filter!(request);
     let image = part.controller.image();
     let mut by_pattern: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
-    let draft = Draft::of_list(ctx);
+    let draft = Draft::whole(ctx);
     for (_, acl) in image.acls().select(&filter) {
         draft.add(acl.principal.len() + acl.host.len() + acl.resource_name.len())?;
         let description = AclDescription::default()

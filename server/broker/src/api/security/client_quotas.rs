@@ -29,9 +29,8 @@ pub(super) fn describe(
     let image = part.controller.image();
     let all = image.client_quotas().iter();
     let selected = all.filter(|(entity, _)| filter.matches(entity));
-    Ok(DescribeClientQuotasResponse::default().with_entries(Some(
-        Draft::of_list(ctx).collect(selected.map(description))?,
-    )))
+    Ok(DescribeClientQuotasResponse::default()
+        .with_entries(Some(Draft::whole(ctx).collect(selected.map(description))?)))
 }
 
 fn description((entity, values): (&QuotaEntity, &QuotaValues)) -> described::EntryData {

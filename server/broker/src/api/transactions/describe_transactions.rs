@@ -24,8 +24,8 @@ pub(super) fn handle(
         let allowed = part.authorizer.check(ctx, Resource::TransactionalId(&id));
         let allowed = allowed.and_then(|()| repeats.admit(id.0.clone()));
         let found = allowed.and_then(|()| part.transactions.describe(&id));
-        let mut state =
-            (found.and_then(|metadata| described(&draft, &metadata))).unwrap_or_else(|error| {
+        let mut state = (found.and_then(|metadata| described(draft.begin_entry(), &metadata)))
+            .unwrap_or_else(|error| {
                 TransactionState::default().with_error_code(code(ctx, Some(error)))
             });
         state.topics.retain(|each| {

@@ -94,7 +94,7 @@ impl Charge {
             let eighths = match growth {
                 // A broker that has taken over another's groups may be above the limit.
                 Growth::Change if bytes <= budget.limit / 256 => 12,
-                Growth::Change if bytes <= budget.limit / 16 => 8,
+                Growth::Change if Some(bytes.saturating_mul(4)) <= self.max_working_bytes() => 8,
                 Growth::Addition if bytes <= budget.limit / 256 => 6,
                 _ => 5,
             };
@@ -277,6 +277,7 @@ mod tests {
         let budget = StateBudget::with_loan(64 * MIB, MIB, Some(loan));
         let mut own = charge_of(&budget, 90 * MIB);
         assert!(own.has_room(10 * MIB, Growth::New) && !own.has_room(11 * MIB, Growth::New));
+        assert!(own.has_room(14 * MIB, Growth::Change) && !own.has_room(15 * MIB, Growth::Change));
         spare.store(45 * MIB, Relaxed);
         assert!(!own.has_room(1, Growth::New) && own.has_room(1, Growth::Addition));
         assert!(!own.set_aside(20 * MIB, Growth::New) && own.set_aside(19 * MIB, Growth::New));

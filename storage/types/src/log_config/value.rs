@@ -1,5 +1,6 @@
 //! Typed values of configuration keys.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// The type of a key, as DescribeConfigs reports it.
@@ -66,12 +67,12 @@ impl ConfigValue {
             },
             ConfigType::List if trimmed.is_empty() => Ok(Self::List(Vec::new())),
             ConfigType::List => {
-                let mut items: Vec<String> = Vec::new();
+                let (mut items, mut known) = (Vec::new(), BTreeSet::new());
                 for item in trimmed.split(',').map(str::trim) {
                     if item.is_empty() {
                         return Err("values must not be empty".to_owned());
                     }
-                    if !items.iter().any(|known| known == item) {
+                    if known.insert(item) {
                         items.push(item.to_owned());
                     }
                 }

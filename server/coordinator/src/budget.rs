@@ -23,6 +23,8 @@ pub struct StateBudget {
     limit: usize,
     max_weight: usize,
     loan: Option<Box<dyn Loan>>,
+    /// What the state has used of the loan. That is not taken back, or those at work would lose their reserve.
+    borrowed: AtomicUsize,
     used: AtomicUsize,
     /// What the shards have [set aside](Charge::set_aside).
     working: AtomicUsize,
@@ -43,6 +45,7 @@ impl StateBudget {
             limit,
             max_weight,
             loan,
+            borrowed: AtomicUsize::new(0),
             used,
             working,
             has_warned,
@@ -57,7 +60,10 @@ impl StateBudget {
     /// Tells the lender what is held beyond the part for [new](Growth::New) names, and returns what can be borrowed now.
     fn draw(&self) -> usize {
         let beyond = self.used.load(Relaxed).saturating_sub(self.limit / 8 * 5);
-        self.loan.as_ref().map_or(0, |loan| loan.draw(beyond))
+        let offered = self.loan.as_ref().map_or(0, |loan| loan.draw(beyond));
+        let allowed = offered.max(self.borrowed.load(Relaxed));
+        self.borrowed.store(allowed.min(beyond), Relaxed);
+        allowed
     }
 }
 
@@ -271,16 +277,21 @@ mod tests {
     }
 
     #[test]
-    fn a_loan_raises_each_threshold() {
+    fn a_loan_raises_each_threshold_and_what_is_used_of_it_is_not_taken_back() {
         let spare = Arc::new(AtomicUsize::new(60 * MIB));
         let loan = Box::new(Fixed(Arc::clone(&spare)));
         let budget = StateBudget::with_loan(64 * MIB, MIB, Some(loan));
         let mut own = charge_of(&budget, 90 * MIB);
         assert!(own.has_room(10 * MIB, Growth::New) && !own.has_room(11 * MIB, Growth::New));
         assert!(own.has_room(14 * MIB, Growth::Change) && !own.has_room(15 * MIB, Growth::Change));
-        spare.store(45 * MIB, Relaxed);
+        spare.store(0, Relaxed);
         assert!(!own.has_room(1, Growth::New) && own.has_room(1, Growth::Addition));
-        assert!(!own.set_aside(20 * MIB, Growth::New) && own.set_aside(19 * MIB, Growth::New));
+        assert!(!own.set_aside(25 * MIB, Growth::New) && own.set_aside(24 * MIB, Growth::New));
+        // Additions get their eighth once, and not again with each measuring.
+        own.set(98 * MIB);
+        assert!(!own.has_room(1, Growth::Addition) && own.has_room(1, Growth::Change));
+        own.set(MIB);
+        assert!(!own.has_room(40 * MIB, Growth::New));
     }
 
     #[test]

@@ -194,7 +194,7 @@ fn no_response_about_a_full_broker_takes_it_beyond_its_memory() {
         let node = Node::within(MEMORY);
         let entry = readers.iter().find(|entry| entry.name == name).unwrap();
         let api = Api::of(entry.key).unwrap();
-        let inner = if name_bytes == 16 {
+        let inner = if (name, name_bytes) == ("OffsetCommit", 16) {
             PARTITIONS as usize
         } else {
             1

@@ -21,7 +21,12 @@ fn allowed(bytes: usize, image: &ClusterImage) -> usize {
         SHARE_GROUP_STATE_TOPIC,
     ];
     let mut topics = names.into_iter().filter_map(|name| image.topic(name));
-    match topics.any(|topic| topic.partitions.iter().any(|it| it.replicas.len() > 1)) {
+    match topics.any(|topic| {
+        topic
+            .partitions
+            .iter()
+            .any(|it| it.replicas.len() > 1 + it.adding_replicas.len())
+    }) {
         true => 0,
         false => bytes,
     }
@@ -35,7 +40,8 @@ impl std::fmt::Debug for UnlessReplicated {
 
 impl Loan for UnlessReplicated {
     fn most(&self) -> usize {
-        allowed(self.0.most(), &self.1.image())
+        // A Streams group's limit follows this, and must not fall below the tasks that it has.
+        self.0.most()
     }
 
     fn draw(&self, bytes: usize) -> usize {

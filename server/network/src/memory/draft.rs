@@ -27,6 +27,7 @@ pub struct Draft {
     memory: Option<Arc<Memory>>,
     api: (i16, i16),
     is_whole: bool,
+    is_list: bool,
     bytes: Cell<usize>,
     /// Those that it had when the present entry began.
     before_entry: Cell<usize>,
@@ -42,6 +43,7 @@ impl Draft {
             memory: ctx.metrics.memory.get().cloned(),
             api: (ctx.api_key, ctx.api_version),
             is_whole: false,
+            is_list: false,
             bytes: Cell::new(0),
             before_entry: Cell::new(0),
             is_large: Cell::new(false),
@@ -49,11 +51,17 @@ impl Draft {
         }
     }
 
-    /// For a response that is of use only as a whole, such as a list of all names. The budget of the state that it
-    /// describes must count one such response in.
+    /// For a response that is of use only as a whole.
     pub fn whole(ctx: &RequestContext) -> Self {
         let mut draft = Self::new(ctx);
         draft.is_whole = true;
+        draft
+    }
+
+    /// For a list of all groups or transactions. Their budget counts one such list in, so it may be larger than others.
+    pub fn of_list(ctx: &RequestContext) -> Self {
+        let mut draft = Self::whole(ctx);
+        draft.is_list = true;
         draft
     }
 
@@ -124,7 +132,7 @@ impl Draft {
             }
             // An unread response may be the last large one.
             if !self.is_undivided()
-                || memory.responses.is_above(8)
+                || memory.responses.used.load(Relaxed) > memory.responses.size()
                 || memory.has_large_draft.swap(true, Relaxed)
             {
                 return false;
@@ -132,7 +140,7 @@ impl Draft {
             used.fetch_sub(old, Relaxed);
             self.is_large.set(true);
         }
-        new < old || self.is_undivided() && new <= memory.max_large_draft(self.is_whole)
+        new < old || self.is_undivided() && new <= memory.max_large_draft(self.is_list)
     }
 
     fn is_undivided(&self) -> bool {

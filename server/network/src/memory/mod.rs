@@ -234,9 +234,9 @@ impl Memory {
         self.bytes.saturating_sub(count * CONNECTION_BYTES) / 8 * 3
     }
 
-    /// The most that a draft may take which cannot be divided. For a whole one, the state has left room.
-    fn max_large_draft(&self, is_whole: bool) -> usize {
-        let most = match is_whole {
+    /// The most that a draft may take which cannot be divided. For a list, the state has left room.
+    fn max_large_draft(&self, is_list: bool) -> usize {
+        let most = match is_list {
             true => self.bytes / 2,
             false => (self.bytes / 8 * 3).saturating_sub(self.lent() / 2),
         };

@@ -24,6 +24,7 @@ pub(super) struct StopSignal {
     pub(super) waker: AtomicWaker,
     pub(super) listener: Arc<Listener>,
     pub(super) is_to_end: AtomicBool,
+    was_nudged: AtomicBool,
     /// Set, under the lock of the open connections, if it is to end at once.
     pub(super) cut: OnceLock<CloseReason>,
     /// Why its client may no longer be served.
@@ -42,6 +43,7 @@ impl StopSignal {
             waker: AtomicWaker::new(),
             listener: Arc::clone(listener),
             is_to_end: AtomicBool::new(false),
+            was_nudged: AtomicBool::new(false),
             cut: OnceLock::new(),
             revoked: OnceLock::new(),
             admission: Mutex::default(),
@@ -58,12 +60,10 @@ impl StopSignal {
         self.waker.wake();
     }
 
-    /// Has its task run once, and leaves that [registered](OpenConnection::register).
+    /// Has its task run once.
     pub(super) fn nudge(&self) {
-        if let Some(waker) = self.waker.take() {
-            self.waker.register(&waker);
-            waker.wake();
-        }
+        self.was_nudged.store(true, Ordering::Release);
+        self.waker.wake();
     }
 
     /// Has the connection end at once. The first reason stays.
@@ -181,7 +181,8 @@ impl OpenConnection {
     /// Registers the task that is woken when the server stops, and again when it aborts. A task keeps its waker for
     /// life, but being woken takes it out of the register.
     pub(crate) fn register(&mut self, waker: &Waker) {
-        if !self.registered || self.is_stopping() {
+        if !self.registered || self.is_stopping() || self.signal.was_nudged.load(Ordering::Acquire)
+        {
             self.signal.waker.register(waker);
             self.registered = true;
         }

@@ -65,7 +65,7 @@ pub(super) fn handle(
         with_synonyms: request.include_synonyms,
         with_documentation: request.include_documentation,
     };
-    let (mut repeats, draft) = (Repeats::default(), Draft::whole(ctx));
+    let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     respond(ctx, &request, |resource| {
         let guard = guarding(resource.resource_type, &resource.resource_name);
         part.authorizer.check(ctx, guard).map_err(Refusal::denial)?;

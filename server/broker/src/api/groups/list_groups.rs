@@ -30,7 +30,7 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: ListGroup
     let passes = |filter: &BTreeSet<String>, value: &str| {
         filter.is_empty() || filter.contains(&value.to_ascii_lowercase())
     };
-    let draft = Draft::whole(ctx);
+    let draft = Draft::of_list(ctx);
     let listed = part.groups.list().and_then(|groups| {
         let groups = groups
             .into_iter()

@@ -61,6 +61,7 @@ mod tests {
             let (name, topic_id) = (name.to_owned(), uuid::Uuid::from_u128(7));
             let partition = PartitionRecord {
                 topic_id,
+                partition_id: 0,
                 replicas: replicas.to_vec(),
                 isr: replicas.to_vec(),
                 ..PartitionRecord::default()

@@ -136,8 +136,10 @@ mod tests {
 
     #[test]
     fn a_budget_that_is_set_lends_nothing() {
-        let mut config = NetworkConfig::default();
-        config.queued_max_request_bytes = Some(64 * MIB);
+        let config = NetworkConfig {
+            queued_max_request_bytes: Some(64 * MIB),
+            ..NetworkConfig::default()
+        };
         let memory = Arc::new(Memory::new(256 * MIB, &config));
         memory.waiting.set(Some(100 * MIB));
         assert_eq!(borrower(&memory).draw(20 * MIB), 28 * MIB);

@@ -21,7 +21,7 @@ const STEP_BYTES: usize = 256 * 1024;
 /// The bytes of a part are in its struct and in up to two buffers of the encoder.
 const COPIES: usize = 3;
 
-/// One response's part of [`Memory::drafts`]. Drop it once the response is encoded.
+/// The memory of one such response. Drop it once the response is encoded.
 pub struct Draft {
     /// `None` for a request that has not come through a socket server.
     memory: Option<Arc<Memory>>,

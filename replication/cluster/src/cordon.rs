@@ -12,11 +12,6 @@ pub fn is_cordoned(broker: &BrokerRegistration) -> bool {
     !broker.log_dirs.is_empty() && broker.log_dirs.iter().all(|id| cordoned.contains(id))
 }
 
-/// Whether new partitions are placed on the broker, if need be while it is fenced.
-pub(super) fn takes_replicas(broker: &BrokerRegistration) -> bool {
-    !broker.in_controlled_shutdown && !is_cordoned(broker)
-}
-
 /// The record that notes which directories the broker `id` has cordoned; `None` if the metadata say so already.
 /// Directories that it has not registered do not count.
 pub fn cordon_record(

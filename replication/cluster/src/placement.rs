@@ -6,7 +6,7 @@ use fastrand::Rng;
 use highwater_types::BrokerId;
 use uuid::Uuid;
 
-use super::cordon::{is_cordoned, takes_replicas};
+use super::cordon::is_cordoned;
 use super::directories::UNASSIGNED_DIRECTORY;
 use super::error::ClusterError;
 use super::image::{ClusterImage, PartitionImage};
@@ -87,10 +87,10 @@ pub(super) fn place(
     };
     let usable = || {
         let brokers = image.brokers().values();
-        brokers.filter(|broker| takes_replicas(broker))
+        brokers.filter(|broker| !is_cordoned(broker))
     };
     let voting = || usable().filter(|broker| !observers.contains(&broker.id));
-    if voting().all(|broker| broker.fenced) {
+    if !voting().any(|broker| broker.is_active()) {
         return refuse(
             "All brokers are currently fenced, or have all their log directories cordoned."
                 .to_owned(),
@@ -113,10 +113,13 @@ pub(super) fn place(
     for partition in request.existing {
         of_topic.add(partition.staying_replicas());
     }
-    let candidates = Vec::from_iter(voting().map(|broker| Candidate {
+    // A broker that is stopping or has stopped is expected back, so it takes replicas when the others are too few.
+    let has_enough = voting().filter(|it| !it.in_controlled_shutdown).count() >= voters;
+    let chosen = voting().filter(|broker| !(has_enough && broker.in_controlled_shutdown));
+    let candidates = Vec::from_iter(chosen.map(|broker| Candidate {
         id: broker.id,
         rack: broker.rack.as_deref(),
-        is_fenced: broker.fenced,
+        is_fenced: !broker.is_active(),
         topic: of_topic.of(broker.id),
         total: placer.loads.of(broker.id),
     }));

@@ -100,13 +100,18 @@ fn another_rack_counts_for_more_than_that_its_only_broker_is_fenced() {
 }
 
 #[test]
-fn a_broker_that_is_stopping_gets_nothing() {
-    let image = cluster(&[(1, ""), (2, ""), (3, "")]);
+fn a_broker_that_is_stopping_or_has_stopped_gets_only_replicas_that_no_other_can_take() {
+    let image = cluster(&[(1, "a"), (2, "a"), (3, "b")]);
     let stopping =
         super::super::broker_changes::begin_controlled_shutdown(&image, &RULES, BrokerId(3));
     let image = apply(&image, &stopping.expect("registered"));
-    for replicas in placed(&image, 6, 2) {
-        assert!(!replicas.contains(&3), "{replicas:?}");
+    for image in [fence(&image, 3), image] {
+        for replicas in placed(&image, 6, 2) {
+            assert!(!replicas.contains(&3), "{replicas:?}");
+        }
+        for replicas in placed(&image, 6, 3) {
+            assert_eq!(replicas[2], 3, "{replicas:?}");
+        }
     }
 }
 

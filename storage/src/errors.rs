@@ -170,7 +170,7 @@ pub enum AppendError {
         record_errors: Vec<RecordError>,
     },
     /// MESSAGE_TOO_LARGE: the stored batch would exceed `max.message.bytes`, or inflate past
-    /// `max.decompressed.message.bytes`.
+    /// what a batch may.
     #[error("the batch of {size_bytes} bytes exceeds the limit of {max_bytes} bytes")]
     MessageTooLarge {
         /// The batch's size, or what it inflates to at least.

@@ -11,20 +11,28 @@ use kafka_protocol::protocol::Encodable;
 use super::*;
 
 const MESSAGE_TOO_LARGE: i16 = 10;
+const INVALID_RECORD: i16 = 87;
 /// More than a record of [`zeros`] has beside its value.
 const RECORD_OVERHEAD: usize = 20;
 
 #[test]
-fn a_batch_of_any_codec_may_inflate_to_max_decompressed_message_bytes() {
+fn each_record_of_any_codec_may_inflate_to_max_decompressed_message_bytes() {
     use Compression::{Gzip, Lz4, Snappy, Zstd};
-    const LIMIT: usize = 256 * KIB;
 
-    let node = Node::with(&[("max.decompressed.message.bytes", &LIMIT.to_string())]);
-    node.create_topic("t", 1, &[]);
-    for codec in [Gzip, Lz4, Snappy, Zstd] {
-        let sizes = [LIMIT - RECORD_OVERHEAD, LIMIT];
-        let errors = sizes.map(|bytes| node.append("t", &zeros(codec, bytes)));
-        assert_eq!(errors, [0, MESSAGE_TOO_LARGE], "{codec:?}");
+    // Below and above the size of the window through which records are read.
+    for limit in [1000, 256 * KIB] {
+        let node = Node::with(&[("max.decompressed.message.bytes", &limit.to_string())]);
+        node.create_topic("t", 1, &[]);
+        for codec in [Gzip, Lz4, Snappy, Zstd] {
+            let mut many = RecordBatchBuilder::new().compression(codec);
+            for _ in 0..20 {
+                many.append(1, Some(b"key"), Some(&vec![0; limit - RECORD_OVERHEAD]));
+            }
+            let errors =
+                [many.build().unwrap(), zeros(codec, limit)].map(|batch| node.append("t", &batch));
+            assert_eq!(errors, [0, INVALID_RECORD], "{codec:?}");
+        }
+        assert_eq!(node.append("t", &zeros(Compression::None, limit)), 0);
     }
 }
 

@@ -92,14 +92,15 @@ message.max.bytes
     both    storage/src/record_batch/validation_tests.rs::a_batch_may_be_as_large_as_the_limit_and_no_larger
     refused storage/src/record_batch/inflating_tests.rs::recompressing_stops_at_the_largest_batch
 max.decompressed.message.bytes
-    both    server/tests/limits/batches.rs::a_batch_of_any_codec_may_inflate_to_max_decompressed_message_bytes
+    both    server/tests/limits/batches.rs::each_record_of_any_codec_may_inflate_to_max_decompressed_message_bytes
+a batch, decompressed
     both    server/tests/limits/batches.rs::in_the_topics_of_coordinators_a_batch_may_inflate_only_to_max_message_bytes
 how far back
     both    storage/src/record_batch/inflating_tests.rs::a_window_may_be_as_large_as_max_message_bytes
     both    storage/src/record_batch/inflating_tests.rs::a_large_window_is_refused_only_if_the_payload_can_fill_it
 decompressed size of a gzip member
     refused storage/src/record_batch/inflating_tests.rs::gzip_is_stopped_at_the_size_that_it_declares
-    served  server/tests/limits/batches.rs::a_batch_of_any_codec_may_inflate_to_max_decompressed_message_bytes
+    served  server/tests/limits/batches.rs::each_record_of_any_codec_may_inflate_to_max_decompressed_message_bytes
 decompression.max.bytes
     refused storage/src/record_batch/codec/gate.rs::a_decoder_waits_only_behind_its_own_lane
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served

@@ -13,7 +13,7 @@ use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
-    BatchHeader, NO_TIMESTAMP, ValidatedBatch, ValidationRules, turn_to_validate, validate_produced,
+    BatchHeader, NO_TIMESTAMP, ValidatedBatch, ValidationRules, turn_to_validate, validate_within,
 };
 use crate::segment::Segment;
 use crate::types::LeaderEpoch;
@@ -75,7 +75,7 @@ impl Log {
     /// nothing is done and `None` is returned. With an effort of `usize::MAX` it waits.
     ///
     /// # Errors
-    /// Those of [`validate_produced`].
+    /// Those of [`validate_produced`](crate::record_batch::validate_produced).
     #[doc(hidden)]
     pub fn validate(
         &self,
@@ -105,7 +105,13 @@ impl Log {
         {
             rules.limits.max_bytes = rules.limits.max_bytes.min(rules.max_message_bytes);
         }
-        validate_produced(records, &rules, origin, now_ms)
+        validate_within(
+            records,
+            &rules,
+            config.max_decompressed_message_bytes,
+            origin,
+            now_ms,
+        )
     }
 
     /// The second half, for batches that [`validate`](Self::validate) of this log has returned. It appends the first

@@ -131,9 +131,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<(), CompactionError> {
         let config = self.config.load_full();
-        let limits = DecompressLimits {
-            max_bytes: config.max_decompressed_message_bytes,
-        };
+        let limits = DecompressLimits::OF_A_LOG;
         let segments = self.segments.load_full();
         let aborted = aborted_transactions(&segments)?;
         let mut map = OffsetMap::new(map_bytes);

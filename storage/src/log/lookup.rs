@@ -42,9 +42,8 @@ impl Log {
             if !reaches_target {
                 continue;
             }
-            let found = segment.look_briefly(|| {
-                first_at_or_after(segment, target_ms, log_start_offset, self.limits())
-            })?;
+            let found =
+                segment.look_briefly(|| first_at_or_after(segment, target_ms, log_start_offset))?;
             if let Some(found) = found {
                 return Ok((found.offset < upper_bound_offset).then_some(found));
             }
@@ -87,29 +86,16 @@ impl Log {
             {
                 break;
             }
-            let first_at = |time| {
-                segment.look_briefly(|| {
-                    first_at_or_after(segment, time, log_start_offset, self.limits())
-                })
-            };
+            let first_at =
+                |time| segment.look_briefly(|| first_at_or_after(segment, time, log_start_offset));
             let found = match first_at(max.timestamp)? {
                 // The records of that time lie below the log's start, or compaction has emptied their batch.
-                None => first_at(max_record_timestamp(
-                    segment,
-                    log_start_offset,
-                    self.limits(),
-                )?)?,
+                None => first_at(max_record_timestamp(segment, log_start_offset)?)?,
                 found => found,
             };
             best = best.into_iter().chain(found).max_by_key(rank);
         }
         Ok(best.filter(|best| best.offset < upper_bound_offset))
-    }
-
-    fn limits(&self) -> DecompressLimits {
-        DecompressLimits {
-            max_bytes: self.config.load().max_decompressed_message_bytes,
-        }
     }
 }
 
@@ -119,16 +105,12 @@ fn rank(found: &TimestampedOffset) -> (i64, Reverse<i64>) {
 }
 
 /// The largest timestamp of the segment's records from `min_offset` on, and at least 0.
-fn max_record_timestamp(
-    segment: &Segment,
-    min_offset: i64,
-    limits: DecompressLimits,
-) -> Result<i64, ReadError> {
+fn max_record_timestamp(segment: &Segment, min_offset: i64) -> Result<i64, ReadError> {
     let mut max = 0;
     let Some(first) = segment.find(min_offset, segment.size())? else {
         return Ok(max);
     };
-    first_record(segment, &first, limits, |timestamp, offset| {
+    first_record(segment, &first, |timestamp, offset| {
         if offset >= min_offset {
             max = max.max(timestamp);
         }
@@ -147,7 +129,6 @@ fn first_at_or_after(
     segment: &Segment,
     target_ms: i64,
     min_offset: i64,
-    limits: DecompressLimits,
 ) -> Result<Option<TimestampedOffset>, ReadError> {
     let size = segment.size();
     let mut position = start_position(segment, target_ms, size)?;
@@ -156,7 +137,7 @@ fn first_at_or_after(
         header.max_timestamp >= target_ms && header.last_offset() >= min_offset
     };
     while let Some(batch) = segment.find_from(&map, position, size, reaches)? {
-        let found = first_record(segment, &batch, limits, |timestamp, offset| {
+        let found = first_record(segment, &batch, |timestamp, offset| {
             timestamp >= target_ms && offset >= min_offset
         })?;
         if found.is_some() {
@@ -198,7 +179,6 @@ fn start_position(segment: &Segment, target_ms: i64, size: u32) -> Result<u32, R
 fn first_record(
     segment: &Segment,
     batch: &Found,
-    limits: DecompressLimits,
     mut is_it: impl FnMut(i64, i64) -> bool,
 ) -> Result<Option<TimestampedOffset>, ReadError> {
     let bytes = segment.slice(batch.position, batch.end_position())?;
@@ -209,8 +189,8 @@ fn first_record(
         // So that the others do not wait for this disk.
         segment.load(batch.position, batch.end_position())?;
     }
-    let mut records =
-        RecordStream::new(&batch.header, &bytes, limits).map_err(|error| corrupt(&error))?;
+    let mut records = RecordStream::new(&batch.header, &bytes, DecompressLimits::OF_A_LOG)
+        .map_err(|error| corrupt(&error))?;
     while let Some(record) = records.next_head().map_err(|error| corrupt(&error))? {
         let timestamp = record.timestamp(&batch.header);
         if is_it(timestamp, record.offset) {

@@ -252,21 +252,27 @@ pub(super) struct ScannedRecord {
 
 /// Reads all records of a batch that a producer has sent, in which offsets have no gaps, and shows
 /// each to `visit`. Timestamps are those of the producer, also if it claims LogAppendTime: no leader
-/// keeps that. Gives the largest timestamp.
+/// keeps that. No record of an inflated payload may be larger than `max_record_bytes`. Gives the largest timestamp.
 ///
 /// # Errors
 /// [`BatchError::MalformedRecord`], and what inflating reports.
 pub(super) fn scan_records<S: RecordSource>(
     source: &mut S,
     header: &BatchHeader,
+    max_record_bytes: usize,
     mut visit: impl FnMut(ScannedRecord),
 ) -> Result<i64, BatchError> {
     let mut max_timestamp = NO_TIMESTAMP;
     let count = usize::try_from(header.records_count).unwrap_or(0);
     for index in 0..count {
-        let (timestamp_delta, has_key) = match source.usual_record(index) {
+        // The short way does not compare sizes. Of an inflated payload it reads no record larger than the window.
+        let usual = match max_record_bytes >= WINDOW_BYTES {
+            true => source.usual_record(index),
+            false => Ok(None),
+        };
+        let (timestamp_delta, has_key) = match usual {
             Ok(Some(record)) => Ok(record),
-            Ok(None) => scan_record(source, index),
+            Ok(None) => scan_record(source, index, max_record_bytes),
             Err(error) => Err(error.into()),
         }
         .map_err(|fault| fault.at(index))?;
@@ -318,9 +324,18 @@ impl From<SourceError> for Fault {
 }
 
 /// Reads one record; gives its timestamp delta and whether it has a key.
-fn scan_record<S: RecordSource>(source: &mut S, index: usize) -> Result<(i64, bool), Fault> {
+fn scan_record<S: RecordSource>(
+    source: &mut S,
+    index: usize,
+    max_bytes: usize,
+) -> Result<(i64, bool), Fault> {
     let size = usize::try_from(source.varint()?)
         .map_err(|_| Fault::Malformed("its length is negative"))?;
+    if size > max_bytes {
+        return Err(Fault::Malformed(
+            "it is larger than max.decompressed.message.bytes",
+        ));
+    }
     let end = source.position() + size;
     source.skip(1)?; // attributes, of which none are in use
     let timestamp_delta = source.varlong()?;
@@ -429,11 +444,11 @@ mod tests {
             let mut seen = [Vec::new(), Vec::new()];
             let [first, second] = &mut seen;
             let mut visit = |record: ScannedRecord| first.push((record.timestamp, record.has_key));
-            let by_slice = scan_records(&mut SliceSource::new(&payload), &header, &mut visit);
+            let by_slice = scan_records(&mut SliceSource::new(&payload), &header, usize::MAX, &mut visit);
             let limits = DecompressLimits { max_bytes: payload.len() };
             let inflater = Inflater::new(Compression::None, &payload, limits).unwrap();
             let mut visit = |record: ScannedRecord| second.push((record.timestamp, record.has_key));
-            let by_window = scan_records(&mut InflatingSource::new(inflater), &header, &mut visit);
+            let by_window = scan_records(&mut InflatingSource::new(inflater), &header, usize::MAX, &mut visit);
             prop_assert_eq!(by_slice.ok(), by_window.ok());
             prop_assert_eq!(&seen[0], &seen[1]);
         }

@@ -46,9 +46,7 @@ impl From<&LogConfig> for ValidationRules {
         let codec = |compression, level| Some(CompressionCodec { compression, level });
         Self {
             max_message_bytes: config.max_message_bytes,
-            limits: DecompressLimits {
-                max_bytes: config.max_decompressed_message_bytes,
-            },
+            limits: DecompressLimits::OF_A_LOG,
             requires_key: config.cleanup_policy.compact,
             codec: match config.compression_type {
                 CompressionType::Producer => None,
@@ -130,6 +128,17 @@ pub fn validate_produced(
     origin: AppendOrigin,
     now_ms: i64,
 ) -> Result<ValidatedBatch, AppendError> {
+    validate_within(records, rules, usize::MAX, origin, now_ms)
+}
+
+/// As [`validate_produced`], with `max.decompressed.message.bytes` for each record of a compressed batch.
+pub(crate) fn validate_within(
+    records: &Bytes,
+    rules: &ValidationRules,
+    max_record_bytes: usize,
+    origin: AppendOrigin,
+    now_ms: i64,
+) -> Result<ValidatedBatch, AppendError> {
     let size = single_batch_size(records)?;
     let batch = records.slice(..size);
     let header = check_batch(&batch, rules, origin)?;
@@ -148,9 +157,17 @@ pub fn validate_produced(
     let mut check = RecordCheck::new(rules, &header, now_ms);
     let visit = |record| check.record(record);
     let max_timestamp = match compression {
-        Compression::None => scan_records(&mut SliceSource::new(payload), &header, visit),
-        _ => Inflater::new(compression, payload, limits)
-            .and_then(|inflater| scan_records(&mut InflatingSource::new(inflater), &header, visit)),
+        Compression::None => {
+            scan_records(&mut SliceSource::new(payload), &header, usize::MAX, visit)
+        }
+        _ => Inflater::new(compression, payload, limits).and_then(|inflater| {
+            scan_records(
+                &mut InflatingSource::new(inflater),
+                &header,
+                max_record_bytes,
+                visit,
+            )
+        }),
     }
     .map_err(|error| match error {
         BatchError::InflatesBeyondLimit { .. }
@@ -376,22 +393,24 @@ impl RecordCheck {
         if self.errors_count == 0 {
             return Ok(());
         }
-        let first = self.errors.first().map_or("", |error| &error.message);
+        let record_errors = self.errors;
+        if self.has_timestamp_error {
+            // Kafka's words, which programs compare.
+            let message =
+                "One or more records have been rejected due to invalid timestamp".to_owned();
+            return Err(AppendError::InvalidTimestamp {
+                message,
+                record_errors,
+            });
+        }
+        let first = record_errors.first().map_or("", |error| &error.message);
         let message = format!(
             "{} records were refused, the first: {first}",
             self.errors_count
         );
-        let record_errors = self.errors;
-        Err(if self.has_timestamp_error {
-            AppendError::InvalidTimestamp {
-                message,
-                record_errors,
-            }
-        } else {
-            AppendError::InvalidRecord {
-                message,
-                record_errors,
-            }
+        Err(AppendError::InvalidRecord {
+            message,
+            record_errors,
         })
     }
 }

@@ -126,6 +126,13 @@ pub struct DecompressLimits {
     pub max_bytes: usize,
 }
 
+impl DecompressLimits {
+    /// For the batches of a log: what the largest array of a Java consumer holds.
+    pub(crate) const OF_A_LOG: Self = Self {
+        max_bytes: i32::MAX as usize - 8,
+    };
+}
+
 impl Default for DecompressLimits {
     /// 128 MiB, far above what a producer fits into a batch.
     fn default() -> Self {

@@ -123,7 +123,7 @@ topic_keys! {
         "max.message.bytes" as max_message_bytes: usize = "1048588", AtLeast(0), [synonym("message.max.bytes")]
             => "The largest record batch accepted, after compression.";
         "max.decompressed.message.bytes" as max_decompressed_message_bytes: usize = "2147483639", Between(1, 2_147_483_639), [synonym("max.decompressed.message.bytes")]
-            => "The most that a compressed record batch may inflate to.";
+            => "The largest record of a compressed batch, once it is decompressed.";
         "index.interval.bytes" as index_interval_bytes: u32 = "4096", AtLeast(0), [synonym("log.index.interval.bytes")]
             => "About how many bytes of log lie between two index entries.";
         "delete.retention.ms" as delete_retention_ms: i64 = "86400000", AtLeast(0), [synonym("log.cleaner.delete.retention.ms")]

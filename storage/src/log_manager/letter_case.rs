@@ -3,6 +3,8 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use highwater_host::fs;
+
 use super::LogManager;
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
@@ -22,9 +24,14 @@ impl LogManager {
         let mut alike: Vec<_> = self.logs.read().keys().filter(is_alike).cloned().collect();
         alike.extend(self.offline.lock().keys().filter(is_alike).cloned());
         let id = |dir: &Path| dir.metadata().ok().map(|found| (found.dev(), found.ino()));
-        let owner = alike.iter().find(|other| {
+        let is_same = |other: &&TopicPartition| {
             id(&dir.with_file_name(other.to_string())).is_some_and(|found| Some(found) == id(dir))
-        });
+        };
+        let owner = match alike.iter().find(is_same) {
+            // Some mounts make up an inode number for each spelling.
+            None if !alike.is_empty() && !is_listed(dir)? => alike.first(),
+            owner => owner,
+        };
         owner.map_or(Ok(()), |owner| {
             Err(StorageError::Offline {
                 topic_partition: wanted.clone(),
@@ -35,6 +42,18 @@ impl LogManager {
             })
         })
     }
+}
+
+/// Whether the listing of its parent has `dir` in exactly this spelling.
+fn is_listed(dir: &Path) -> Result<bool, StorageError> {
+    let parent = dir.parent().unwrap_or(dir);
+    let unreadable = |error| StorageError::io("list", parent, error);
+    for entry in fs::read_dir(parent).map_err(unreadable)? {
+        if Some(&*entry.map_err(unreadable)?.file_name()) == dir.file_name() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 #[cfg(test)]
@@ -60,6 +79,9 @@ mod tests {
         };
         create("orders").expect("created");
         let alias = dir.path().join("Orders-0");
+        // What a mount finds under a name that it does not list belongs to another, whatever its inode number.
+        let unlisted = logs.check_own_dir(&TopicPartition::new("Orders", 0), &alias);
+        assert!(unlisted.is_err_and(|error| error.to_string().contains("directory of orders-0")));
         if !alias.exists() {
             create("ORDERS").expect("this file system tells them apart");
             std::os::unix::fs::symlink("orders-0", &alias).expect("linked");

@@ -3,8 +3,9 @@
 use std::io;
 use std::time::Duration;
 
+use highwater_host::signals::Signals;
 use tokio::io::AsyncReadExt as _;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 use tokio::time::Instant;
 
 /// A signal that comes sooner after the one that began the stop is part of it: `timeout` and terminals send one to the
@@ -13,9 +14,7 @@ const ON_PURPOSE_AFTER: Duration = Duration::from_secs(1);
 
 /// The signals that end the broker: SIGTERM, SIGINT and SIGHUP, as for Apache Kafka.
 pub(super) struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-    hang_up: Signal,
+    signals: Signals,
     /// Set while the end of stdin counts as SIGTERM.
     stdin: Option<tokio::io::Stdin>,
 }
@@ -33,9 +32,11 @@ impl StopSignals {
     /// Begins to listen; from now on none of them ends the process by itself.
     pub(super) fn listen() -> io::Result<Self> {
         Ok(StopSignals {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            hang_up: signal(SignalKind::hangup())?,
+            signals: Signals::listen(&[
+                SignalKind::terminate(),
+                SignalKind::interrupt(),
+                SignalKind::hangup(),
+            ])?,
             stdin: None,
         })
     }
@@ -51,9 +52,11 @@ impl StopSignals {
     /// The next one.
     pub(super) async fn next(&mut self) -> Received {
         tokio::select! {
-            _ = self.terminate.recv() => Received { name: "SIGTERM", number: 15 },
-            _ = self.interrupt.recv() => Received { name: "SIGINT", number: 2 },
-            _ = self.hang_up.recv() => Received { name: "SIGHUP", number: 1 },
+            kind = self.signals.next() => match kind.as_raw_value() {
+                1 => Received { name: "SIGHUP", number: 1 },
+                2 => Received { name: "SIGINT", number: 2 },
+                _ => Received { name: "SIGTERM", number: 15 },
+            },
             () = end_of(&mut self.stdin) => Received { name: "the end of stdin", number: 15 },
         }
     }

@@ -20,6 +20,9 @@ pub mod net;
 pub mod random;
 pub mod read_errors;
 #[cfg(feature = "tokio")]
+#[doc(hidden)]
+pub mod signals;
+#[cfg(feature = "tokio")]
 mod socket;
 #[cfg(feature = "tokio")]
 mod stream;

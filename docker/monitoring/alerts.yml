@@ -75,7 +75,7 @@ groups:
       # Also for groups without members: their consumers may have crashed. A sum is missing while a leader does not
       # answer, and moves with its coordinator; neither may restart the wait.
       - alert: ConsumerGroupLag
-        expr: max by (job, consumergroup, topic) (last_over_time(kafka_consumergroup_lag_sum[5m])) > 10000
+        expr: max by (job, consumergroup, topic) (last_over_time(highwater_consumergroup_lag[5m])) > 10000
         for: 15m
         labels: {severity: warning}
         annotations:

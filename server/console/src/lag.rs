@@ -1,8 +1,15 @@
 //! The lag of groups, as the console and the metrics show it. Clients may commit any number, so nothing overflows.
 
+use std::ops::Range;
+
 /// The offsets from a group's to the end of the partition; none if the group is ahead.
 pub fn between(offset: i64, end: i64) -> i64 {
     end.saturating_sub(offset).max(0)
+}
+
+/// What is left of a lag when the offsets below the log start, which nobody can read any more, are taken off.
+pub fn readable(lag: i64, log: &Range<i64>) -> i64 {
+    lag.min(between(log.start, log.end))
 }
 
 /// The lag in several partitions, if that of each is known.

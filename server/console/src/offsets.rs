@@ -1,6 +1,7 @@
 //! Where logs begin and end, as their brokers say themselves.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -71,10 +72,35 @@ pub async fn for_consumers(
     client: &Client,
     partitions: &TopicPartitions,
 ) -> Result<BTreeMap<(Arc<str>, i32), i64>, ClientError> {
-    let ends = client
-        .call(&list_offsets(CONSUMER, partitions, LATEST))
+    of_leader(client, partitions, LATEST).await
+}
+
+/// Asks a leader from where to where consumers may read these partitions.
+///
+/// # Errors
+/// When the leader cannot be reached or does not answer.
+#[doc(hidden)]
+pub async fn readable(
+    client: &Client,
+    partitions: &TopicPartitions,
+) -> Result<BTreeMap<(Arc<str>, i32), Range<i64>>, ClientError> {
+    let (starts, ends) = tokio::try_join!(
+        of_leader(client, partitions, EARLIEST),
+        for_consumers(client, partitions)
+    )?;
+    let both = |(partition, start)| ends.get(&partition).map(|end| (partition, start..*end));
+    Ok(starts.into_iter().filter_map(both).collect())
+}
+
+async fn of_leader(
+    client: &Client,
+    partitions: &TopicPartitions,
+    timestamp: i64,
+) -> Result<BTreeMap<(Arc<str>, i32), i64>, ClientError> {
+    let offsets = client
+        .call(&list_offsets(CONSUMER, partitions, timestamp))
         .await?;
-    let answer = log_ends(&ends).into_iter();
+    let answer = log_ends(&offsets).into_iter();
     Ok(answer
         .filter_map(|(partition, offsets)| Some((partition, offsets.ok()?.log_end_offset)))
         .collect())
@@ -143,7 +169,7 @@ pub(crate) enum Position {
 
 /// What consumers can read of a partition, and where a [`Position`] lies in that.
 pub(crate) struct Located {
-    pub(crate) readable: std::ops::Range<i64>,
+    pub(crate) readable: Range<i64>,
     pub(crate) offset: i64,
 }
 

@@ -22,9 +22,9 @@ tests:
   - name: lag outlasts a gap and a move of the coordinator, and ends
     interval: 1m
     input_series:
-      - series: 'kafka_consumergroup_lag_sum{job="highwater", instance="a", consumergroup="g", topic="t"}'
+      - series: 'highwater_consumergroup_lag{job="highwater", instance="a", consumergroup="g", topic="t"}'
         values: 20000x7 stale
-      - series: 'kafka_consumergroup_lag_sum{job="highwater", instance="b", consumergroup="g", topic="t"}'
+      - series: 'highwater_consumergroup_lag{job="highwater", instance="b", consumergroup="g", topic="t"}'
         values: _x10 20000x9 0x10
     promql_expr_test:
       - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)

@@ -4,7 +4,10 @@ use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluste
 use compat_tests::own_tools;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Batch, Connection, code, produce_request, s};
-use kafka_protocol::messages::ApiVersionsRequest;
+use kafka_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
+};
+use kafka_protocol::messages::{ApiVersionsRequest, DeleteRecordsRequest};
 
 use super::page::{Page, expect};
 use super::{commit, join, outsider, with_http};
@@ -15,6 +18,7 @@ const CONSUMERS: &str = r#"request="FetchConsumer""#;
 const FOLLOWERS: &str = r#"request="FetchFollower""#;
 const LAG: &str = "kafka_consumergroup_lag";
 const LAG_SUM: &str = "kafka_consumergroup_lag_sum";
+const READABLE_LAG: &str = "highwater_consumergroup_lag";
 
 pub(super) fn alone() -> ClusterOptions {
     ClusterOptions::new()
@@ -333,6 +337,28 @@ fn each_lag_comes_from_one_broker_and_none_from_a_leader_that_does_not_answer() 
         expect(&port, "highwater_consumergroup_unknown_lags", &[], &[1.0]);
         assert!(Page::of(port[0]).all(LAG_SUM, &[]).is_empty());
         cluster.resume(paused).unwrap();
+        expect(&port, LAG_SUM, &[], &[48.0]);
+
+        // Records that are gone count only under kafka_exporter's name.
+        expect(&port, READABLE_LAG, &[], &[48.0]);
+        for (index, log_start) in [(0, 10), (1, 2), (2, 25)] {
+            let partition = DeleteRecordsPartition::default()
+                .with_partition_index(index)
+                .with_offset(log_start);
+            let topic = DeleteRecordsTopic::default()
+                .with_name(s("orders").into())
+                .with_partitions(vec![partition]);
+            let request = DeleteRecordsRequest::default()
+                .with_topics(vec![topic])
+                .with_timeout_ms(60_000);
+            let reply = cluster
+                .connect(index + 1)
+                .unwrap()
+                .call(2, &request)
+                .unwrap();
+            assert_eq!(reply.topics[0].partitions[0].error_code, code::NONE);
+        }
+        expect(&port, READABLE_LAG, &[], &[21.0]);
         expect(&port, LAG_SUM, &[], &[48.0]);
     });
 }

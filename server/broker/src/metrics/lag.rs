@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_client::ClientConfig;
 use highwater_console::lag;
+use highwater_console::offsets::{TopicPartitions, readable};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_groups::{GroupId, Partitions, by_topic};
 use highwater_host::task;
@@ -25,7 +27,6 @@ use tokio::time::timeout;
 
 use super::families::{Families, number};
 use crate::console::Peers;
-use crate::console::offsets::{TopicPartitions, for_consumers};
 use crate::node::Broker;
 
 /// How long a scrape waits for the share coordinators, and then for the leaders. All of a kind are asked at once.
@@ -61,8 +62,8 @@ pub(crate) struct Lags {
     image: Arc<ClusterImage>,
     groups: Vec<Group>,
     left_out: usize,
-    /// By topic and partition; `None` where it is not known.
-    ends: BTreeMap<Arc<str>, BTreeMap<i32, Option<i64>>>,
+    /// From the log start to the high watermark, by topic and partition; `None` where it is not known.
+    ends: BTreeMap<Arc<str>, BTreeMap<i32, Option<Range<i64>>>>,
     /// What other brokers have to be asked for.
     elsewhere: BTreeMap<BrokerId, TopicPartitions>,
 }
@@ -163,7 +164,12 @@ impl Lags {
                 match topic.and_then(|topic| topic.partition(index)?.leader) {
                     Some(leader) if leader == own => {
                         let partition = broker.replicas.partition(name, index).ok();
-                        *end = partition.and_then(|it| end_for_consumers(&it.view(), it.log()));
+                        *end = partition.and_then(|it| {
+                            Some(
+                                it.log().log_start_offset()
+                                    ..end_for_consumers(&it.view(), it.log())?,
+                            )
+                        });
                     }
                     Some(leader) => self
                         .elsewhere
@@ -185,7 +191,7 @@ impl Lags {
                 .filter_map(|(leader, partitions)| {
                     let client = leaders.client(&self.image, leader)?;
                     let call = task::spawn(async move {
-                        timeout(CALL_TIMEOUT, for_consumers(&client, &partitions)).await
+                        timeout(CALL_TIMEOUT, readable(&client, &partitions)).await
                     });
                     Some(async move { (leader, timeout(SCRAPE_PATIENCE, call).await) })
                 });
@@ -209,16 +215,21 @@ impl Lags {
     pub(super) fn encode(&self, families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         // The labels, the committed offset and the lag: of partitions, and of whole topics.
         let (mut partitions, mut sums) = (Vec::new(), Vec::new());
-        let mut unknown = 0;
+        let (mut readable_sums, mut unknown) = (Vec::new(), 0);
         for group in &self.groups {
             for (topic, offsets) in &group.topics {
                 let (labels, ends) = (
                     [("consumergroup", &*group.id), ("topic", &**topic)],
                     self.ends.get(topic),
                 );
+                let log_of = |index: i32| ends?.get(&index)?.as_ref();
                 let lag_of = |&(index, offset): &(i32, Option<i64>)| {
-                    Some(lag::between(offset?, (*ends?.get(&index)?)?))
+                    Some(lag::between(offset?, log_of(index)?.end))
                 };
+                let readable = offsets
+                    .iter()
+                    .map(|each| Some(lag::readable(lag_of(each)?, log_of(each.0)?)));
+                readable_sums.extend(lag::sum(readable).map(|sum| (labels, sum)));
                 let mut offset_sum = Some(0_i64);
                 for each @ &(index, offset) in offsets {
                     let lag = lag_of(each);
@@ -265,6 +276,11 @@ impl Lags {
             "The lag of a group in all partitions of a topic.",
             sums.iter()
                 .filter_map(|(labels, _, lag)| Some((*labels, (*lag)?))),
+        )?;
+        families.gauges(
+            "highwater_consumergroup_lag",
+            "The lag of a group in all partitions of a topic, without the offsets below their log start.",
+            readable_sums,
         )?;
         families.gauges(
             "kafka_consumergroup_members",

@@ -267,6 +267,17 @@ impl Group {
         }
     }
 
+    /// Lets each lag count from the log start at the earliest.
+    pub(super) fn leave_out_expired(&mut self, starts: &Offsets) {
+        for (partition, lag) in &mut self.lags {
+            if let (Some(start), Some(&end)) =
+                (offsets::known(starts, partition), self.ends.get(partition))
+            {
+                *lag = lag.map(|lag| lag::readable(lag, &(start..end)));
+            }
+        }
+    }
+
     fn lag(&self, partition: &Partition) -> Option<i64> {
         *self.lags.get(partition)?
     }
@@ -318,6 +329,7 @@ mod tests {
     fn lag_is_the_sum_of_what_is_known_and_the_worst_comes_first() {
         let mut group = Group {
             committed: [(key(0), 5), (key(1), 2), (key(2), 9)].into(),
+            lags: (0..3).map(|partition| (key(partition), None)).collect(),
             ..Group::default()
         };
         group.set_ends(&ends([(0, 6), (1, 12), (2, 8), (3, 1)]));
@@ -325,6 +337,8 @@ mod tests {
         assert_eq!(row["lag"], 11, "an end that is behind counts as none");
         assert_eq!(row["partitions"][0]["partition"], 1);
         assert_eq!(row["partitions"][0]["lag"], 10);
+        group.leave_out_expired(&ends([(0, 5), (1, 9), (2, 0)]));
+        assert_eq!(group.to_row()["lag"], 4, "seven records have expired");
         group.set_ends(&ends([(0, 6)]));
         assert_eq!(group.to_row()["lag"], Value::Null, "not all ends are known");
     }

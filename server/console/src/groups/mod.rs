@@ -29,7 +29,7 @@ use crate::caller::{Caller, text};
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};
 use crate::metadata::{page_of, paged};
-use crate::offsets::{self, LATEST, TopicPartitions};
+use crate::offsets::{self, EARLIEST, LATEST, TopicPartitions};
 
 /// Partitions of all groups whose end is asked for.
 const MAX_ENDS: usize = 20_000;
@@ -286,8 +286,12 @@ async fn describe_share_groups(
 async fn add_ends(caller: &Caller<'_>, groups: &mut [Group]) {
     let partitions = BTreeSet::from_iter(groups.iter().flat_map(Group::partitions));
     let partitions = Vec::from_iter(partitions.into_iter().take(MAX_ENDS).cloned());
-    let ends = offsets::at(caller, &partitions, LATEST).await;
+    let (starts, ends) = tokio::join!(
+        offsets::at(caller, &partitions, EARLIEST),
+        offsets::at(caller, &partitions, LATEST)
+    );
     for group in groups {
         group.set_ends(&ends);
+        group.leave_out_expired(&starts);
     }
 }

@@ -21,13 +21,23 @@ const STEP_BYTES: usize = 256 * 1024;
 /// The bytes of a part are in its struct and in up to two buffers of the encoder.
 const COPIES: usize = 3;
 
+/// What a client can do with a part of a response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// It asks again for the entries that were refused.
+    Entries,
+    /// Nothing.
+    Whole,
+    /// Nothing, and the response lists all groups or transactions.
+    List,
+}
+
 /// The memory of one such response. Drop it once the response is encoded.
 pub struct Draft {
     /// `None` for a request that has not come through a socket server.
     memory: Option<Arc<Memory>>,
     api: (i16, i16),
-    is_whole: bool,
-    is_list: bool,
+    kind: Kind,
     bytes: Cell<usize>,
     /// Those that it had when the present entry began.
     before_entry: Cell<usize>,
@@ -39,11 +49,14 @@ pub struct Draft {
 impl Draft {
     /// For a response whose entries clients ask for again if they are refused.
     pub fn new(ctx: &RequestContext) -> Self {
+        Self::of(Kind::Entries, ctx)
+    }
+
+    fn of(kind: Kind, ctx: &RequestContext) -> Self {
         Draft {
             memory: ctx.metrics.memory.get().cloned(),
             api: (ctx.api_key, ctx.api_version),
-            is_whole: false,
-            is_list: false,
+            kind,
             bytes: Cell::new(0),
             before_entry: Cell::new(0),
             is_large: Cell::new(false),
@@ -53,16 +66,12 @@ impl Draft {
 
     /// For a response that is of use only as a whole.
     pub fn whole(ctx: &RequestContext) -> Self {
-        let mut draft = Self::new(ctx);
-        draft.is_whole = true;
-        draft
+        Self::of(Kind::Whole, ctx)
     }
 
     /// For a list of all groups or transactions. Their budget counts one such list in, so it may be larger than others.
     pub fn of_list(ctx: &RequestContext) -> Self {
-        let mut draft = Self::whole(ctx);
-        draft.is_list = true;
-        draft
+        Self::of(Kind::List, ctx)
     }
 
     /// Counts a part that has so many bytes when it is encoded.
@@ -140,11 +149,11 @@ impl Draft {
             used.fetch_sub(old, Relaxed);
             self.is_large.set(true);
         }
-        new < old || self.is_undivided() && new <= memory.max_large_draft(self.is_list)
+        new < old || self.is_undivided() && new <= memory.max_large_draft(self.kind == Kind::List)
     }
 
     fn is_undivided(&self) -> bool {
-        self.is_whole || self.before_entry.get() < STEP_BYTES
+        self.kind != Kind::Entries || self.before_entry.get() < STEP_BYTES
     }
 
     fn refuse(&self) -> ResponseError {

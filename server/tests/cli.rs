@@ -10,6 +10,10 @@ mod console;
 mod consumer_groups;
 #[path = "cli/directories.rs"]
 mod directories;
+#[path = "cli/first_words.rs"]
+mod first_words;
+#[path = "cli/from_kafka.rs"]
+mod from_kafka;
 #[path = "cli/initial_topics.rs"]
 mod initial_topics;
 #[path = "cli/process.rs"]

@@ -19,16 +19,12 @@ const NODE: i32 = 1;
 
 const OWN_QUORUM: &str =
     "Highwater's controllers elect their leader and tell their addresses by messages of their own";
-const NO_KRAFT_VERSION: &str =
-    "voters can always be changed, and the metadata log has no records of them";
 const ONE_FORMAT: &str = "Highwater's metadata is at the level of 4.4 only";
 
 /// Every difference: the section, the line's name, our value, Apache Kafka's, and why. `-` is a missing line.
 #[rustfmt::skip]
 const DIFFERENCES: &[(&str, &str, &str, &str, &str)] = &[
-    ("broker", "supported kraft.version", "-", "0-1", NO_KRAFT_VERSION),
     ("broker", "supported metadata.version", "33-33", "7-33", ONE_FORMAT),
-    ("controller", "supported kraft.version", "-", "0-1", NO_KRAFT_VERSION),
     ("controller", "supported metadata.version", "33-33", "7-33", ONE_FORMAT),
     ("controller", "52 Vote", "-", "0-2", OWN_QUORUM),
     ("controller", "53 BeginQuorumEpoch", "-", "0-1", OWN_QUORUM),

@@ -25,6 +25,12 @@ pub trait ConfigRules {
         configs: &ConfigMap,
         previous: &ConfigMap,
     ) -> Result<(), ClusterError>;
+    /// Whether the node votes in the quorum. It can then have settings before it has registered, which the only voter
+    /// never does.
+    #[doc(hidden)]
+    fn is_voter(&self, _node_id: i32) -> bool {
+        false
+    }
 }
 
 /// One change of one key.
@@ -64,7 +70,7 @@ pub fn incremental_alter_configs(
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     let changes = resolve_operations(image, resource, operations, rules)?;
     let records = validated_records(image, resource, changes, rules)?;
-    check_existence(image, resource)?;
+    check_existence(image, resource, rules)?;
     Ok(records)
 }
 
@@ -96,7 +102,7 @@ pub fn legacy_alter_configs(
         .map(|key| (key.clone(), None));
     let changes: Vec<(String, Option<String>)> = set.chain(removed).collect();
     let records = validated_records(image, resource, changes, rules)?;
-    check_existence(image, resource)?;
+    check_existence(image, resource, rules)?;
     Ok(records)
 }
 
@@ -258,17 +264,22 @@ fn check_min_isr_change(
 }
 
 /// Configurations can be set on what exists only; groups and subscriptions exist by having configurations.
-fn check_existence(image: &ClusterImage, resource: &ConfigResource) -> Result<(), ClusterError> {
+fn check_existence(
+    image: &ClusterImage,
+    resource: &ConfigResource,
+    rules: &dyn ConfigRules,
+) -> Result<(), ClusterError> {
     match resource.resource_type {
         ResourceType::Broker if resource.name.is_empty() => Ok(()),
         ResourceType::Broker => {
             let id = resource.name.parse::<i32>().map_err(|_| {
                 ClusterError::InvalidRequest("Invalid broker name ".to_owned() + &resource.name)
             })?;
-            match image.broker(highwater_types::BrokerId(id)) {
-                Some(_) => Ok(()),
-                None => Err(ClusterError::BrokerIdNotRegistered(format!(
-                    "No broker with id {id} found."
+            let is_broker = image.broker(highwater_types::BrokerId(id)).is_some();
+            match is_broker || image.controllers().contains_key(&id) || rules.is_voter(id) {
+                true => Ok(()),
+                false => Err(ClusterError::BrokerIdNotRegistered(format!(
+                    "No node with id {id} found."
                 ))),
             }
         }

@@ -2,36 +2,49 @@
 
 use std::collections::BTreeMap;
 
-use crate::bitnami_variables;
+use crate::{bitnami_variables, initial_topics};
 
-/// Variables with the prefix that are no configuration keys: they belong to Kafka's scripts and images.
+/// Variables with the prefix that are no configuration keys: Kafka's scripts set them for themselves, or they have
+/// options for Java, among which system properties count.
 const NOT_KEYS: &[&str] = &[
     "KAFKA_CLASSPATH",
-    "KAFKA_DEBUG",
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
     "KAFKA_HOME",
-    "KAFKA_JMX_HOSTNAME",
     "KAFKA_JMX_OPTS",
-    "KAFKA_JMX_PORT",
     "KAFKA_JVM_PERFORMANCE_OPTS",
-    "KAFKA_LOG4J_LOGGERS",
     "KAFKA_LOG4J_OPTS",
-    "KAFKA_LOG4J_ROOT_LOGLEVEL",
     "KAFKA_OPTS",
-    "KAFKA_TOOLS_LOG4J_LOGLEVEL",
+    "KAFKA_OPTS_FILE",
     "KAFKA_VERSION",
-    // Confluent's.
+];
+
+/// The variables of other images that are neither keys nor honoured here.
+#[doc(hidden)]
+pub const VARIABLES_WITHOUT_EFFECT: &[&str] = &[
+    // For the JVM and its logging.
+    "BITNAMI_DEBUG",
+    "JMX_PORT",
+    "KAFKA_DEBUG",
+    "KAFKA_JMX_HOSTNAME",
+    "KAFKA_JMX_PORT",
+    "KAFKA_LOG4J_LOGGERS",
+    "KAFKA_LOG4J_ROOT_LOGLEVEL",
+    "KAFKA_TOOLS_LOG4J_LOGLEVEL",
+    // For other parts of Confluent's images.
+    "CONFLUENT_SUPPORT_CUSTOMER_ID",
+    "CONFLUENT_SUPPORT_METRICS_ENABLE",
     "KAFKA_DATA_DIRS",
     "KAFKA_REST_BOOTSTRAP_SERVERS",
     "KAFKA_REST_HOST_NAME",
     "KAFKA_REST_LISTENERS",
-    // Bitnami's, besides those about TLS and users.
+    // For the clients' files that Bitnami's image writes.
     "KAFKA_CLIENT_LISTENER_NAME",
-    "KAFKA_CLUSTER_ID",
+    "KAFKA_CLIENT_SASL_MECHANISM",
+    // For ZooKeeper, or the choice against it.
+    "BROKER_ID_COMMAND",
+    "KAFKA_BROKER_ID_COMMAND",
     "KAFKA_ENABLE_KRAFT",
-    "KAFKA_KRAFT_CLUSTER_ID",
-    "KAFKA_OPTS_FILE",
     "KAFKA_ZOOKEEPER_PROTOCOL",
 ];
 
@@ -60,11 +73,18 @@ pub fn environment_properties(
             }
         } else if let Some(rest) = name.strip_prefix(VARIABLE_PREFIX)
             && !NOT_KEYS.contains(&name.as_str())
+            && !VARIABLES_WITHOUT_EFFECT.contains(&name.as_str())
         {
             entries.insert(key_of(rest), value);
         }
     }
     entries.remove("");
+    if let Some(topics) = entries
+        .get_mut(initial_topics::KEY)
+        .filter(|it| !it.is_empty())
+    {
+        *topics = initial_topics::of_variable(topics);
+    }
     entries.into_iter().collect()
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use highwater_host::java::SystemProperties;
 
+use crate::bitnami_variables;
 use crate::environment::environment_properties;
 use crate::error::ConfigError;
 use crate::java_options::java_defaults;
@@ -41,14 +42,20 @@ impl Sources {
     /// Reads the entries.
     ///
     /// # Errors
-    /// When the file cannot be read, or an override has no equals sign.
+    /// When a file cannot be read, the command of a variable fails, or an override has no equals sign.
     pub fn read(
         origin: Origin,
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        let environment = BTreeMap::from_iter(environment);
+        let mut environment = BTreeMap::from_iter(environment);
+        if origin != Origin::Script {
+            bitnami_variables::read_files(&mut environment)?;
+        }
+        if origin == Origin::Container {
+            bitnami_variables::run_commands(&mut environment)?;
+        }
         let java = SystemProperties::of_server(|name| environment.get(name).cloned());
         let property = |(key, value): (String, String)| Property::new(key, value);
         let mut properties =
@@ -78,6 +85,14 @@ impl Sources {
             java,
             properties,
         })
+    }
+
+    /// A variable that is not empty, also if a file or a command gave it. Kafka's scripts have none.
+    pub fn variable(&self, name: &str) -> Option<String> {
+        let value = self.environment.get(name);
+        value
+            .filter(|it| !it.is_empty() && self.origin != Origin::Script)
+            .cloned()
     }
 
     /// Whether an entry has this key.

@@ -32,8 +32,8 @@ enum Kind {
     Tags,
     /// The name of an assignor of Streams groups, with the broker's default.
     Assignor,
-    /// With its default.
-    Boolean(&'static str),
+    /// With its default, unless that is the broker's.
+    Boolean(Option<&'static str>),
     /// The default, and what is wrong with a text.
     Text(&'static str, fn(&str) -> Option<String>),
 }
@@ -109,7 +109,7 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     GroupKey {
         name: share::RENEW,
         doc: "Whether the consumers of a share group may renew their locks.",
-        kind: Kind::Boolean("true"),
+        kind: Kind::Boolean(Some("true")),
     },
     GroupKey {
         name: DEAD_LETTER_TOPIC,
@@ -119,7 +119,7 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     GroupKey {
         name: share::DEAD_LETTER_COPY,
         doc: "Whether a dead letter has the key and the value of its record.",
-        kind: Kind::Boolean("false"),
+        kind: Kind::Boolean(Some("false")),
     },
 ];
 
@@ -171,12 +171,30 @@ const STREAMS_GROUP_KEYS: [GroupKey; 9] = [
     },
 ];
 
-/// Apache Kafka's other keys of groups.
-const UNSUPPORTED: [&str; 4] = [
-    "streams.num.warmup.replicas",
-    "streams.assignor.offload.enable",
-    "share.assignor.offload.enable",
-    "consumer.assignor.offload.enable",
+const OFFLOAD_DOC: &str = "Has no effect: an assignment is made in the heartbeat that needs it.";
+
+/// Keys that Apache Kafka 4.4 takes, and that change nothing for a member there or here.
+const KEYS_WITHOUT_EFFECT: [GroupKey; 4] = [
+    GroupKey {
+        name: "streams.num.warmup.replicas",
+        doc: "Has no effect: like that of Apache Kafka 4.4, the assignor hands out no warm-up tasks.",
+        kind: Kind::Count(|of| of.streams.max_warmup_replicas),
+    },
+    GroupKey {
+        name: "consumer.assignor.offload.enable",
+        doc: OFFLOAD_DOC,
+        kind: Kind::Boolean(None),
+    },
+    GroupKey {
+        name: "share.assignor.offload.enable",
+        doc: OFFLOAD_DOC,
+        kind: Kind::Boolean(None),
+    },
+    GroupKey {
+        name: "streams.assignor.offload.enable",
+        doc: OFFLOAD_DOC,
+        kind: Kind::Boolean(None),
+    },
 ];
 
 /// The keys of all kinds of group. Any group may set any of them, since it may not exist yet.
@@ -185,6 +203,7 @@ pub fn group_keys() -> impl Iterator<Item = GroupKey> {
         .into_iter()
         .chain(SHARE_GROUP_KEYS)
         .chain(STREAMS_GROUP_KEYS)
+        .chain(KEYS_WITHOUT_EFFECT)
 }
 
 /// Judges `settings`, all that a group would have after a change; those of share and Streams groups by the default
@@ -214,11 +233,6 @@ pub fn validate_group(
 ) -> Result<(), String> {
     let changed = settings.iter();
     for (name, value) in changed.filter(|(name, value)| previous.get(*name) != Some(value)) {
-        if UNSUPPORTED.contains(&name.as_str()) {
-            return Err(format!(
-                "{name} cannot be set: it is not supported by this broker"
-            ));
-        }
         if !group_keys().any(|key| key.name == name) {
             return Err(format!("Unknown group config name: {name}"));
         }
@@ -282,7 +296,8 @@ impl GroupKey {
     pub fn default(&self) -> Option<&'static str> {
         match self.kind {
             Kind::Number(..) | Kind::Count(_) | Kind::Long | Kind::Tags | Kind::Assignor => None,
-            Kind::Boolean(default) | Kind::Text(default, _) => Some(default),
+            Kind::Boolean(default) => default,
+            Kind::Text(default, _) => Some(default),
         }
     }
 

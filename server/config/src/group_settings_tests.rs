@@ -14,16 +14,15 @@ fn validate(settings: &str, previous: &str) -> Result<(), String> {
 
 #[test]
 fn what_apache_kafka_stored_stays_and_blocks_nothing() {
-    let stored = "streams.num.warmup.replicas=1 streams.assignor.name=mine errors.deadletterqueue.topic.name=elsewhere";
+    let stored = "streams.of.a.later.release=1 streams.assignor.name=mine errors.deadletterqueue.topic.name=elsewhere";
     assert_eq!(
         validate(&format!("{stored} {SESSION_TIMEOUT}=50000"), stored),
         Ok(())
     );
     assert_eq!(validate("", stored), Ok(()));
     for previous in ["", stored] {
-        let refusal = validate("streams.num.warmup.replicas=2", previous);
-        let reason =
-            "streams.num.warmup.replicas cannot be set: it is not supported by this broker";
+        let refusal = validate("streams.of.a.later.release=2", previous);
+        let reason = "Unknown group config name: streams.of.a.later.release";
         assert_eq!(refusal, Err(reason.to_owned()));
     }
 }
@@ -56,11 +55,14 @@ fn the_values_of_share_groups_are_judged() {
 
 #[test]
 fn the_values_of_streams_groups_are_judged() {
-    let good = "streams.num.standby.replicas=2 streams.assignor.name=sticky streams.initial.rebalance.delay.ms=0 \
+    let good = "streams.num.warmup.replicas=20 streams.assignor.offload.enable=false \
+        streams.num.standby.replicas=2 streams.assignor.name=sticky streams.initial.rebalance.delay.ms=0 \
         streams.rack.aware.assignment.tags=zone,rack streams.acceptable.recovery.lag=5000000000";
     assert_eq!(validate(good, ""), Ok(()));
     for (setting, reason) in [
         ("num.standby.replicas=3", "less than or equal to 2"),
+        ("num.warmup.replicas=21", "less than or equal to 20"),
+        ("assignor.offload.enable=1", "true or false"),
         ("num.standby.replicas=-1", "must be at least 0"),
         ("session.timeout.ms=1000", "45000 to 60000"),
         ("task.offset.interval.ms=1", "or equal to 15000"),
@@ -73,10 +75,15 @@ fn the_values_of_streams_groups_are_judged() {
         let refusal = validate(&format!("streams.{setting}"), "").expect_err(setting);
         assert!(refusal.contains(reason), "{setting}: {refusal}");
     }
+    assert!(KEYS_WITHOUT_EFFECT.iter().all(GroupKey::is_internal));
     let internal = group_keys().filter(GroupKey::is_internal);
     assert_eq!(
         Vec::from_iter(internal.map(|key| key.name)),
-        [streams::TASK_OFFSET_INTERVAL, streams::RECOVERY_LAG]
+        [
+            &[streams::TASK_OFFSET_INTERVAL, streams::RECOVERY_LAG][..],
+            &KEYS_WITHOUT_EFFECT.map(|key| key.name)
+        ]
+        .concat()
     );
 }
 

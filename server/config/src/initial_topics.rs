@@ -1,4 +1,7 @@
 //! `create.topics`: the topics that a broker creates when it starts.
+//!
+//! `KAFKA_CREATE_TOPICS` is borrowed from an image whose script hands each entry to a shell, and whose broker runs on
+//! whatever comes of that. Its entries are therefore optional: one that cannot be read or created gets a warning.
 
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Display;
@@ -7,8 +10,10 @@ use highwater_types::log_config::LogConfig;
 
 use crate::{ConfigError, StaticConfig};
 
-const KEY: &str = "create.topics";
+pub(crate) const KEY: &str = "create.topics";
 const SEPARATOR_KEY: &str = "create.topics.separator";
+/// At the start of the value, it makes the entries of the first line optional. No topic's name has it.
+const OPTIONAL: char = '?';
 const POLICY: &str = "cleanup.policy";
 const FORM: &str = "name[:partitions[:replicas]][:cleanup.policy][:key=value]... is expected";
 
@@ -25,15 +30,26 @@ pub struct InitialTopic {
     pub settings: BTreeMap<String, String>,
     /// How a message names the entry.
     origin: String,
+    is_optional: bool,
+}
+
+/// The value of the key for that of the variable: one line of optional entries.
+pub(crate) fn of_variable(value: &str) -> String {
+    format!("{OPTIONAL}{}", value.replace('\n', "\r"))
 }
 
 impl InitialTopic {
+    /// Whether the broker runs on without this topic.
+    pub fn is_optional(&self) -> bool {
+        self.is_optional
+    }
+
     /// Says why this topic cannot be created, with the position of its entry.
     pub fn refusal(&self, reason: impl Display) -> String {
         format!("{}: {reason}", self.origin)
     }
 
-    fn parse(position: usize, entry: &str) -> Result<Self, String> {
+    fn parse(position: usize, entry: &str, is_optional: bool) -> Result<Self, String> {
         let mut fields = split_outside_brackets(entry, &[":"]).into_iter();
         let mut topic = InitialTopic {
             name: fields.next().unwrap_or_default().to_owned(),
@@ -41,6 +57,7 @@ impl InitialTopic {
             replicas: -1,
             settings: BTreeMap::new(),
             origin: format!("{KEY}, entry {position} ('{entry}')"),
+            is_optional,
         };
         let read = (1..)
             .zip(fields)
@@ -68,14 +85,17 @@ impl InitialTopic {
 
     fn set(&mut self, key: &str, value: &str) -> Result<(), String> {
         match self.settings.insert(key.to_owned(), value.to_owned()) {
-            Some(_) => Err(format!("{key} is given twice")),
-            None => Ok(()),
+            Some(_) if !self.is_optional => Err(format!("{key} is given twice")),
+            _ => Ok(()),
         }
     }
 
     fn check(&self) -> Result<(), String> {
         if self.name.is_empty() {
             return Err(format!("the name is missing; {FORM}"));
+        }
+        if self.is_optional && self.name.starts_with("--") {
+            return Err("of the options of kafka-topics.sh, only --config is taken".to_owned());
         }
         // It would become a topic of its own, and the entry before it would lack half of its policy.
         if ["compact", "delete"].contains(&self.name.as_str()) && self.partitions == -1 {
@@ -124,31 +144,68 @@ fn split_outside_brackets<'a>(text: &'a str, separators: &[&str]) -> Vec<&'a str
 }
 
 impl StaticConfig {
-    /// The entries of `create.topics`.
+    /// The entries of `create.topics`, without the optional ones that cannot be read.
     ///
     /// # Errors
-    /// When one cannot be read. The text has its position.
+    /// When another one cannot be read. The text has its position.
     #[doc(hidden)]
     pub fn initial_topics(&self) -> Result<Vec<InitialTopic>, ConfigError> {
-        let given = |key| self.entries().get(key).map(|text| text.trim());
-        let separator = given(SEPARATOR_KEY).filter(|text| !text.is_empty());
-        let separators = [separator.unwrap_or(","), " ", "\t", "\r", "\n"];
-        // A blank beside a colon ends no entry.
-        let fields = given(KEY).unwrap_or_default().split(':');
-        let text = Vec::from_iter(fields.map(|field| field.trim_matches([' ', '\t']))).join(":");
-        let mut entries = split_outside_brackets(&text, &separators);
-        entries.retain(|entry| !entry.is_empty());
-        let mut names = HashSet::new();
-        let topics = (1..).zip(entries).map(|(position, entry)| {
-            let topic = InitialTopic::parse(position, entry)?;
-            match names.insert(topic.name.clone()) {
-                true => Ok(topic),
-                false => Err(topic.refusal("an earlier entry has this name")),
+        let entries = self.read_initial_topics().into_iter();
+        let counted = entries.filter(|(is_optional, topic)| topic.is_ok() || !is_optional);
+        counted
+            .map(|(_, topic)| topic.map_err(ConfigError::Conflict))
+            .collect()
+    }
+
+    /// What is wrong with the optional entries that cannot be read.
+    pub(crate) fn initial_topic_warnings(&self) -> impl Iterator<Item = String> {
+        let entries = self.read_initial_topics().into_iter();
+        entries.filter_map(|(_, topic)| Some(format!("{}; the entry is left out", topic.err()?)))
+    }
+
+    /// For each entry, whether it is optional, and the topic or what is wrong with it.
+    fn read_initial_topics(&self) -> Vec<(bool, Result<InitialTopic, String>)> {
+        let given = |key| self.entries().get(key).map_or("", |text| text.trim());
+        let (optional, required) = match given(KEY).strip_prefix(OPTIONAL) {
+            Some(lines) => lines.split_once('\n').unwrap_or((lines, "")),
+            None => ("", given(KEY)),
+        };
+        // The shell would take the quotes off, and pass what follows a policy to kafka-topics.sh.
+        let optional = (optional.replace(['"', '\''], ""))
+            .replace("--config=", ":")
+            .replace("--config ", ":");
+        // A list in a compose file leaves the quotes around a value.
+        let separator =
+            Some(given(SEPARATOR_KEY).trim_matches('"')).filter(|text| !text.is_empty());
+        let separators = [separator.unwrap_or(","), "\r", "\n"];
+        let (mut read, mut names) = (Vec::new(), HashSet::new());
+        for (is_optional, text) in [(true, optional.as_str()), (false, required)] {
+            // A blank beside a colon ends no entry.
+            let fields = text.split(':').map(|field| field.trim_matches([' ', '\t']));
+            let text = Vec::from_iter(fields).join(":");
+            let entries = split_outside_brackets(&text, &separators)
+                .into_iter()
+                .flat_map(|part| {
+                    // Other options stay together with their values, which are no names of topics.
+                    let options = part.find(" --").filter(|_| is_optional);
+                    let (entries, options) = part.split_at(options.unwrap_or(part.len()));
+                    split_outside_brackets(entries, &[" ", "\t"])
+                        .into_iter()
+                        .chain([options.trim()])
+                });
+            for entry in entries.filter(|entry| !entry.is_empty()) {
+                let topic = InitialTopic::parse(read.len() + 1, entry, is_optional);
+                let topic = topic.and_then(|topic| match names.insert(topic.name.clone()) {
+                    true => Ok(topic),
+                    false => Err(topic.refusal("an earlier entry has this name")),
+                });
+                read.push((
+                    is_optional,
+                    topic.map_err(|text| self.hide_resolved(KEY, &text)),
+                ));
             }
-        });
-        topics
-            .collect::<Result<_, _>>()
-            .map_err(|text| ConfigError::Conflict(self.hide_resolved(KEY, &text)))
+        }
+        read
     }
 }
 
@@ -193,6 +250,38 @@ mod tests {
             let first = r#"a 1 1 {"cleanup.policy": "compact,delete"}"#;
             assert_eq!(read(text, separator).unwrap(), [first, "b -1 -1 {}"]);
         }
+    }
+
+    #[test]
+    fn the_variable_is_read_as_its_images_shell_does_and_its_bad_entries_are_left_out() {
+        let retained = r#"a 3 1 {"cleanup.policy": "delete", "retention.ms": "60000"}"#;
+        for (value, separator, expected) in [
+            ("\"a:1:1\"", "", vec!["a 1 1 {}"]),
+            ("'a:1:1;b:2:1'", "\";\"", vec!["a 1 1 {}", "b 2 1 {}"]),
+            (
+                "a:3:1:delete --config=retention.ms=60000,b:1:1",
+                "",
+                vec![retained, "b 1 1 {}"],
+            ),
+            (
+                "a:3:1:delete --config retention.ms=60000 --partitions 3",
+                "",
+                vec![retained],
+            ),
+            ("a:x\nb:1:1,b:2:1", "", vec!["b 1 1 {}"]),
+        ] {
+            assert_eq!(
+                read(&of_variable(value), separator).unwrap(),
+                expected,
+                "{value}"
+            );
+        }
+        let with_flag = format!("{}\nc:x", of_variable("a:x\nb"));
+        assert!(
+            read(&with_flag, "")
+                .unwrap_err()
+                .contains("entry 3 ('c:x')")
+        );
     }
 
     #[test]

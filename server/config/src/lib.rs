@@ -10,6 +10,8 @@
 mod authorizer;
 mod bitnami_variables;
 mod broker_config;
+#[doc(hidden)]
+pub mod client_metrics;
 mod console;
 mod consumer_groups;
 mod container;
@@ -67,6 +69,8 @@ pub use documentation::markdown;
 #[doc(hidden)]
 pub use duration::iso_duration_ms;
 pub use dynamic::{DynamicConfig, DynamicScope};
+#[doc(hidden)]
+pub use environment::VARIABLES_WITHOUT_EFFECT;
 pub use environment::{VARIABLE_PREFIX, environment_properties};
 pub use error::ConfigError;
 #[doc(hidden)]

@@ -267,6 +267,7 @@ impl StaticConfig {
                     .into_iter()
                     .map(ConfigNotice::Suspicious),
             )
+            .chain(self.initial_topic_warnings().map(ConfigNotice::Suspicious))
             .chain(self.given.warnings().map(ConfigNotice::Suspicious))
             .chain(authorizer_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .chain(assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))

@@ -52,6 +52,8 @@ pub struct StreamsConfig {
     pub initial_rebalance_delay: BoundedMs,
     /// `group.streams.num.standby.replicas` and its upper bound, in replicas.
     pub standby_replicas: BoundedMs,
+    /// `group.streams.max.warmup.replicas`
+    pub max_warmup_replicas: i32,
     /// `group.streams.task.offset.interval.ms` and its lower bound.
     pub task_offset_interval: BoundedMs,
     /// `group.streams.acceptable.recovery.lag`
@@ -113,6 +115,7 @@ impl StreamsConfig {
                 min: 0,
                 max: layers.get(MAX_STANDBY_REPLICAS)?,
             },
+            max_warmup_replicas: layers.get("group.streams.max.warmup.replicas")?,
             task_offset_interval: BoundedMs {
                 default: layers.get(TASK_OFFSET_INTERVAL)?,
                 min: layers.get(MIN_TASK_OFFSET_INTERVAL)?,
@@ -216,7 +219,7 @@ pub(crate) mod tests {
         group.streams.max.heartbeat.interval.ms=12 group.streams.assignment.interval.ms=31 \
         group.streams.min.assignment.interval.ms=30 group.streams.max.assignment.interval.ms=32 \
         group.streams.initial.rebalance.delay.ms=40 group.streams.num.standby.replicas=3 group.streams.max.standby.replicas=4 \
-        group.streams.task.offset.interval.ms=51 group.streams.min.task.offset.interval.ms=50 \
+        group.streams.max.warmup.replicas=9 group.streams.task.offset.interval.ms=51 group.streams.min.task.offset.interval.ms=50 \
         group.streams.acceptable.recovery.lag=60 group.streams.rack.aware.assignment.tags=zone,rack";
 
     fn pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -248,6 +251,7 @@ pub(crate) mod tests {
             standby_replicas: bounded(3, 0, 4),
             task_offset_interval: bounded(51, 50, i32::MAX),
             acceptable_recovery_lag: 60,
+            max_warmup_replicas: 9,
             rack_aware_tags: vec!["zone".to_owned(), "rack".to_owned()],
         };
         assert_eq!(*config(CHANGED).expect("valid").streams(), expected);

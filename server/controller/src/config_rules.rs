@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use highwater_config::client_metrics::{self, Refusal};
 use highwater_config::share::DEAD_LETTER_TOPIC;
-use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, keys, validate_group};
+use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, group_keys, keys, validate_group};
 use highwater_replication::cluster::configs::ConfigRules;
 use highwater_replication::cluster::{
     ClusterError, ConfigMap, ConfigResource, ReplicationDefaults, ResourceType, topic_name,
@@ -30,16 +31,30 @@ pub fn replication_defaults(config: &BrokerConfig) -> ReplicationDefaults {
 #[derive(Debug, Clone)]
 pub struct ServerConfigRules {
     config: Arc<DynamicConfig>,
+    voters: Vec<i32>,
 }
 
 impl ServerConfigRules {
     /// Rules with the defaults of the configuration in effect.
     pub fn new(config: Arc<DynamicConfig>) -> Self {
-        Self { config }
+        Self {
+            config,
+            voters: Vec::new(),
+        }
+    }
+
+    /// With the ids of the quorum's voters.
+    #[doc(hidden)]
+    pub fn with_voters(self, voters: Vec<i32>) -> Self {
+        Self { voters, ..self }
     }
 }
 
 impl ConfigRules for ServerConfigRules {
+    fn is_voter(&self, node_id: i32) -> bool {
+        self.voters.contains(&node_id)
+    }
+
     fn is_list(&self, resource_type: ResourceType, key: &str) -> bool {
         match resource_type {
             ResourceType::Topic => {
@@ -48,7 +63,11 @@ impl ConfigRules for ServerConfigRules {
             ResourceType::Broker => {
                 keys::find(key).is_some_and(|key| key.config_type == ConfigType::List)
             }
-            ResourceType::ClientMetrics | ResourceType::Group => false,
+            ResourceType::ClientMetrics => (client_metrics::KEYS.iter())
+                .any(|(name, kind, ..)| *name == key && *kind == ConfigType::List),
+            ResourceType::Group => {
+                group_keys().any(|it| it.name == key && it.config_type() == ConfigType::List)
+            }
         }
     }
 
@@ -98,14 +117,12 @@ impl ConfigRules for ServerConfigRules {
                     .and_then(|()| check_dead_letter_topic(configs, previous))
                     .map_err(ClusterError::InvalidConfig)
             }
-            ResourceType::ClientMetrics => match configs.keys().next() {
-                None => Ok(()),
-                // A key that is accepted must act.
-                Some(key) => Err(ClusterError::InvalidConfig(format!(
-                    "{key} cannot be set: configurations of {} resources are not supported by this broker",
-                    resource.resource_type
-                ))),
-            },
+            ResourceType::ClientMetrics => {
+                client_metrics::validate(configs).map_err(|refusal| match refusal {
+                    Refusal::Request(text) => ClusterError::InvalidRequest(text),
+                    Refusal::Config(text) => ClusterError::InvalidConfig(text),
+                })
+            }
         }
     }
 }

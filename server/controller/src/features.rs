@@ -13,12 +13,18 @@ use super::initial_features::InitialFeatures;
 /// Apache Kafka 4.4's last metadata version, 4.4-IV2.
 const METADATA_VERSION: i16 = 33;
 
+/// Level 1 tells operators that the voters can be changed at run time (KIP-853), although here they can at either level.
+/// As in Kafka, a node without `controller.quorum.voters` is at level 1 whatever the metadata say.
+#[doc(hidden)]
+pub const KRAFT_VERSION_FEATURE: &str = "kraft.version";
+
 /// Name, lowest and highest level, and the level of a new cluster. Features that are not here are at level 0: nothing
 /// that needs them is served.
 const FEATURES: &[(&str, i16, i16)] = &[
     (METADATA_VERSION_FEATURE, METADATA_VERSION, METADATA_VERSION),
     (ELR_FEATURE, 0, 1),
     (GROUP_VERSION_FEATURE, 0, 1),
+    (KRAFT_VERSION_FEATURE, 0, 1),
     (SHARE_VERSION_FEATURE, 0, 2),
     (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
@@ -59,7 +65,7 @@ pub(super) fn feature_records(
     };
     let mut records = Vec::new();
     if image.feature_level(METADATA_VERSION_FEATURE) == 0 {
-        for (name, _, max) in FEATURES {
+        for (name, _, max) in FEATURES.iter().filter(|it| it.0 != KRAFT_VERSION_FEATURE) {
             let chosen = initial.0.get(*name).copied();
             records.push(record(name, chosen.unwrap_or(*max)));
             records.extend(chosen.and_then(|level| remember_choice(image, name, level)));

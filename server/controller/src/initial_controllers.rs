@@ -64,7 +64,11 @@ impl InitialControllers {
     }
 
     /// The stored choice, if there is one.
-    pub(crate) fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    #[doc(hidden)]
+    pub fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
         read_text(&dir.join(FILE_NAME), |text| match text.trim() {
             "standalone" => Ok(Self::Standalone),
             "none" => Ok(Self::None),

@@ -46,6 +46,8 @@ pub use config_rules::{ServerConfigRules, replication_defaults};
 #[doc(hidden)]
 pub use counters::QuorumCounters;
 pub use error::ControllerError;
+#[doc(hidden)]
+pub use features::KRAFT_VERSION_FEATURE;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
 pub use initial_controllers::InitialControllers;

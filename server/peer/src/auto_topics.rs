@@ -34,10 +34,6 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 /// While this many topics are being made, no more are begun that come with their own description.
 const MAX_IN_FLIGHT: usize = 10_000;
 
-fn replication_factor(configured: i32) -> i16 {
-    i16::try_from(configured).unwrap_or(i16::MAX)
-}
-
 /// Why a topic was not made.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AutoTopicError {
@@ -118,12 +114,12 @@ impl AutoTopicCreation {
         is_free && !self.failures.lock().holds_back(name, clock::now())
     }
 
-    /// Begins to make topics as they are described, and does not wait. A replication factor of -1 is this broker's
-    /// default. A topic that fails is not [due](Self::is_due) for `rest`, and has its
+    /// Begins to make topics as they are described, and does not wait. A replication factor of -1 is the default, as
+    /// for any topic that is made on demand. A topic that fails is not [due](Self::is_due) for `rest`, and has its
     /// [error](Self::last_error) for twice as long.
     #[doc(hidden)]
     pub fn create_described(&self, mut topics: Vec<CreatableTopic>, rest: Duration) {
-        let default = replication_factor(self.config.current().default_replication_factor);
+        let (_, default) = self.default_counts();
         for topic in topics.iter_mut().filter(|it| it.replication_factor == -1) {
             topic.replication_factor = default;
         }
@@ -248,25 +244,44 @@ impl AutoTopicCreation {
         }
     }
 
+    /// `num.partitions` and `default.replication.factor` where this broker sets them. Otherwise -1, which asks for the
+    /// controller's.
+    fn default_counts(&self) -> (i32, i16) {
+        let (config, given) = (self.config.current(), self.config.static_config().entries());
+        let own = |key: &str, value: i32| if given.contains_key(key) { value } else { -1 };
+        let factor = own(
+            "default.replication.factor",
+            config.default_replication_factor,
+        );
+        (
+            own("num.partitions", config.num_partitions),
+            i16::try_from(factor).unwrap_or(i16::MAX),
+        )
+    }
+
     /// A topic as it is made without being described: Kafka's internal ones by their own settings, others by the
-    /// defaults of this broker. An entry of `create.topics` comes first, since a client may ask before the start has created it.
+    /// [defaults](Self::default_counts). An entry of `create.topics` comes first, since a client may ask before the start has created it.
     async fn described(&self, name: &str) -> CreatableTopic {
+        let (config, given) = (self.config.current(), self.config.static_config());
         // A configuration with a bad entry is never accepted.
-        let mut entries = self
-            .config
-            .static_config()
-            .initial_topics()
-            .into_iter()
-            .flatten();
-        if let Some(entry) = entries.find(|entry| entry.name == name) {
+        let mut entries = given.initial_topics().into_iter().flatten();
+        if let Some(mut entry) = entries.find(|entry| entry.name == name) {
+            // An optional entry must not keep a client from its topic for want of brokers.
+            let brokers = self
+                .cluster
+                .as_ref()
+                .and_then(|cluster| cluster.settled(&config));
+            if let Some(brokers) = brokers.filter(|_| entry.is_optional()) {
+                entry.replicas = entry.replicas.min(brokers.try_into().unwrap_or(i16::MAX));
+            }
             return creatable(&entry);
         }
-        let config = self.config.current();
         let topic = CreatableTopic::default().with_name(TopicName(name.to_owned().into()));
         let Some(internal) = InternalTopic::named(name) else {
+            let (partitions, factor) = self.default_counts();
             return topic
-                .with_num_partitions(config.num_partitions)
-                .with_replication_factor(replication_factor(config.default_replication_factor));
+                .with_num_partitions(partitions)
+                .with_replication_factor(factor);
         };
         let factor = match (internal.configured_factor(&self.config), &self.cluster) {
             (Some(factor), _) => factor,

@@ -162,6 +162,16 @@ impl ClusterSize {
         }
     }
 
+    /// The registered brokers, once no others are expected to be starting beside this one.
+    pub(super) fn settled(&self, config: &BrokerConfig) -> Option<usize> {
+        let patience_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
+        let patience = match config.quorum.is_quorum_of_one() {
+            true => Duration::ZERO,
+            false => Duration::from_millis(patience_ms.into()),
+        };
+        (clock::now() >= self.started + patience).then(|| self.metadata.image().brokers().len())
+    }
+
     /// One replica for each registered broker up to three. A broker that has just started
     /// waits for the others: a consumer that asks the first one up must not leave all offsets on it.
     pub(super) async fn replication_factor(&self, config: &BrokerConfig) -> i16 {
@@ -172,14 +182,9 @@ impl ClusterSize {
             // A smaller cluster is no error.
             let _ = timeout_at(self.started + STARTUP_WINDOW, complete).await;
         }
-        let image = self.metadata.image();
-        // A broker that was stopped in order is given no replicas. A cordoned one counts: the cordon may last minutes, and
-        // a lower replication factor for ever.
-        let brokers = image
-            .brokers()
-            .values()
-            .filter(|broker| !broker.in_controlled_shutdown);
-        brokers.count().clamp(1, DEFAULT_REPLICATION_FACTOR) as i16
+        // Stopped and cordoned brokers count: that may last minutes, and a lower replication factor lasts for ever.
+        let brokers = self.metadata.image().brokers().len();
+        brokers.clamp(1, DEFAULT_REPLICATION_FACTOR) as i16
     }
 }
 

@@ -132,7 +132,7 @@ async fn topics_on_demand_are_described_by_this_broker() {
     let topics = AutoTopicCreation::new(fixture.channel.clone(), config());
     topics.ensure("orders").await.unwrap();
     let orders = asked.lock().take().unwrap().topics.remove(0);
-    assert_eq!((orders.num_partitions, orders.replication_factor), (3, 1));
+    assert_eq!((orders.num_partitions, orders.replication_factor), (3, -1));
     assert!(orders.configs.is_empty());
     topics.ensure("__consumer_offsets").await.unwrap();
     let offsets = asked.lock().take().unwrap().topics.remove(0);
@@ -185,7 +185,7 @@ async fn described_topics_are_asked_for_once_and_a_refusal_is_kept() {
     while !topics.is_due("made") {
         tokio::task::yield_now().await;
     }
-    assert_eq!(*asked.lock(), [topic("made", 1), topic("refused", 3)]);
+    assert_eq!(*asked.lock(), [topic("made", -1), topic("refused", 3)]);
     assert_eq!(topics.last_error("made"), None);
     assert_eq!(topics.last_error("refused"), Some("too few brokers".into()));
     assert!(!topics.is_due("refused"));

@@ -6,14 +6,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::bail;
-use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_config::{BrokerConfig, DynamicConfig, VARIABLES_WITHOUT_EFFECT};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
 /// Bitnami's variables for the cluster id.
 const CLUSTER_ID_VARIABLES: [&str; 2] = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 /// The default of Apache Kafka's image, by which nodes without `CLUSTER_ID` form one cluster.
-const SHARED_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
+pub(super) const SHARED_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// Where Bitnami's image looks for scripts to run.
 const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 
@@ -21,7 +21,18 @@ const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 ///
 /// # Errors
 /// When the data directory belongs to another user.
-pub(super) fn check(config: &DynamicConfig) -> anyhow::Result<()> {
+pub(super) fn check(
+    config: &DynamicConfig,
+    variable: impl Fn(&str) -> Option<String>,
+) -> anyhow::Result<()> {
+    let idle = VARIABLES_WITHOUT_EFFECT.iter().copied();
+    let idle = Vec::from_iter(idle.filter(|name| variable(name).is_some()));
+    if !idle.is_empty() {
+        tracing::info!(
+            "these variables of other images have no effect here: {}",
+            idle.join(", ")
+        );
+    }
     let current = config.current();
     if config
         .static_config()

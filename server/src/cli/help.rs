@@ -49,6 +49,11 @@ pub(super) fn with_groups(program: clap::Command) -> clap::Command {
         }
         list.push('\n');
     }
+    let _ = writeln!(
+        list,
+        "{style}Short forms, for the broker on 127.0.0.1:9092 unless --bootstrap-server names another:{style:#}\n{}",
+        super::short_forms::HELP
+    );
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}{style}Options:{style:#}\n{{options}}{{after-help}}"
     );

@@ -8,6 +8,7 @@ mod entrypoint;
 mod exposure;
 mod health;
 mod help;
+mod initial_controllers;
 mod initial_users;
 mod link_tools;
 mod log_budget;
@@ -20,6 +21,7 @@ mod recover_metadata;
 mod scripts;
 mod secure;
 mod settings;
+mod short_forms;
 mod shortcuts;
 mod signals;
 mod single_dash;
@@ -29,7 +31,7 @@ mod wrong_arguments;
 
 use std::ffi::{OsStr, OsString};
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -158,7 +160,9 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             .load(std::env::vars_os())
             .map(|config| print(&container::properties(config.static_config().entries()))),
         Command::Completions { shell } => Ok(print(&completions::script(shell))),
-        Command::Tool(tool) => Ok(tool.run()),
+        Command::Tool(tool) => (called.for_local_broker.as_deref())
+            .map_or(Ok(()), short_forms::require_local_broker)
+            .map(|()| tool.run()),
         Command::NodeScript(script) => {
             let start = |settings, on_opened| {
                 let arguments = StartArguments {
@@ -188,14 +192,21 @@ struct Called {
     arguments: Vec<OsString>,
     /// The tool that the program's name stands for: `kafka-topics.sh --list` is `highwater topics --list`.
     script_of: Option<OsString>,
+    /// The short form that was given without `--bootstrap-server`.
+    for_local_broker: Option<String>,
 }
 
 impl Called {
     fn of(arguments: impl IntoIterator<Item = OsString>) -> Self {
-        let arguments: Vec<OsString> = arguments.into_iter().collect();
+        let mut arguments: Vec<OsString> = arguments.into_iter().collect();
         let program = arguments.first();
         let script_of = program.and_then(|name| scripts::named_by_program(name));
+        let for_local_broker = match script_of {
+            Some(_) => None,
+            None => short_forms::expand(&mut arguments),
+        };
         Called {
+            for_local_broker,
             arguments,
             script_of,
         }
@@ -284,22 +295,48 @@ fn definition_of_tool(tool: &OsStr) -> Option<clap::Command> {
 
 fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, clap::Error> {
     let arguments = with_default_command(arguments);
-    let first = arguments.get(1).map(PathBuf::from);
+    let refuse = |text: String| definition().error(ErrorKind::InvalidSubcommand, text);
+    // The parser would take the port for the name of a file.
+    let port = arguments
+        .windows(2)
+        .find(|pair| pair[0] == "--console" && !Path::new(&pair[1]).exists());
+    if let Some(port) = port.and_then(|pair| pair[1].to_str()?.parse::<u16>().ok()) {
+        return Err(refuse(format!(
+            "--console takes its port after an equals sign: --console={port}"
+        )));
+    }
     let parsed = definition()
-        .try_get_matches_from(arguments)
+        .try_get_matches_from(&arguments)
         .and_then(|mut matches| Arguments::from_arg_matches_mut(&mut matches));
-    parsed.map_err(|error| match first {
-        Some(first)
-            if error.kind() == ErrorKind::InvalidSubcommand && looks_like_a_file(&first) =>
-        {
-            let first = first.display();
-            let text = format!(
-                "'{first}' is no command; to start with this file: highwater start {first}"
-            );
-            definition().error(ErrorKind::InvalidSubcommand, text)
+    parsed.map_err(|error| {
+        let first = arguments.get(1).map(Path::new);
+        let first = first.filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
+        match first.and_then(|first| Some((first.display(), meant_by(first)?))) {
+            Some((first, hint)) => refuse(format!("'{first}' is no command; {hint}")),
+            None => error,
         }
-        _ => error,
     })
+}
+
+/// What to do in place of a first word for which the parser has no hint, or a worse one.
+fn meant_by(word: &Path) -> Option<String> {
+    let is_near = |name: &&str| wrong_arguments::is_slip(&word.to_string_lossy(), name);
+    if let Some(name) = short_forms::WORDS.into_iter().find(is_near) {
+        return Some(format!("is {name} meant?"));
+    }
+    match word.to_str() {
+        Some("stop") => Some(
+            "Ctrl-C or SIGTERM stops a broker, and server-stop those that server-start has started"
+                .to_owned(),
+        ),
+        Some("console") => Some("to start with the console: highwater --console".to_owned()),
+        _ => looks_like_a_file(word).then(|| {
+            format!(
+                "to start with this file: highwater start {}",
+                word.display()
+            )
+        }),
+    }
 }
 
 fn looks_like_a_file(path: &Path) -> bool {
@@ -391,7 +428,7 @@ mod tests {
             let Ok(Command::Start(start)) = parse(&arguments) else {
                 panic!("start is expected")
             };
-            assert_eq!(start.settings.file, Some(PathBuf::from("f")));
+            assert_eq!(start.settings.file, Some("f".into()));
             assert_eq!(start.settings.overrides, ["a=b"]);
         }
     }

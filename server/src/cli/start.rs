@@ -12,6 +12,7 @@ use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
+use super::initial_controllers::format_by_variables;
 use super::initial_users::initial_users;
 use super::ready::Ready;
 use super::secure::{Secured, Wanted, has_made_certificates};
@@ -30,13 +31,18 @@ pub(super) fn start(
     on_opened: fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
     let began = Instant::now();
-    let variable = |name: &str| std::env::var(name).ok();
-    logging::begin(arguments, variable).map_err(anyhow::Error::msg)?;
-    let (config, notices, secured) = load(arguments)?;
-    let config = Arc::new(config);
+    logging::begin(arguments, |name| std::env::var(name).ok()).map_err(anyhow::Error::msg)?;
+    let (settings, secured) = load(arguments)?;
+    let config = Arc::new(settings.config()?);
+    let variable = |name: &str| settings.sources.variable(name);
     release::set_commit(COMMIT);
     tracing::info!(version = %release::VERSION, commit = %COMMIT, "starting Highwater");
-    for notice in &notices {
+    for notice in config
+        .static_config()
+        .notices()
+        .iter()
+        .chain(&settings.notices)
+    {
         log_notice(notice);
     }
     // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
@@ -48,7 +54,7 @@ pub(super) fn start(
         .or_else(|| variable(CLUSTER_ID_VARIABLE))
         .filter(|id| !id.is_empty() && !arguments.settings.without_variables);
     if arguments.settings.container {
-        container::check(&config)?;
+        container::check(&config, variable)?;
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
     let runtime = runtime::build()?;
@@ -57,6 +63,7 @@ pub(super) fn start(
         config,
         secured.as_ref(),
         cluster_id.as_deref(),
+        variable,
         began,
         on_opened,
     ))?;
@@ -64,10 +71,8 @@ pub(super) fn start(
     Ok(code)
 }
 
-/// The configuration, with the settings that `--tls` and `--sasl` stand for.
-fn load(
-    arguments: &StartArguments,
-) -> anyhow::Result<(DynamicConfig, Vec<ConfigNotice>, Option<Secured>)> {
+/// The entries, with those that `--tls` and `--sasl` stand for.
+fn load(arguments: &StartArguments) -> anyhow::Result<(Settings, Option<Secured>)> {
     let file = arguments.settings.file.as_deref();
     let wanted = arguments.security.wanted(std::env::vars_os())?;
     // The error of a missing file would repeat the password.
@@ -80,9 +85,7 @@ fn load(
     let secured = wanted
         .map(|wanted| secure(&mut settings, wanted))
         .transpose()?;
-    let config = settings.config()?;
-    let notices = [config.static_config().notices(), settings.notices].concat();
-    Ok((config, notices, secured))
+    Ok((settings, secured))
 }
 
 /// Adds the entries that `--tls` and `--sasl` stand for. They depend on the listeners that the other entries give.
@@ -125,6 +128,7 @@ async fn serve(
     config: Arc<DynamicConfig>,
     secured: Option<&Secured>,
     cluster_id: Option<&str>,
+    variable: impl Fn(&str) -> Option<String>,
     began: Instant,
     on_opened: fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
@@ -138,6 +142,7 @@ async fn serve(
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;
     let mut web = WebSockets::bind(&current.http_listeners)?;
+    format_by_variables(&current, cluster_id, variable)?;
     let dirs = log_dirs::open(current.log_manager(), current.node_id, cluster_id)?;
     if current.quorum.is_quorum_of_one() {
         dirs.refuse_lost_metadata()?;

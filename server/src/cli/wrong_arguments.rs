@@ -55,17 +55,18 @@ pub(super) fn speaks_of_secrets(arguments: impl IntoIterator<Item = impl AsRef<O
 
 /// As the parser of most of Kafka's tools says it.
 fn kafkas_words(error: &clap::Error) -> Option<String> {
-    // The parser puts the most similar command last.
-    if let Some(similar) = texts(error, ContextKind::SuggestedSubcommand).pop() {
-        return Some(format!("{}: is {similar} meant?", first_paragraph(error)));
+    let command = texts(error, ContextKind::InvalidSubcommand).pop();
+    if let Some(hint) =
+        command.and_then(|typed| hint(error, ContextKind::SuggestedSubcommand, &typed))
+    {
+        return Some(format!("{}{hint}", first_paragraph(error)));
     }
     let argument = texts(error, ContextKind::InvalidArg);
     let first = argument.first()?;
     match error.kind() {
         ErrorKind::UnknownArgument if first.starts_with('-') => {
-            let hint = texts(error, ContextKind::SuggestedArg);
-            let hint = hint.first().map(|similar| format!(": is {similar} meant?"));
-            let (option, hint) = (option_name(first), hint.unwrap_or_default());
+            let option = option_name(first);
+            let hint = hint(error, ContextKind::SuggestedArg, option).unwrap_or_default();
             Some(format!("{option} is not a recognized option{hint}"))
         }
         ErrorKind::MissingRequiredArgument => {
@@ -96,6 +97,22 @@ fn kafkas_words(error: &clap::Error) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// The nearest of the parser's suggestions that is close to what was typed: a slip of a key or two, or a name that was
+/// cut short. The parser itself suggests whatever shares a few letters.
+fn hint(error: &clap::Error, suggestions: ContextKind, typed: &str) -> Option<String> {
+    let slips = |name: &String| strsim::osa_distance(typed, option_name(name));
+    let is_close = |name: &String| {
+        is_slip(typed, option_name(name)) || (typed.len() >= 4 && name.contains(typed))
+    };
+    let close = texts(error, suggestions).into_iter().filter(is_close);
+    Some(format!(": is {} meant?", close.min_by_key(slips)?))
+}
+
+/// Whether `typed` is `name` but for one key, or two in a long word.
+pub(super) fn is_slip(typed: &str, name: &str) -> bool {
+    strsim::osa_distance(typed, name) <= (typed.len() / 4).clamp(1, 2)
 }
 
 /// What the parser says before its hints and the usage, as one line.
@@ -175,7 +192,9 @@ mod tests {
 
     #[test]
     fn all_else_is_the_parsers_sentence_in_one_line() {
-        assert_eq!(error_of(&["xyz"]), "unrecognized subcommand 'xyz'");
+        for far in ["xyz", "help", "stop", "status"] {
+            assert_eq!(error_of(&[far]), format!("unrecognized subcommand '{far}'"));
+        }
         for (wrong, right) in [
             ("strat", "start"),
             ("topic", "topics"),

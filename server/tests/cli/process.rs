@@ -2,6 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
+use std::os::unix::process::CommandExt as _;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Output, Stdio};
 use std::thread::JoinHandle;
 
@@ -12,6 +13,10 @@ use socket2::{Domain, Socket, Type};
 pub(crate) fn highwater(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
     command.args(arguments).stdin(Stdio::null());
+    // The tests may themselves run in the background or under nohup, and the binary would inherit that.
+    for signal in [libc::SIGINT, libc::SIGHUP] {
+        start_with(&mut command, signal, libc::SIG_DFL);
+    }
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy().into_owned();
         let is_own = text.starts_with("HIGHWATER_") && text != "HIGHWATER_PORTABLE";
@@ -20,6 +25,18 @@ pub(crate) fn highwater(arguments: &[&str]) -> Command {
         }
     }
     command
+}
+
+/// Has the process begin with this action for a signal: `SIG_DFL` or `SIG_IGN`.
+#[expect(unsafe_code)]
+pub(crate) fn start_with(command: &mut Command, signal: libc::c_int, action: libc::sighandler_t) {
+    // SAFETY: `signal` may be called between fork and exec, and neither action runs any code.
+    unsafe {
+        command.pre_exec(move || {
+            libc::signal(signal, action);
+            Ok(())
+        });
+    }
 }
 
 /// Runs the binary to its end.

@@ -8,12 +8,13 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use highwater_host::task;
 use hyper::body::Incoming;
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use hyper::header::{ALLOW, HeaderValue, RETRY_AFTER};
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 
 use super::rows::Rows;
+use super::scrape_format::ScrapeFormat;
 use super::{Body, Handler, ResponseBudget, events, page, text};
 
 /// Pages that may be watched at the same time: half of the connections stay for monitoring.
@@ -26,9 +27,6 @@ const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_AFTER_SECONDS: &str = "10";
 /// Partitions on one page of the console.
 pub const PARTITIONS_PER_PAGE: usize = 50;
-
-/// The content type of the Prometheus text that prometheus-client writes.
-const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Writes all metrics as OpenMetrics text, on a thread that may block.
 type WriteMetrics = Box<dyn FnOnce() -> Result<String, std::fmt::Error> + Send>;
@@ -158,7 +156,11 @@ impl Handler for BrokerSite {
                 let watched = self.watch(request.uri().query().unwrap_or_default());
                 Box::pin(std::future::ready(watched))
             }
-            "/metrics" => Box::pin(metrics(pages, Arc::clone(&self.writing))),
+            "/metrics" => Box::pin(metrics(
+                pages,
+                Arc::clone(&self.writing),
+                ScrapeFormat::of(request.headers()),
+            )),
             "/health" => Box::pin(async move {
                 match timeout(HEALTH_TIMEOUT, pages.health()).await {
                     Ok(health) => status(health, "healthy\n"),
@@ -175,14 +177,17 @@ impl Handler for BrokerSite {
 }
 
 /// Writes the metrics on a thread that may block: with many partitions it takes a while.
-async fn metrics(pages: Arc<dyn Pages>, writing: Arc<Mutex<ResponseBudget>>) -> Response<Body> {
+async fn metrics(
+    pages: Arc<dyn Pages>,
+    writing: Arc<Mutex<ResponseBudget>>,
+    format: ScrapeFormat,
+) -> Response<Body> {
     let (write, turn) = (pages.scrape().await, writing.lock_owned().await);
-    match task::spawn_blocking(move || (write(), turn)).await {
+    let encode = move || format.encode(write().map_err(std::io::Error::other)?);
+    match task::spawn_blocking(move || (encode(), turn)).await {
         Ok((Ok(body), budget)) => {
             let mut response = text(StatusCode::OK, budget.hold(body).await);
-            response
-                .headers_mut()
-                .insert(CONTENT_TYPE, HeaderValue::from_static(OPENMETRICS));
+            format.describe(response.headers_mut());
             response
         }
         Ok((Err(_), _)) | Err(_) => {

@@ -38,7 +38,8 @@ impl ResponseBudget {
     }
 
     /// Waits for room for `body`, which keeps it until it has been sent.
-    pub async fn hold(&self, body: String) -> Bytes {
+    pub async fn hold(&self, body: impl Into<Vec<u8>>) -> Bytes {
+        let body: Vec<u8> = body.into();
         self.reserve(body.capacity()).await.hold(body.into())
     }
 }

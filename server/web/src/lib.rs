@@ -14,6 +14,7 @@ pub mod host;
 mod login;
 pub mod page;
 pub mod rows;
+mod scrape_format;
 mod security;
 mod server;
 mod write_deadline;

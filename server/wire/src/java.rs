@@ -7,6 +7,16 @@ pub fn java_hash(text: &str) -> i32 {
     })
 }
 
+/// Sorts groups, or the members of a group, by their ids as Kafka's coordinator lists them. It walks a table in which
+/// Fibonacci hashing gives each id its slot; where ids share a slot there, their order can differ.
+#[doc(hidden)]
+pub fn sort_as_coordinator<T>(items: &mut [T], id: impl Fn(&T) -> &str) {
+    const TWO_TO_THE_64_BY_GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
+    items.sort_by_cached_key(|item| {
+        (java_hash(id(item)) as u64).wrapping_mul(TWO_TO_THE_64_BY_GOLDEN_RATIO)
+    });
+}
+
 /// Kafka's hash of a key (Austin Appleby's MurmurHash2 with Kafka's seed).
 pub fn murmur2(data: &[u8]) -> i32 {
     const SEED: u32 = 0x9747_b28c;
@@ -37,6 +47,15 @@ pub fn partition_of_key(key: &[u8], partitions: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ids_are_in_the_order_in_which_kafka_lists_them() {
+        for expected in [["grp-4", "grp-1"], ["member-2", "member-1"]] {
+            let mut ids = [expected[1], expected[0]];
+            sort_as_coordinator(&mut ids, |id| id);
+            assert_eq!(ids, expected);
+        }
+    }
 
     #[test]
     fn the_hash_is_javas() {

@@ -46,6 +46,46 @@ fn the_shipped_configuration_is_valid() {
     promtool(["check", "config"], &shipped("prometheus.yml"));
 }
 
+/// promtool's exit code when a page parses and its linter has remarks.
+const REMARKS: i32 = 3;
+/// The remarks on names, which are those of Kafka's exporters and must stay.
+const ON_NAMES: [&str; 3] = ["suffix", "metric name", "use base unit"];
+
+#[test]
+fn promtool_reads_the_text_format_through_gzip() {
+    let options = ClusterOptions::new().set("metrics.confluent.names.enable", true);
+    let (options, ports) = with_http(options, &[1]);
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic("orders", &[&[1]], &[]);
+        commit(cluster, &outsider(GROUP), "orders", &[0], 0);
+        let script = format!(
+            "curl -sSf -H 'Accept: text/plain;version=0.0.4' -H 'Accept-Encoding: gzip' 127.0.0.1:{}/metrics \
+             | gunzip | tee /dev/fd/3 | promtool check metrics",
+            ports[&1]
+        );
+        let output = Command::new("sh")
+            .args(["-c", &format!("exec 3>&1; {script}")])
+            .output()
+            .unwrap();
+        let [page, remarks] =
+            [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        assert!(
+            page.contains("# TYPE kafka_consumergroup_lag gauge\n"),
+            "{remarks}"
+        );
+        assert!(
+            matches!(output.status.code(), Some(0 | REMARKS)),
+            "{remarks}"
+        );
+        for remark in remarks.lines() {
+            assert!(
+                ON_NAMES.iter().any(|words| remark.contains(words)),
+                "{remark}"
+            );
+        }
+    });
+}
+
 #[test]
 fn alerts_begin_and_end_after_their_shipped_waits() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/metrics/alerts_test.yml");

@@ -1,7 +1,7 @@
 //! ApiVersions (key 18): the APIs and versions that have a handler on the listener.
 
 use highwater_config::BrokerConfig;
-use highwater_controller::{finalized_features, supported_features};
+use highwater_controller::{KRAFT_VERSION_FEATURE, finalized_features, supported_features};
 use highwater_network::{Proof, RequestContext};
 use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::records::FeatureRange;
@@ -45,7 +45,10 @@ pub(crate) fn handle(
     if ctx.api_version > 0 {
         response.throttle_time_ms = ctx.throttle(&[QuotaKind::Request]);
     }
-    let (supported, finalized) = (supported_features(), finalized_features(&image));
+    let (supported, mut finalized) = (supported_features(), finalized_features(&image));
+    if config.quorum.voters.is_empty() && image.feature_level(KRAFT_VERSION_FEATURE) == 0 {
+        finalized.1.push((KRAFT_VERSION_FEATURE.to_owned(), 1));
+    }
     ctx.encode(&with_features(
         response,
         ctx.api_version,

@@ -56,7 +56,8 @@ pub(super) fn topic_config_entries(
 ) -> Vec<TopicConfigEntry> {
     let (all_brokers, this_broker) = dynamic_broker_configs(part, image);
     let defaults = &part.config.current().topic_defaults;
-    let keys = TOPIC_CONFIG_KEYS.iter().filter(|key| !key.internal);
+    let keys =
+        (TOPIC_CONFIG_KEYS.iter()).filter(|key| !key.internal || overrides.contains_key(key.name));
     let mut entries: Vec<TopicConfigEntry> = keys
         .map(|key| {
             let synonyms = part

@@ -1,14 +1,15 @@
 //! Creating the topics of `create.topics`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::InitialTopic;
-use highwater_host::clock;
+use highwater_host::{clock, task};
 use highwater_peer::auto_topics::creatable;
 use highwater_replication::cluster::ClusterImage;
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::CreateTopicsRequest;
+use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use tokio::time::{timeout, timeout_at};
 
 use crate::node::Broker;
@@ -25,68 +26,92 @@ pub enum NotCreated {
     Refused(String),
 }
 
-/// Creates those of `topics` that do not exist, and waits until this node's metadata has all.
+/// Creates those of `topics` that do not exist, and waits until this node's metadata has them. An optional one that
+/// is refused gets a warning.
 ///
 /// # Errors
-/// For the first topic that is refused. The others are created all the same.
+/// For the first other topic that is refused. The rest are created all the same.
 pub async fn create_topics(broker: &Broker, topics: &[InitialTopic]) -> Result<(), NotCreated> {
     let image = broker.image();
     let missing = Vec::from_iter(topics.iter().filter(|it| image.topic(&it.name).is_none()));
-    let Some(first) = missing.first() else {
+    if missing.is_empty() {
         return Ok(());
-    };
+    }
     let request = CreateTopicsRequest::default()
         .with_topics(missing.iter().map(|topic| creatable(topic)).collect())
         .with_timeout_ms(TIMEOUT.as_millis() as i32);
     let response = broker.forwarding.call(&request).await;
-    let response = response.map_err(|error| NotCreated::Refused(first.refusal(error)))?;
+    let (publisher, deadline) = (broker.controller.publisher(), clock::now() + TIMEOUT);
     let mut too_few = None;
-    for topic in &missing {
-        let mut results = response.topics.iter();
-        let Some(result) = results.find(|result| *result.name == *topic.name) else {
-            return Err(NotCreated::Refused(
-                topic.refusal("the controller's answer lacks it"),
-            ));
+    for &topic in &missing {
+        let mut outcome = match &response {
+            Ok(response) => outcome(topic, response),
+            Err(error) => Err(NotCreated::Refused(topic.refusal(error))),
         };
-        let refusal = || match result.error_message.as_deref() {
-            Some(message) => topic.refusal(message),
-            None => topic.refusal(error_text(result.error_code)),
-        };
-        match ResponseError::try_from_code(result.error_code) {
-            None => tracing::info!(topic = topic.name, "created a topic of create.topics"),
-            Some(ResponseError::TopicAlreadyExists) => {}
-            Some(ResponseError::InvalidReplicationFactor) => {
-                too_few.get_or_insert_with(refusal);
+        let arrival = publisher.wait_for(|image| image.topic(&topic.name).is_some());
+        if outcome.is_ok() && timeout_at(deadline, arrival).await.is_err() {
+            let reason = "it does not arrive in this broker's metadata";
+            outcome = Err(NotCreated::Refused(topic.refusal(reason)));
+        }
+        match outcome {
+            Ok(()) => {}
+            // The controller refuses a whole request for one topic with too many partitions.
+            Err(NotCreated::Refused(_))
+                if topic.is_optional() && missing.len() > 1 && response.is_ok() =>
+            {
+                Box::pin(create_topics(broker, std::slice::from_ref(topic))).await?;
             }
-            Some(ResponseError::TopicAuthorizationFailed) => {
-                let reason = "this broker's own principal needs the permission Create";
-                return Err(NotCreated::Refused(topic.refusal(reason)));
+            Err(NotCreated::TooFewBrokers(text) | NotCreated::Refused(text))
+                if topic.is_optional() =>
+            {
+                tracing::warn!("running on without a topic: {text}");
             }
-            Some(_) => return Err(NotCreated::Refused(refusal())),
+            Err(NotCreated::TooFewBrokers(text)) => too_few = too_few.or(Some(text)),
+            refused => return refused,
         }
     }
-    if let Some(refusal) = too_few {
-        return Err(NotCreated::TooFewBrokers(refusal));
+    too_few.map(NotCreated::TooFewBrokers).map_or(Ok(()), Err)
+}
+
+fn outcome(topic: &InitialTopic, response: &CreateTopicsResponse) -> Result<(), NotCreated> {
+    let refused = |reason: &str| Err(NotCreated::Refused(topic.refusal(reason)));
+    let Some(result) = response
+        .topics
+        .iter()
+        .find(|result| *result.name == *topic.name)
+    else {
+        return refused("the controller's answer lacks it");
+    };
+    let reason = || {
+        (result.error_message.as_deref())
+            .map_or_else(|| error_text(result.error_code), str::to_owned)
+    };
+    match ResponseError::try_from_code(result.error_code) {
+        None => {
+            tracing::info!(topic = topic.name, "created a topic of create.topics");
+            Ok(())
+        }
+        Some(ResponseError::TopicAlreadyExists) => Ok(()),
+        Some(ResponseError::InvalidReplicationFactor) => {
+            Err(NotCreated::TooFewBrokers(topic.refusal(reason())))
+        }
+        Some(ResponseError::TopicAuthorizationFailed) => {
+            refused("this broker's own principal needs the permission Create")
+        }
+        Some(_) => refused(&reason()),
     }
-    let has_all = |image: &ClusterImage| missing.iter().all(|it| image.topic(&it.name).is_some());
-    let arrived = timeout(TIMEOUT, broker.controller.publisher().wait_for(has_all)).await;
-    let late =
-        |_| NotCreated::Refused(first.refusal("it does not arrive in this broker's metadata"));
-    arrived.map(drop).map_err(late)
 }
 
 /// Creates the topics of a starting broker, and calls `serve` once: after that, or as soon as it has to wait for other
 /// brokers. A broker that waits already leads and follows partitions, so it must not keep its listeners closed.
 pub(super) async fn create_at_start(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     topics: &[InitialTopic],
     serve: impl FnOnce(),
 ) -> Result<(), String> {
     let (config, publisher) = (broker.config.current(), broker.controller.publisher());
     let patience_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
     let deadline = clock::now() + Duration::from_millis(patience_ms.into());
-    let active =
-        |image: &ClusterImage| image.brokers().values().filter(|it| it.is_active()).count();
     let mut serve = Some(serve);
     let mut serve_once = || serve.take().map(|serve| serve());
 
@@ -107,10 +132,10 @@ pub(super) async fn create_at_start(
         )
         .await;
     }
-    loop {
+    let known = loop {
         let known = active(&broker.image());
         match create_topics(broker, topics).await {
-            Ok(()) => break,
+            Ok(()) => break known,
             Err(NotCreated::TooFewBrokers(refusal)) if can_grow(broker) => {
                 if serve_once().is_some() {
                     tracing::warn!("{refusal} Waiting up to {patience_ms} ms for more brokers.");
@@ -122,9 +147,40 @@ pub(super) async fn create_at_start(
                 return Err(refusal);
             }
         }
-    }
+    };
     serve_once();
+    if can_grow(broker) && !topics.is_empty() {
+        let (broker, topics) = (Arc::clone(broker), topics.to_vec());
+        task::spawn(async move {
+            let creating = timeout_at(deadline, create_as_brokers_come(&broker, topics, known));
+            let _ = broker.stop.until_set(creating).await;
+        });
+    }
     Ok(())
+}
+
+/// Tries the optional topics that are still missing again whenever the cluster has more than the `known` brokers.
+async fn create_as_brokers_come(broker: &Broker, mut topics: Vec<InitialTopic>, mut known: usize) {
+    loop {
+        // A topic that was there once is not made again after its deletion.
+        let image = broker.image();
+        topics.retain(|topic| topic.is_optional() && image.topic(&topic.name).is_none());
+        if topics.is_empty() {
+            return;
+        }
+        let grown = broker
+            .controller
+            .publisher()
+            .wait_for(|image| active(image) > known);
+        grown.await;
+        known = active(&broker.image());
+        // Optional topics fail with a warning, never with an error.
+        let _ = create_topics(broker, &topics).await;
+    }
+}
+
+fn active(image: &ClusterImage) -> usize {
+    image.brokers().values().filter(|it| it.is_active()).count()
 }
 
 /// Whether other brokers can reach the controller.

@@ -158,7 +158,7 @@ settings! {
         "internal.log.segment.bytes": Int, at_least(1).internal() => "As `log.segment.bytes`, without its lower bound; for tests.";
         "num.recovery.threads.per.data.dir" as num_recovery_threads_per_data_dir: Int = "2", at_least(1).cluster_wide() => "Logs of one directory that are opened at the same time.";
         "message.max.bytes": Int = "1048588", at_least(0).cluster_wide() => "Largest record batch that is accepted.";
-        "max.decompressed.message.bytes": Int = "2147483639", between(1, 2147483639).cluster_wide() => "Largest size of a record batch once its records are decompressed.";
+        "max.decompressed.message.bytes": Int = "2147483639", between(1, 2147483639).cluster_wide() => "Largest record of a compressed batch, once it is decompressed.";
         "compression.type": Text = "producer", one_of(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]).cluster_wide() => "Codec of stored batches; `producer` keeps the producer's.";
         "compression.gzip.level": Int = "-1", between(1, 9).or_minus_one().cluster_wide() => "Level when batches are stored with gzip; -1 for the codec's own.";
         "compression.lz4.level": Int = "9", between(1, 17).cluster_wide() => "Level when batches are stored with lz4.";
@@ -175,10 +175,10 @@ settings! {
     "Topics":
     active {
         "auto.create.topics.enable" as auto_create_topics_enable: Boolean = "true" => "Whether a client that asks for an unknown topic makes it.";
-        "create.topics": Text = "" => "Topics that a broker creates when it starts, unless they exist, as name[:partitions[:replicas]][:cleanup.policy][:key=value]... with commas between them. Not in Apache Kafka.";
+        "create.topics": Text = "" => "Topics that a broker creates when it starts, unless they exist, as name[:partitions[:replicas]][:cleanup.policy][:key=value]... with commas between them. After a leading `?`, an entry of the first line that cannot be created is only warned of. Not in Apache Kafka.";
         "create.topics.separator": Text = "," => "What separates the entries of `create.topics`, besides blanks and line ends. Not in Apache Kafka.";
-        "num.partitions" as num_partitions: Int = "1", at_least(1) => "Partitions of a topic made without a count.";
-        "default.replication.factor" as default_replication_factor: Int = "1" => "Replicas of a topic made without a factor.",
+        "num.partitions" as num_partitions: Int = "1", at_least(1) => "Partitions of a topic made without a count. The controller's value counts; a broker's own, if set, only for the topics that it has made on demand.";
+        "default.replication.factor" as default_replication_factor: Int = "1" => "Replicas of a topic made without a factor. Whose value counts is as for `num.partitions`.",
             requires |factor| factor >= 1, "a whole number from 1 to 32767 is expected";
         "delete.topic.enable" as delete_topic_enable: Boolean = "true" => "Whether topics may be deleted.";
         "min.insync.replicas": Int = "1", at_least(1).cluster_wide() => "In-sync replicas that a write with acks=all needs.";
@@ -287,6 +287,7 @@ settings! {
         "group.streams.max.size": Int = "2147483647", at_least(1) => "Most members of one Streams group.";
         "group.streams.num.standby.replicas": Int = "0", at_least(0) => "Standby replicas of each stateful task.";
         "group.streams.max.standby.replicas": Int = "2", at_least(0) => "Upper bound of a group's own number of standby replicas.";
+        "group.streams.max.warmup.replicas": Int = "20", at_least(0).internal() => "Upper bound of a group's own number of warm-up replicas.";
         "group.streams.initial.rebalance.delay.ms": Int = "3000", at_least(0) => "How long the first assignment of a Streams group waits for more members.";
         "group.streams.acceptable.recovery.lag": Long = "10000", at_least(0).internal() => "Lag up to which a task counts as caught up. Members are told it.";
         "group.streams.assignors": List = "sticky" => "Assignors of Streams groups. `sticky` is the only one; a Java class is left out, with a warning.";
@@ -300,7 +301,6 @@ settings! {
     }
     not_supported_yet {
         "group.streams.num.warmup.replicas": Int = "2", at_least(0).internal() => "Warm-up replicas of a Streams group. Apache Kafka 4.4 hands out none either.";
-        "group.streams.max.warmup.replicas": Int = "20", at_least(0).internal() => "Upper bound of a group's own number of warm-up replicas.";
         "group.streams.topology.description.plugin.class": Class => "Class that stores descriptions of topologies. Java classes cannot be loaded.";
     }
 

@@ -23,7 +23,7 @@ pub(super) async fn handle(
     ctx: &RequestContext,
     request: &DescribeQuorumRequest,
 ) -> Result<DescribeQuorumResponse, Refusal> {
-    let mut response = DescribeQuorumResponse::default().with_error_message(None);
+    let mut response = DescribeQuorumResponse::default();
     let is_metadata = matches!(&request.topics[..], [topic]
         if *topic.topic_name.0 == *CLUSTER_METADATA_TOPIC
             && matches!(&topic.partitions[..], [partition] if partition.partition_index == 0));
@@ -62,7 +62,6 @@ fn partition(ctx: &RequestContext, status: &QuorumStatus) -> PartitionData {
         |replicas: &[QuorumReplica]| replicas.iter().map(|one| replica_state(ctx, one)).collect();
     PartitionData::default()
         .with_partition_index(0)
-        .with_error_message(None)
         .with_leader_id(status.leader_id.unwrap_or(-1).into())
         .with_leader_epoch(status.leader_epoch)
         .with_high_watermark(status.high_watermark)

@@ -1,8 +1,9 @@
 //! UpdateFeatures (KIP-584): changes of the finalized feature levels.
 
-use highwater_controller::{replication_defaults, supported_features};
+use highwater_controller::{KRAFT_VERSION_FEATURE, replication_defaults, supported_features};
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
+use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::features::{
     ControllerFeatures, FeatureUpdate, UpgradeType, update_features,
 };
@@ -44,7 +45,7 @@ async fn update(
     api_version: i16,
     request: &UpdateFeaturesRequest,
 ) -> Result<(), Refusal> {
-    let updates: Vec<FeatureUpdate> = request
+    let mut updates: Vec<FeatureUpdate> = request
         .feature_updates
         .iter()
         .map(|update| FeatureUpdate {
@@ -58,11 +59,26 @@ async fn update(
         })
         .collect();
     let validate_only = request.validate_only;
-    let defaults = replication_defaults(&part.config.current());
+    let config = part.config.current();
+    let defaults = replication_defaults(&config);
     let quorum = part.controller.quorum();
     let node_id = quorum.node_id();
     let voters: Vec<i32> = quorum.voters().iter().map(|voter| voter.id).collect();
     let submitted = submit_within(part, request.timeout_ms, move |image| {
+        if config.quorum.voters.is_empty() {
+            // Level 1 holds already, and a record of it would shut earlier releases out.
+            updates.retain(|it| it.name != KRAFT_VERSION_FEATURE || it.level != 1);
+            let is_stored = image.feature_level(KRAFT_VERSION_FEATURE) > 0;
+            if !is_stored
+                && updates
+                    .iter()
+                    .any(|it| it.name == KRAFT_VERSION_FEATURE && it.level == 0)
+            {
+                return Err(ClusterError::InvalidUpdateVersion(format!(
+                    "Invalid update version 0 for feature {KRAFT_VERSION_FEATURE}. Can't downgrade the version of this feature."
+                )));
+            }
+        }
         let supported = supported_features();
         let controllers = ControllerFeatures {
             node_id,

@@ -137,7 +137,14 @@ async fn submit(
         return Vec::new();
     }
     let count = changes.len();
-    let rules = ServerConfigRules::new(part.config.clone());
+    let voters = part
+        .controller
+        .quorum()
+        .voters()
+        .iter()
+        .map(|voter| voter.id)
+        .collect();
+    let rules = ServerConfigRules::new(part.config.clone()).with_voters(voters);
     let submitted = metadata_change::submit(part, move |image| {
         let mut records = Vec::new();
         let refusals = Vec::from_iter(changes.iter().map(|change| {

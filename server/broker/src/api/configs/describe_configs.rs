@@ -1,10 +1,10 @@
-//! DescribeConfigs: topics, brokers, loggers and groups, every key with its source and synonyms.
-//!
-//! Client metrics have no key that acts here: they are described without entries.
+//! DescribeConfigs: topics, brokers, loggers, groups and client metrics, every key with its source and synonyms.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_config::{BrokerConfigEntry, ConfigSource, ConfigValue, group_keys};
+use highwater_config::{
+    BrokerConfigEntry, ConfigSource, ConfigType, ConfigValue, client_metrics, group_keys,
+};
 use highwater_network::{Draft, RequestContext};
 use highwater_replication::cluster::{ClusterImage, ConfigResource, ResourceType, topic_name};
 use highwater_wire::{Repeats, Reply};
@@ -30,6 +30,8 @@ use crate::node::ClusterPart;
 const UNKNOWN_TYPE: i8 = 0;
 /// The source of a value that was set on the group itself.
 const GROUP_CONFIG_SOURCE: i8 = 8;
+/// The source of a value that was set on a subscription to client metrics.
+const CLIENT_METRICS_CONFIG_SOURCE: i8 = 7;
 
 const SHORT_VALUE_BYTES: usize = 256;
 
@@ -146,7 +148,7 @@ impl View<'_> {
                 return Err(invalid("Group name must not be empty"));
             }
             Some(ResourceType::Group) => self.group(name),
-            Some(ResourceType::ClientMetrics) => Vec::new(),
+            Some(ResourceType::ClientMetrics) => self.subscription(name),
             None if name.is_empty() => return Err(invalid("Broker id must not be empty")),
             None => {
                 self.check_broker_id(name, "but")?;
@@ -193,50 +195,115 @@ impl View<'_> {
             .with_documentation(self.documentation(entry.documentation))
     }
 
-    /// The keys that a group may set, and the others that Apache Kafka has stored for it.
-    fn group(&self, name: &str) -> Vec<DescribeConfigsResourceResult> {
+    /// What is set on a resource, as the strongest synonym of each key.
+    fn set_on(
+        &self,
+        resource_type: ResourceType,
+        name: &str,
+        source: i8,
+        type_of: impl Fn(&str) -> Option<ConfigType>,
+    ) -> BTreeMap<String, Synonym> {
         let resource = ConfigResource {
-            resource_type: ResourceType::Group,
+            resource_type,
             name: name.into(),
         };
-        let own = self.image.configs(&resource).cloned().unwrap_or_default();
+        let set = self
+            .image
+            .configs(&resource)
+            .into_iter()
+            .flat_map(|set| set.iter());
+        let synonyms = set.map(|(name, text)| {
+            let value = type_of(name).and_then(|kind| ConfigValue::parse(kind, text));
+            let value = Some(value.map_or_else(|| text.clone(), |value| value.to_string()));
+            (
+                name.clone(),
+                Synonym {
+                    name: name.clone(),
+                    value,
+                    source,
+                },
+            )
+        });
+        synonyms.collect()
+    }
+
+    /// The keys that a group may set, and the others that Apache Kafka has stored for it.
+    fn group(&self, name: &str) -> Vec<DescribeConfigsResourceResult> {
+        let key_of = |name: &str| group_keys().find(|key| key.name == name);
+        let type_of = |name: &str| key_of(name).map(|key| key.config_type());
+        let mut own = self.set_on(ResourceType::Group, name, GROUP_CONFIG_SOURCE, type_of);
         let (all_brokers, this_broker) = dynamic_broker_configs(self.part, self.image);
         let listed = group_keys().filter(|key| !key.is_internal());
-        let mut names = BTreeSet::from_iter(listed.map(|key| key.name));
-        names.extend(own.keys().map(String::as_str));
-        let entry = |name: &str| {
-            let key = group_keys().find(|key| key.name == name);
-            let set = own.get(name).map(|text| {
-                let value = key.and_then(|key| ConfigValue::parse(key.config_type(), text));
-                Synonym {
-                    name: name.to_owned(),
-                    value: Some(value.map_or_else(|| text.clone(), |value| value.to_string())),
-                    source: GROUP_CONFIG_SOURCE,
+        let mut names = BTreeSet::from_iter(listed.map(|key| key.name.to_owned()));
+        names.extend(own.keys().cloned());
+        let entry = |name: String| {
+            let key = key_of(&name);
+            let mut synonyms = Vec::from_iter(own.remove(&name));
+            match key.and_then(|key| key.default()) {
+                Some(default) => synonyms.push(Synonym {
+                    name: name.clone(),
+                    value: Some(default.to_owned()),
+                    source: ConfigSource::Default.code(),
+                }),
+                None => {
+                    let of_broker =
+                        self.part
+                            .config
+                            .group_synonyms(&name, &all_brokers, &this_broker);
+                    synonyms.extend(of_broker.into_iter().map(Synonym::from));
                 }
-            });
-            let default = key.and_then(|key| key.default());
-            let config = &self.part.config;
-            let of_broker = match default {
-                Some(_) => Vec::new(),
-                None => config.group_synonyms(name, &all_brokers, &this_broker),
-            };
-            let synonyms: Vec<_> = set
-                .into_iter()
-                .chain(of_broker.into_iter().map(Synonym::from))
-                .collect();
-            let (value, source) = match synonyms.first() {
-                Some(strongest) => (strongest.value.clone(), strongest.source),
-                None => (Some(default?.to_owned()), ConfigSource::Default.code()),
-            };
-            let entry = DescribeConfigsResourceResult::default()
-                .with_name(text(name))
-                .with_value(value.map(StrBytes::from_string))
-                .with_config_source(source)
-                .with_config_type(key.map_or(UNKNOWN_TYPE, |key| key.config_type().describe_code()))
-                .with_documentation(self.documentation(key.map_or("", |key| key.doc)));
-            Some(entry.with_synonyms(self.synonyms(synonyms)))
+            }
+            self.entry(
+                &name,
+                type_of(&name),
+                key.map_or("", |key| key.doc),
+                "",
+                synonyms,
+            )
         };
-        names.into_iter().filter_map(entry).collect()
+        names.into_iter().map(entry).collect()
+    }
+
+    fn subscription(&self, name: &str) -> Vec<DescribeConfigsResourceResult> {
+        let type_of = |name: &str| Some(client_metrics::KEYS.iter().find(|key| key.0 == name)?.1);
+        let mut own = self.set_on(
+            ResourceType::ClientMetrics,
+            name,
+            CLIENT_METRICS_CONFIG_SOURCE,
+            type_of,
+        );
+        let entries = client_metrics::KEYS.map(|(name, kind, default, doc)| {
+            self.entry(
+                name,
+                Some(kind),
+                doc,
+                default,
+                Vec::from_iter(own.remove(name)),
+            )
+        });
+        entries.into()
+    }
+
+    /// A key with the value of its strongest synonym, or without any with `default`.
+    fn entry(
+        &self,
+        name: &str,
+        kind: Option<ConfigType>,
+        doc: &'static str,
+        default: &str,
+        synonyms: Vec<Synonym>,
+    ) -> DescribeConfigsResourceResult {
+        let (value, source) = match synonyms.first() {
+            Some(strongest) => (strongest.value.as_deref(), strongest.source),
+            None => (Some(default), ConfigSource::Default.code()),
+        };
+        DescribeConfigsResourceResult::default()
+            .with_name(text(name))
+            .with_value(value.map(text))
+            .with_config_source(source)
+            .with_config_type(kind.map_or(UNKNOWN_TYPE, ConfigType::describe_code))
+            .with_documentation(self.documentation(doc))
+            .with_synonyms(self.synonyms(synonyms))
     }
 
     fn broker_entries(

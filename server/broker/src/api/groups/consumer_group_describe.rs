@@ -5,6 +5,7 @@ use highwater_groups::state::{
     ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions, Refusal,
 };
 use highwater_network::{Draft, RequestContext};
+use highwater_wire::java::sort_as_coordinator;
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::{
@@ -91,8 +92,9 @@ pub(super) fn require_described_topics<'a>(
 fn describe(
     ctx: &RequestContext,
     draft: &Draft,
-    group: ConsumerGroupDescription,
+    mut group: ConsumerGroupDescription,
 ) -> Result<DescribedGroup, Refusal> {
+    sort_as_coordinator(&mut group.members, |member| &member.member_id);
     let members = group.members.into_iter().map(|each| member(ctx, each));
     let members = draft.collect_by(members, |member| {
         draft.encoded_bytes(member) + NAME_BYTES * member.subscribed_topic_names.len()

@@ -6,6 +6,7 @@ use highwater_authorizer::{Purpose, Resource};
 use highwater_groups::runtime;
 use highwater_network::{Draft, RequestContext};
 use highwater_wire::Reply;
+use highwater_wire::java::sort_as_coordinator;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -31,7 +32,8 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: ListGroup
         filter.is_empty() || filter.contains(&value.to_ascii_lowercase())
     };
     let draft = Draft::of_list(ctx);
-    let listed = part.groups.list().and_then(|groups| {
+    let listed = part.groups.list().and_then(|mut groups| {
+        sort_as_coordinator(&mut groups, |group| &group.group_id);
         let groups = groups
             .into_iter()
             .filter(|group| passes(&states, group.state))

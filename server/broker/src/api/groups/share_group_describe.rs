@@ -3,6 +3,7 @@
 use highwater_authorizer::Resource;
 use highwater_groups::state::{ConsumerGroupDescription, ConsumerMemberDescription, Refusal};
 use highwater_network::{Draft, RequestContext};
+use highwater_wire::java::sort_as_coordinator;
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::messages::share_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
@@ -53,7 +54,8 @@ fn find(
     Ok(group)
 }
 
-fn describe(draft: &Draft, group: ConsumerGroupDescription) -> Result<DescribedGroup, Refusal> {
+fn describe(draft: &Draft, mut group: ConsumerGroupDescription) -> Result<DescribedGroup, Refusal> {
+    sort_as_coordinator(&mut group.members, |member| &member.member_id);
     let members = draft.collect_by(group.members.into_iter().map(member), |member| {
         draft.encoded_bytes(member) + NAME_BYTES * member.subscribed_topic_names.len()
     })?;

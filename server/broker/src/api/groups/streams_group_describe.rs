@@ -9,6 +9,7 @@ use highwater_groups::state::{
     TasksByRole, by_subtopology,
 };
 use highwater_network::{Draft, RequestContext};
+use highwater_wire::java::sort_as_coordinator;
 use highwater_wire::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, Subtopology, TaskIds, TaskOffset,
     TopicInfo, Topology,
@@ -93,7 +94,9 @@ fn describe(
     let parts = draft.collect_by(parts.map(subtopology), |it| {
         encoded_bytes(it, ctx.api_version)
     })?;
-    let members = group.members.iter().map(member);
+    let mut members = Vec::from_iter(&group.members);
+    sort_as_coordinator(&mut members, |member| &member.member_id);
+    let members = members.into_iter().map(member);
     Ok(DescribedGroup {
         group_state: text(group.state),
         group_epoch: group.epoch,

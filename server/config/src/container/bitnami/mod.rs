@@ -12,8 +12,7 @@ use highwater_sasl::Mechanism;
 
 use super::listeners::{list, listeners};
 use crate::bitnami_variables::{
-    ALIASES, ALLOW_PLAINTEXT, MECHANISMS_FILE, MOUNTED_VARIABLE, PASSWORDS, STORE_PASSWORD,
-    TLS_CLIENT_AUTH, USERS, VARIABLES,
+    ALIASES, ALLOW_PLAINTEXT, MOUNTED_VARIABLE, PASSWORDS, STORE_PASSWORD, TLS_CLIENT_AUTH, USERS,
 };
 use crate::error::{ConfigError, Findings};
 use crate::layers::Entries;
@@ -21,7 +20,6 @@ use crate::listeners::SecurityProtocol;
 
 use crate::secret::Secret;
 use crate::security::{CLIENT_AUTH, JAAS_FILE};
-use crate::text::read_text;
 
 /// The scripts copy what is mounted in the first folder into the second.
 const MOUNTED: &str = "/bitnami/kafka/config";
@@ -43,7 +41,7 @@ pub(crate) fn apply(
     environment: &BTreeMap<String, String>,
     file: Option<&Path>,
 ) -> Result<Outcome, ConfigError> {
-    let variables = variables(environment)?;
+    let variables = variables(environment);
     let mounted = variables
         .get(MOUNTED_VARIABLE)
         .map_or(MOUNTED, String::as_str);
@@ -63,32 +61,16 @@ pub(crate) fn apply(
     Ok(image.outcome)
 }
 
-/// The variables that are not empty, with `NAME_FILE` and older names resolved.
-fn variables(environment: &BTreeMap<String, String>) -> Result<Entries, ConfigError> {
+/// The variables that are not empty, with older names resolved.
+fn variables(environment: &BTreeMap<String, String>) -> Entries {
     let mut variables = environment.clone();
     variables.retain(|_, value| !value.is_empty());
-    for name in VARIABLES
-        .into_iter()
-        .chain(MECHANISMS_FILE.strip_suffix("_FILE"))
-    {
-        if let Some(path) = variables.remove(&format!("{name}_FILE")) {
-            // People write the password itself there, so the error does not show the path.
-            let text = read_text(Path::new(&path)).ok();
-            let text = text.map(|text| text.trim_end_matches(['\r', '\n']).to_owned());
-            let text = text.filter(|text| !text.is_empty()).ok_or_else(|| {
-                ConfigError::Conflict(format!(
-                    "{name}_FILE must name a readable file that is not empty"
-                ))
-            })?;
-            variables.insert(name.to_owned(), text);
-        }
-    }
     for (alias, name) in ALIASES {
         if let Some(value) = variables.remove(alias) {
             variables.insert(name.to_owned(), value);
         }
     }
-    Ok(variables)
+    variables
 }
 
 struct Image<'a> {

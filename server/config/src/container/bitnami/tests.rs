@@ -17,9 +17,10 @@ fn applied(variables: &str, files: &[&str]) -> Result<(Entries, Outcome), String
     let pairs = variables
         .split_whitespace()
         .filter_map(|it| it.split_once('='));
-    let environment: Entries = pairs
+    let mut environment: Entries = pairs
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect();
+    crate::bitnami_variables::read_files(&mut environment).map_err(|error| error.to_string())?;
     let mut entries = Entries::from_iter(environment_properties(environment.clone()));
     let outcome = apply(&mut entries, &environment, None).map_err(|error| error.to_string())?;
     for value in entries.values_mut() {

@@ -8,10 +8,11 @@ use clap::Args;
 use highwater_broker::log_dirs;
 use highwater_config::{BrokerConfig, QuorumConfig};
 use highwater_controller::InitialControllers;
-use highwater_storage::{MetaProperties, TopicId};
+use highwater_storage::MetaProperties;
 
 use super::levels::{self, LevelArguments};
 use crate::cli::add_scram::AddScram;
+use crate::cli::initial_controllers;
 
 #[derive(Debug, Args)]
 pub(crate) struct FormatArguments {
@@ -54,15 +55,6 @@ impl FormatArguments {
     fn names_voters(&self) -> bool {
         self.standalone || self.initial_controllers.is_some()
     }
-
-    /// The directory id that `--initial-controllers` gives this node.
-    fn directory_id(&self, node_id: i32) -> Option<TopicId> {
-        let Some(InitialControllers::Listed(voters)) = &self.initial_controllers else {
-            return None;
-        };
-        let own = voters.iter().find(|(voter, _)| voter.id == node_id);
-        own.map(|(_, directory_id)| *directory_id)
-    }
 }
 
 pub(super) fn format(
@@ -97,7 +89,7 @@ pub(super) fn format(
         config.node_id,
         Some(&arguments.cluster_id),
     )?;
-    let directory_id = arguments.directory_id(config.node_id);
+    let mut is_listed = false;
     if let Some(dir) = dirs
         .formatted
         .iter()
@@ -108,15 +100,8 @@ pub(super) fn format(
             credentials.add_to(dir)?;
         }
         if let Some(initial) = arguments.initial() {
-            initial.write(dir)?;
-        }
-        if let Some(directory_id) = directory_id {
-            let properties = MetaProperties {
-                cluster_id: arguments.cluster_id.clone(),
-                node_id: config.node_id,
-                directory_id,
-            };
-            properties.write(dir)?;
+            is_listed =
+                initial_controllers::store(initial, dir, &arguments.cluster_id, config.node_id)?;
         }
     }
     if wanted != version {
@@ -139,7 +124,7 @@ pub(super) fn format(
     )?;
     for dir in &dirs.formatted {
         let kind = match settings.is_metadata_dir(dir) {
-            true if arguments.standalone || directory_id.is_some() => "dynamic metadata voter",
+            true if arguments.standalone || is_listed => "dynamic metadata voter",
             true => "metadata",
             false => "data",
         };

@@ -2,13 +2,12 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use highwater_controller::{InitialFeatures, supported_features};
+use highwater_controller::{InitialFeatures, KRAFT_VERSION_FEATURE, supported_features};
 use highwater_replication::cluster::features::ADDED_FEATURES;
 use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_tools::releases;
 
 /// Its level follows from the kind of quorum, and is no record of the metadata.
-const KRAFT_VERSION: &str = "kraft.version";
 
 #[derive(Debug, Args)]
 pub(super) struct LevelArguments {
@@ -38,8 +37,8 @@ impl LevelArguments {
                     );
                 }
                 (METADATA_VERSION_FEATURE, level) => version = level,
-                (KRAFT_VERSION, level) if level == i16::from(is_dynamic_quorum) => {}
-                (KRAFT_VERSION, level) => {
+                (KRAFT_VERSION_FEATURE, level) if level == i16::from(is_dynamic_quorum) => {}
+                (KRAFT_VERSION_FEATURE, level) => {
                     bail!(
                         "Cannot set kraft.version to {level}: it is 1 with --standalone, --initial-controllers or \
                          --no-initial-controllers and no controller.quorum.voters, and 0 otherwise."
@@ -94,7 +93,7 @@ pub(super) fn bootstrap_metadata(chosen: &InitialFeatures) -> String {
             .0
             .get(&feature.name)
             .unwrap_or(&feature.max_supported_version);
-        if feature.name != KRAFT_VERSION && level > 0 {
+        if feature.name != KRAFT_VERSION_FEATURE && level > 0 {
             records.push(format!(
                 "ApiMessageAndVersion(FeatureLevelRecord(name='{}', featureLevel={}) at version 0)",
                 feature.name, level

@@ -1,0 +1,60 @@
+//! What a newcomer types first.
+
+use std::io::Write as _;
+
+use super::process::{Running, highwater, run, stderr, tool};
+
+#[test]
+fn a_record_is_written_and_read_by_the_short_forms() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(highwater(&[
+        "--port",
+        "0",
+        "--data-dir",
+        dir.path().to_str().unwrap(),
+    ]));
+    let server = broker.address("PLAINTEXT://");
+    let (input, mut writer) = std::io::pipe().unwrap();
+    writer.write_all(b"hi\n").unwrap();
+    drop(writer);
+    let produced = highwater(&["produce", "orders", "--bootstrap-server", &server])
+        .stdin(input)
+        .output();
+    assert!(produced.unwrap().status.success());
+    assert_eq!(
+        tool(&server, "consume orders --max-messages 1").unwrap(),
+        "hi\n"
+    );
+    tool(&server, "topics create users --partitions 2").unwrap();
+    assert_eq!(tool(&server, "topics list").unwrap(), "orders\nusers\n");
+}
+
+#[test]
+fn help_and_version_are_words_too() {
+    for (word, option) in [("help", "--help"), ("version", "--version")] {
+        assert_eq!(run(&[word]), run(&[option]));
+    }
+    assert_eq!(
+        run(&["help", "consume"]),
+        run(&["console-consumer", "--help"])
+    );
+}
+
+#[test]
+fn a_mistake_is_answered_with_what_was_meant() {
+    for (line, meant) in [
+        ("prodce", "is produce meant?"),
+        ("consumer", "is consume meant?"),
+        ("stop", "server-stop"),
+        ("console", "highwater --console"),
+        ("--console 9000", "--console=9000"),
+        ("cluster --console 9000", "--console=9000"),
+        ("produce", "console-producer --help"),
+    ] {
+        let output = run(&Vec::from_iter(line.split(' ')));
+        assert!(
+            !output.status.success() && stderr(&output).contains(meant),
+            "{output:?}"
+        );
+    }
+}

@@ -113,9 +113,12 @@ pub(super) fn place(
     for partition in request.existing {
         of_topic.add(partition.staying_replicas());
     }
-    // A broker that is stopping or has stopped is expected back, so it takes replicas when the others are too few.
-    let has_enough = voting().filter(|it| !it.in_controlled_shutdown).count() >= voters;
-    let chosen = voting().filter(|broker| !(has_enough && broker.in_controlled_shutdown));
+    // A broker that is stopping or has stopped is expected back, so as many of them take replicas as are missing.
+    let (mut stopped, running): (Vec<_>, Vec<_>) =
+        voting().partition(|it| it.in_controlled_shutdown);
+    stopped.sort_by_key(|broker| placer.loads.of(broker.id).replicas);
+    stopped.truncate(voters.saturating_sub(running.len()));
+    let chosen = running.into_iter().chain(stopped);
     let candidates = Vec::from_iter(chosen.map(|broker| Candidate {
         id: broker.id,
         rack: broker.rack.as_deref(),

@@ -271,8 +271,16 @@ impl AutoTopicCreation {
                 .cluster
                 .as_ref()
                 .and_then(|cluster| cluster.settled(&config));
-            if let Some(brokers) = brokers.filter(|_| entry.is_optional()) {
-                entry.replicas = entry.replicas.min(brokers.try_into().unwrap_or(i16::MAX));
+            let brokers = brokers.and_then(|count| i16::try_from(count).ok());
+            if let Some(brokers) = brokers.filter(|it| entry.is_optional() && *it < entry.replicas)
+            {
+                tracing::warn!(
+                    "{}",
+                    entry.refusal(format!(
+                        "a client asks for it, so it gets only {brokers} replica(s)"
+                    ))
+                );
+                entry.replicas = brokers;
             }
             return creatable(&entry);
         }

@@ -166,7 +166,9 @@ impl ClusterSize {
     pub(super) fn settled(&self, config: &BrokerConfig) -> Option<usize> {
         let patience_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
         let patience = match config.quorum.is_quorum_of_one() {
-            true => Duration::ZERO,
+            true if config.controller_listeners.is_empty() => Duration::ZERO,
+            // Most such nodes stay alone, and their clients must not wait for long.
+            true => STARTUP_WINDOW,
             false => Duration::from_millis(patience_ms.into()),
         };
         (clock::now() >= self.started + patience).then(|| self.metadata.image().brokers().len())

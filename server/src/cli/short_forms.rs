@@ -49,7 +49,7 @@ pub(super) fn expand(arguments: &mut Vec<OsString>) -> Option<String> {
             expand(arguments);
             return None;
         }
-        ("version", None) => {
+        ("version", _) => {
             arguments[1] = "--version".into();
             return None;
         }

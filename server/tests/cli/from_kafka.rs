@@ -204,13 +204,14 @@ fn settings_and_features_are_taken_and_shown_as_by_kafka() {
         "internal.segment.bytes=1000",
     );
 
-    let features = tool(&server, "features describe").unwrap();
-    let kraft = features
+    let features = |line: &str| printed(&format!("features --bootstrap-server {server} {line}"));
+    let levels = features("describe").unwrap();
+    let kraft = levels
         .lines()
         .find(|line| line.contains("kraft.version"))
         .unwrap();
     assert!(kraft.contains("FinalizedVersionLevel: 1"), "{kraft}");
-    let refusal = tool(&server, "features downgrade --feature kraft.version=0").unwrap_err();
+    let refusal = features("downgrade --feature kraft.version=0").unwrap_err();
     assert!(refusal.contains("Can't downgrade"), "{refusal}");
 
     let log = describe_quorum_request::TopicData::default()
@@ -230,10 +231,12 @@ fn kafka_create_topics_never_stops_a_broker() {
     let dir = tempfile::tempdir().unwrap();
     let mut command = alone(dir.path());
     let topics = r#""a:3:1:delete --config=retention.ms=60000,wide:2:3,odd:x,b/c:1:1,huge:200000000:1,b:1:1 --partitions 3""#;
-    command.env("KAFKA_CREATE_TOPICS", topics);
+    command
+        .env("KAFKA_CREATE_TOPICS", topics)
+        .args(["--topic", "c"]);
     let mut broker = Running::start(command);
     let server = broker.address("PLAINTEXT://");
-    assert_eq!(tool(&server, "topics --list").unwrap(), "a\nb\n");
+    assert_eq!(tool(&server, "topics --list").unwrap(), "a\nb\nc\n");
     until_described(&server, "a", &["PartitionCount: 3", "retention.ms=60000"]);
     // An entry that cannot be met does not stand in the way of a client.
     ask_for(&server, "wide");

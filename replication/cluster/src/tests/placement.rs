@@ -115,6 +115,22 @@ fn a_broker_that_is_stopping_or_has_stopped_gets_only_replicas_that_no_other_can
     }
 }
 
+#[test]
+fn no_rack_is_reached_by_a_stopped_broker_in_place_of_a_running_one() {
+    let mut image = cluster(&[(1, "a"), (2, "a"), (3, "b"), (4, "c")]);
+    for id in [3, 4] {
+        let stopping =
+            super::super::broker_changes::begin_controlled_shutdown(&image, &RULES, BrokerId(id));
+        image = fence(&apply(&image, &stopping.expect("registered")), id);
+    }
+    for replicas in placed(&image, 6, 3) {
+        assert!(
+            replicas.contains(&1) && replicas.contains(&2),
+            "{replicas:?}"
+        );
+    }
+}
+
 fn with_topics(image: &ClusterImage, topics: &[NewTopic]) -> ClusterImage {
     let mut ids = ids_from(image.offset() as u128 + 100);
     let (records, results) =

@@ -56,9 +56,7 @@ pub async fn create_topics(broker: &Broker, topics: &[InitialTopic]) -> Result<(
         match outcome {
             Ok(()) => {}
             // The controller refuses a whole request for one topic with too many partitions.
-            Err(NotCreated::Refused(_))
-                if topic.is_optional() && missing.len() > 1 && response.is_ok() =>
-            {
+            Err(NotCreated::Refused(_)) if missing.len() > 1 && response.is_ok() => {
                 Box::pin(create_topics(broker, std::slice::from_ref(topic))).await?;
             }
             Err(NotCreated::TooFewBrokers(text) | NotCreated::Refused(text))

@@ -7,8 +7,6 @@ use highwater_replication::cluster::features::ADDED_FEATURES;
 use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_tools::releases;
 
-/// Its level follows from the kind of quorum, and is no record of the metadata.
-
 #[derive(Debug, Args)]
 pub(super) struct LevelArguments {
     /// The release of Apache Kafka whose metadata version is wanted; an older one is raised, with a warning

@@ -38,12 +38,13 @@ fn node(dir: &Path, id: i32, controller: SocketAddr) -> Command {
     command
 }
 
-/// The output of a command whose arguments have no blanks, or its errors.
+/// The output of a command whose arguments have no blanks, or all that it wrote if it fails.
 fn printed(line: &str) -> Result<String, String> {
     let output = run(&Vec::from_iter(line.split(' ')));
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     match output.status.success() {
-        true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        false => Err(stderr(&output)),
+        true => Ok(stdout),
+        false => Err(stdout + &stderr(&output)),
     }
 }
 

@@ -49,7 +49,12 @@ fn the_shipped_configuration_is_valid() {
 /// promtool's exit code when a page parses and its linter has remarks.
 const REMARKS: i32 = 3;
 /// The remarks on names, which are those of Kafka's exporters and must stay.
-const ON_NAMES: [&str; 3] = ["suffix", "metric name", "use base unit"];
+const ON_NAMES: [&str; 4] = [
+    "not 'camelCase'",
+    "abbreviated units",
+    "\" suffix",
+    "\"quantile\" label",
+];
 
 #[test]
 fn promtool_reads_the_text_format_through_gzip() {

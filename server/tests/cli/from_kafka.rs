@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::client::Client;
-use super::process::{Running, highwater, reserve_port, run, start_with, stderr, tool};
+use super::process::{Running, highwater, printed, reserve_port, start_with, stderr, tool};
 
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
@@ -36,16 +36,6 @@ fn node(dir: &Path, id: i32, controller: SocketAddr) -> Command {
         ("KAFKA_BROKER_HEARTBEAT_INTERVAL_MS", "100"),
     ]);
     command
-}
-
-/// The output of a command whose arguments have no blanks, or all that it wrote if it fails.
-fn printed(line: &str) -> Result<String, String> {
-    let output = run(&Vec::from_iter(line.split(' ')));
-    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-    match output.status.success() {
-        true => Ok(stdout),
-        false => Err(stdout + &stderr(&output)),
-    }
 }
 
 /// Waits until what `attempt` prints has all these words.

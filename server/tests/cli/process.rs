@@ -46,8 +46,12 @@ pub(crate) fn run(arguments: &[&str]) -> Output {
 
 /// Runs a tool with arguments that have no blanks; its output, or all that it wrote if it fails.
 pub(crate) fn tool(server: &str, line: &str) -> Result<String, String> {
-    let words = line.split(' ').chain(["--bootstrap-server", server]);
-    let output = run(&words.collect::<Vec<_>>());
+    printed(&format!("{line} --bootstrap-server {server}"))
+}
+
+/// The output of a command whose arguments have no blanks, or all that it wrote if it fails.
+pub(crate) fn printed(line: &str) -> Result<String, String> {
+    let output = run(&Vec::from_iter(line.split(' ')));
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     match output.status.success() {
         true => Ok(stdout),

@@ -5,8 +5,8 @@
 //! any other way is closed after that.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, fence};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -73,6 +73,8 @@ impl Log {
     pub(crate) fn rest_if_idle(&self) {
         // Before the look, so that a use is either seen by it or ends the rest.
         self.rest.is_at_rest.store(true, SeqCst);
+        // The store alone does not keep the look's weaker loads behind it.
+        fence(SeqCst);
         if !self.is_idle() {
             self.note_use();
         }

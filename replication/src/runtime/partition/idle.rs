@@ -4,7 +4,8 @@
 //! from the session's clock instead, or the first append after a long pause would make the follower look late.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::sync::atomic::AtomicI64;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
 use highwater_storage::BrokerId;
 
@@ -21,7 +22,7 @@ pub struct FetchClock(Arc<AtomicI64>);
 impl FetchClock {
     /// A fetch begins. The watches of partitions that have changed must have been dropped before.
     pub fn set(&self, now_ms: i64) {
-        self.0.store(now_ms, Relaxed);
+        self.0.store(now_ms, Release);
     }
 }
 
@@ -36,7 +37,8 @@ pub(super) struct IdleFollower {
 
 impl IdleFollower {
     fn caught_up_ms(&self) -> i64 {
-        self.clock.0.load(Relaxed).min(self.ended_ms.load(Relaxed))
+        // Whoever sees a fetch must see the watches that ended before it, or it would count for them too.
+        self.clock.0.load(Acquire).min(self.ended_ms.load(Relaxed))
     }
 }
 

@@ -53,8 +53,10 @@ pub(crate) fn check_writeback(file: &File) -> io::Result<()> {
 pub(crate) fn drop_cache(file: &File, from: u64) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     if super::flavor::use_linux() {
-        // Pages are cached in runs of up to this size, and a run that begins before the range stays.
-        let from = from - from % (2 << 20);
+        // Pages are cached in runs, and a run that begins before the range stays. The longest is what one page table
+        // maps: 2 MiB with pages of 4 KiB, 512 MiB with pages of 64 KiB.
+        let page = super::page_size() as u64;
+        let from = from - from % (page / 8 * page);
         rustix::fs::fadvise(file, from, None, rustix::fs::Advice::DontNeed)?;
     }
     Ok(())

@@ -13,8 +13,11 @@ const MAX_BLOCKING_THREADS: usize = 32;
 /// Room for the deepest decoder; only what is touched takes memory.
 const STACK_BYTES: usize = 1024 * 1024;
 
-/// The runtime: one worker a core.
+/// The runtime: one worker a core, and as many open files as the system allows, as Java's has.
 pub(crate) fn build() -> io::Result<Runtime> {
+    if let Err(error) = highwater_host::system::raise_open_file_limit() {
+        tracing::warn!(%error, "the limit of open files stays as it is");
+    }
     let cores = available_parallelism().map_or(1, NonZero::get);
     highwater_host::task::build_runtime(
         Builder::new_multi_thread()
@@ -23,12 +26,4 @@ pub(crate) fn build() -> io::Result<Runtime> {
             .thread_name("highwater")
             .thread_stack_size(STACK_BYTES),
     )
-}
-
-/// Raises the number of open files to what the system allows this process, as the Java runtime does.
-#[cfg(feature = "cli")]
-pub(crate) fn raise_open_file_limit() {
-    if let Err(error) = highwater_host::system::raise_open_file_limit() {
-        tracing::warn!(%error, "the limit of open files stays as it is");
-    }
 }

@@ -16,6 +16,10 @@ mod first_words;
 mod from_kafka;
 #[path = "cli/initial_topics.rs"]
 mod initial_topics;
+#[path = "cli/nodes.rs"]
+mod nodes;
+#[path = "cli/probes.rs"]
+mod probes;
 #[path = "cli/process.rs"]
 mod process;
 #[path = "cli/protection.rs"]

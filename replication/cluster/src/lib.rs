@@ -15,6 +15,8 @@ pub mod broker_changes;
 pub mod brokers;
 #[doc(hidden)]
 pub mod budget;
+#[doc(hidden)]
+pub mod catch_up;
 pub mod codec;
 pub mod configs;
 #[doc(hidden)]

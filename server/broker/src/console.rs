@@ -50,10 +50,6 @@ impl Console {
         self.console.overview(query).await
     }
 
-    pub(crate) fn max_response_bytes(&self) -> usize {
-        self.console.max_response_bytes()
-    }
-
     pub(crate) fn calls(&self) -> Arc<dyn Handler> {
         Arc::new(self.console.clone())
     }

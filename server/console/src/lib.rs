@@ -101,12 +101,6 @@ impl Console {
         }))
     }
 
-    /// `http.max.response.bytes`.
-    #[doc(hidden)]
-    pub fn max_response_bytes(&self) -> usize {
-        self.0.responses.limit()
-    }
-
     /// The rows of the first page.
     pub async fn overview(&self, query: &ConsoleQuery) -> Rows {
         overview::rows(&Caller::of_node(&self.0), query).await

@@ -22,6 +22,10 @@ pub(super) struct HealthArguments {
     #[command(flatten)]
     settings: SettingsArguments,
 
+    /// Ask also whether the node has caught up since its start, so that the next one may be stopped; needs http.listeners
+    #[arg(long)]
+    caught_up: bool,
+
     /// How long the answer may take, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     timeout_ms: u64,
@@ -40,7 +44,7 @@ pub(super) fn health(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
         loaded => loaded?,
     };
     let time_limit = Duration::from_millis(arguments.timeout_ms);
-    within(time_limit, ask_node(&config.current()))?;
+    within(time_limit, ask_node(&config.current(), arguments.caught_up))?;
     Ok(print("healthy\n"))
 }
 
@@ -55,15 +59,23 @@ fn within(
     asked.unwrap_or_else(|_| bail!("no answer within {} ms", time_limit.as_millis()))
 }
 
-async fn ask_node(config: &BrokerConfig) -> anyhow::Result<()> {
+async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> {
     let no_key = Settings::new();
     if let Some(http) = config.http_listeners.first() {
         ensure!(http.port != 0, "http.listeners has no fixed port to ask");
         let host = loopback_of(&http.host);
         let tls = config.http_security.https.contains(&0).then_some(&no_key);
-        let asked = ask_http(host, http.port, tls).await;
-        return asked.with_context(|| format!("no good health of {host}:{}", http.port));
+        // `/health` alone also holds while the node starts.
+        for path in ["/health", if caught_up { "/caught-up" } else { "/ready" }] {
+            let asked = ask_http(host, http.port, tls, path).await;
+            asked.with_context(|| format!("no good health of {host}:{}", http.port))?;
+        }
+        return Ok(());
     }
+    ensure!(
+        !caught_up,
+        "--caught-up asks the HTTP port, and http.listeners is not set"
+    );
     // One without TLS, or else one that is sure to accept this node's own certificate.
     let tls_of = |name: &str| Some(&config.security.listeners.get(name)?.tls.as_ref()?.0);
     let listeners = config.listeners.iter().chain(&config.controller_listeners);
@@ -112,11 +124,10 @@ async fn connect(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Resul
     })
 }
 
-async fn ask_http(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Result<()> {
+async fn ask_http(host: &str, port: u16, tls: Option<&Settings>, path: &str) -> anyhow::Result<()> {
     let mut stream = connect(host, port, tls).await?;
-    stream
-        .write_all(b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
-        .await?;
+    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await?;
     let mut answer = String::new();
     stream
         .take(MAX_ANSWER_BYTES)
@@ -175,8 +186,8 @@ mod tests {
             }
             stream.write_all(answer.as_bytes()).expect("written");
         });
-        let asked =
-            within(TIMEOUT, ask_http("127.0.0.1", port, None)).map_err(|error| in_full(&error));
+        let asked = within(TIMEOUT, ask_http("127.0.0.1", port, None, "/health"))
+            .map_err(|error| in_full(&error));
         serving.join().expect("served");
         asked
     }

@@ -11,6 +11,7 @@ use highwater_broker::{log_dirs, release};
 use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
+use sd_notify::NotifyState;
 
 use super::initial_controllers::format_by_variables;
 use super::initial_users::initial_users;
@@ -47,7 +48,6 @@ pub(super) fn start(
     }
     // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
     config.static_config().check_protection(&config.current())?;
-    runtime::raise_open_file_limit();
     let mut cluster_id = arguments
         .cluster_id
         .clone()
@@ -141,7 +141,7 @@ async fn serve(
     credentials.0.extend(arguments.add_scram.parse()?.0);
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;
-    let mut web = WebSockets::bind(&current.http_listeners)?;
+    let sockets = WebSockets::bind(&current.http_listeners)?;
     format_by_variables(&current, cluster_id, variable)?;
     let dirs = log_dirs::open(current.log_manager(), current.node_id, cluster_id)?;
     if current.quorum.is_quorum_of_one() {
@@ -154,6 +154,9 @@ async fn serve(
     // The directory's lock keeps other nodes from these files.
     secured.map(Secured::write_files).transpose()?;
     let web_security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
+    // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
+    let pages = Arc::new(BrokerPages::before_start(&config));
+    let web = WebServer::start_secured(sockets, BrokerSite::new(pages.clone()), web_security)?;
     on_opened()?;
     let cluster_id = dirs.cluster_id.clone();
     // A broker that the controllers do not let in may wait for long.
@@ -161,20 +164,12 @@ async fn serve(
         let signal = signals.next().await.name;
         tracing::info!(signal, "stopping before the broker has come to run");
     };
-    // Who has had an answer from the broker must not be refused by its HTTP port.
-    let before_clients = || web.queue_connections();
-    let started =
-        RunningBroker::start_announced(listeners, dirs, config, cancelled, before_clients);
+    let started = RunningBroker::start_announced(listeners, dirs, config, cancelled, |broker| {
+        pages.show(broker)
+    });
     let running = match started.await {
         Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(ExitCode::SUCCESS),
         started => started?,
-    };
-    let web = match start_web(web, web_security, &running) {
-        Ok(web) => web,
-        Err(error) => {
-            running.stop().await?;
-            return Err(error.into());
-        }
     };
     log_exposure(&current, &running, &web, arguments.settings.container);
     print_ready(
@@ -189,6 +184,7 @@ async fn serve(
     if arguments.settings.container || arguments.settings.without_variables {
         print(&container::started_lines(&current));
     }
+    notify_systemd(NotifyState::Ready);
 
     let received = tokio::select! {
         received = signals.next() => received,
@@ -200,6 +196,7 @@ async fn serve(
     };
     let stopping_since = tokio::time::Instant::now();
     tracing::info!(signal = received.name, "stopping");
+    notify_systemd(NotifyState::Stopping);
     web.stop();
     tokio::select! {
         stopped = running.stop() => {
@@ -215,13 +212,11 @@ async fn serve(
     }
 }
 
-fn start_web(
-    sockets: WebSockets,
-    security: WebSecurity,
-    running: &RunningBroker,
-) -> std::io::Result<WebServer> {
-    let pages = BrokerPages::new(Arc::clone(running.broker()));
-    WebServer::start_secured(sockets, BrokerSite::new(Arc::new(pages)), security)
+/// For a unit of systemd with `Type=notify`. Without `NOTIFY_SOCKET` it does nothing.
+fn notify_systemd(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::warn!(%error, "cannot notify the service manager at NOTIFY_SOCKET");
+    }
 }
 
 fn log_exposure(

@@ -21,7 +21,7 @@ use tokio::net::TcpListener;
 use super::shortcuts::{Topics, topic_variables};
 use super::signals::StopSignals;
 use super::{LogFormat, logging, print};
-use crate::{COMMIT, runtime};
+use crate::COMMIT;
 
 /// Linux's signal for the end of a parent also comes when only the thread that started this process ends, so the
 /// parent is looked for at this interval.
@@ -77,7 +77,6 @@ pub(super) fn test_cluster(arguments: &TestClusterArguments) -> anyhow::Result<E
     )
     .map_err(anyhow::Error::msg)?;
     highwater_broker::release::set_commit(COMMIT);
-    runtime::raise_open_file_limit();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;

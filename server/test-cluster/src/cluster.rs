@@ -72,6 +72,9 @@ impl Cluster {
             (1..=MAX_BROKERS).contains(&plan.brokers),
             "a test cluster has 1 to {MAX_BROKERS} brokers"
         );
+        if let Err(error) = highwater_host::system::raise_open_file_limit() {
+            tracing::warn!(%error, "the limit of open files stays as it is");
+        }
         let owners = (1..=plan.brokers)
             .chain(1..=plan.brokers)
             .chain([CONTROLLER]);

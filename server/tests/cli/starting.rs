@@ -78,3 +78,20 @@ fn whom_the_broker_has_answered_is_not_refused_by_its_http_port() {
         connected.expect("the HTTP port listens");
     }
 }
+
+#[test]
+fn embedded_brokers_raise_the_limit_of_open_files_as_the_command_does() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+    let starts: [fn(); 2] = [
+        || drop(highwater::EmbeddedBroker::start().expect("started")),
+        || drop(highwater::EmbeddedCluster::start(1).expect("started")),
+    ];
+    for start in starts {
+        let maximum = getrlimit(Resource::Nofile).maximum;
+        let current = Some(maximum.unwrap_or(u64::MAX).min(4096) - 1);
+        setrlimit(Resource::Nofile, Rlimit { current, maximum }).expect("set");
+        start();
+        assert!(getrlimit(Resource::Nofile).current > current);
+    }
+}

@@ -1,4 +1,4 @@
-//! The HTTP port of a broker: the console, `/metrics`, `/health` and `/ready`.
+//! The HTTP port of a broker: the console, `/metrics`, and the probes `/health`, `/ready` and `/caught-up`.
 //!
 //! It is off unless `http.listeners` is set.
 
@@ -46,6 +46,16 @@ pub trait Pages: Send + Sync + 'static {
     fn health(&self) -> BoxFuture<'_, Result<(), String>>;
     /// Whether clients are served now. The text says why not.
     fn ready(&self) -> Result<(), String>;
+    /// Whether the node is ready and has caught up since its start. The text says why not.
+    #[doc(hidden)]
+    fn caught_up(&self) -> Result<(), String> {
+        self.ready()
+    }
+    /// What the node's start waits for, unless it is over. Until then there is no console.
+    #[doc(hidden)]
+    fn starting(&self) -> Option<String> {
+        None
+    }
     /// What the console shows now.
     fn console(&self, query: &ConsoleQuery) -> BoxFuture<'_, Rows>;
     /// What answers the calls that the console's pages make below `/console/`.
@@ -129,14 +139,20 @@ impl BrokerSite {
 impl Handler for BrokerSite {
     /// Probes and scrapers come through proxies and sidecars, under any name.
     fn serves_any_host(&self, path: &str) -> bool {
-        matches!(path, "/metrics" | "/health" | "/ready")
+        path == "/metrics" || self.is_open(path)
     }
 
     fn is_open(&self, path: &str) -> bool {
-        matches!(path, "/health" | "/ready")
+        matches!(path, "/health" | "/ready" | "/caught-up")
     }
 
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        // The stored metadata may be long out of date, and ACLs with them.
+        if !self.serves_any_host(request.uri().path())
+            && let Some(reason) = self.pages.starting()
+        {
+            return Box::pin(std::future::ready(status(Err(reason), "")));
+        }
         if request.uri().path().starts_with("/console/")
             && let Some(calls) = self.pages.console_calls()
         {
@@ -168,9 +184,10 @@ impl Handler for BrokerSite {
                 }
             }),
             "/ready" => Box::pin(std::future::ready(status(pages.ready(), "ready\n"))),
+            "/caught-up" => Box::pin(std::future::ready(status(pages.caught_up(), "caught up\n"))),
             _ => Box::pin(std::future::ready(text(
                 StatusCode::NOT_FOUND,
-                "/, /metrics, /health and /ready are here\n",
+                "/, /metrics, /health, /ready and /caught-up are here\n",
             ))),
         }
     }

@@ -1,7 +1,6 @@
 //! Binds, accepts and serves HTTP connections within fixed limits.
 
 use std::convert::Infallible;
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -49,21 +48,6 @@ const WRONG_HOST: &str = "this host is not served here: use localhost or the IP 
 #[derive(Debug, Default)]
 pub struct WebSockets(Vec<(HttpAddress, Box<dyn BoundSocket>)>);
 
-/// A socket that was told to listen before its server started, with the outcome.
-struct Queueing(io::Result<Box<dyn ListeningSocket>>);
-
-impl fmt::Debug for Queueing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Queueing").finish_non_exhaustive()
-    }
-}
-
-impl BoundSocket for Queueing {
-    fn listen(self: Box<Self>, _backlog: i32) -> io::Result<Box<dyn ListeningSocket>> {
-        self.0
-    }
-}
-
 impl WebSockets {
     /// Takes every address.
     ///
@@ -76,16 +60,6 @@ impl WebSockets {
             sockets.push((listener.clone(), socket));
         }
         Ok(WebSockets(sockets))
-    }
-
-    /// From now on, who connects waits for [`WebServer::start`], which also reports a failure of this call. Must run
-    /// inside a tokio runtime.
-    #[doc(hidden)]
-    pub fn queue_connections(&mut self) {
-        for (listener, socket) in std::mem::take(&mut self.0) {
-            let socket = Queueing(socket.listen(BACKLOG));
-            self.0.push((listener, Box::new(socket)));
-        }
     }
 }
 

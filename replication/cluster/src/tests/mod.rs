@@ -4,6 +4,7 @@ mod alter_partition;
 mod apply;
 mod assign_dirs;
 mod broker_life;
+mod catch_up;
 mod churn;
 mod configs;
 mod cordon;

@@ -26,7 +26,8 @@ use highwater_transactions::TransactionCoordinator;
 use super::loan::UnlessReplicated;
 use super::wiring::group_coordinator;
 use crate::node::{
-    Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag, TransactionsPart,
+    Broker, ClusterPart, ControllerPart, GroupsPart, Parts, Progress, RecordsPart, StopFlag,
+    TransactionsPart,
 };
 use crate::security::NodeSecurity;
 
@@ -202,6 +203,7 @@ pub(super) fn components(
         forwarding,
         quotas: ClientQuotas::new(current.quota_windows()),
         security,
+        progress: Progress::default(),
         stop,
         parts,
     })

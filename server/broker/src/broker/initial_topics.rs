@@ -12,7 +12,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use tokio::time::{timeout, timeout_at};
 
-use crate::node::Broker;
+use crate::node::{Broker, Stage};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Nodes that were started together have registered within this time.
@@ -146,7 +146,12 @@ pub(super) async fn create_at_start(
             }
         }
     };
-    serve_once();
+    {
+        // In one step for `/ready`: its 200 means that clients are accepted, and a client's answer means 200.
+        let mut stage = broker.progress.stage.lock();
+        serve_once();
+        *stage = Stage::Running;
+    }
     if can_grow(broker) && !topics.is_empty() {
         let (broker, topics) = (Arc::clone(broker), topics.to_vec());
         task::spawn(async move {

@@ -1,11 +1,11 @@
 //! Where a node's metadata come from: the controller of the same process, or the observer that follows another.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use highwater_authorizer::Authorizer;
-use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter};
+use highwater_config::{BrokerConfig, QuorumVoter};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
     QuorumSettings, QuorumView, replication_defaults,
@@ -136,12 +136,8 @@ impl MetadataSource {
                 .controllers
                 .channel("registration", REGISTRATION_TIMEOUT);
             let handle = controller.handle().clone();
-            self.registering.spawn(on_caught_up(
-                broker.authorizer.clone(),
-                Arc::clone(&broker.config),
-                handle.clone(),
-                registration.clone(),
-            ));
+            self.registering
+                .spawn(on_caught_up(Arc::clone(broker), registration.clone()));
             self.registering
                 .spawn(keep_registered(registration, channel, handle));
             self.background = Some(ControllerBackground::start(
@@ -187,12 +183,8 @@ impl MetadataSource {
 
 /// Lets the ACLs count and checks the settings once this controller is active, or has replayed the registration of this
 /// run. What it had stored may be out of date.
-async fn on_caught_up(
-    authorizer: Authorizer,
-    config: Arc<DynamicConfig>,
-    controller: ControllerHandle,
-    registration: ControllerRegistrationRequest,
-) {
+async fn on_caught_up(broker: Arc<Broker>, registration: ControllerRegistrationRequest) {
+    let (controller, config) = (&broker.controller, &broker.config);
     let registered = controller.publisher().wait_for(|image| {
         let own = image.controllers().get(&registration.id);
         own.is_some_and(|own| own.incarnation_id == registration.incarnation_id)
@@ -208,9 +200,13 @@ async fn on_caught_up(
     let offset = controller.committed().image().offset();
     let publisher = controller.publisher();
     publisher.wait_for(|image| image.offset() >= offset).await;
-    authorizer.on_metadata_loaded();
+    broker.authorizer.on_metadata_loaded();
+    broker
+        .progress
+        .controller_has_caught_up
+        .store(true, Ordering::Release);
     // A node with both roles does it as a broker.
     if !config.current().quorum.roles.broker {
-        warn_of_outranked_settings(&config, &controller.image());
+        warn_of_outranked_settings(config, &controller.image());
     }
 }

@@ -1,19 +1,26 @@
 //! What a broker shows on its HTTP port.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
+use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::{ControllerError, Decision};
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, Handler, Pages};
 
 use crate::console::Console;
-use crate::metrics::{Metrics, WriteMetrics};
+use crate::metrics::{self, Metrics, WriteMetrics};
 use crate::node::Broker;
 
-/// The pages of the HTTP port, over a running broker.
+/// The pages of the HTTP port, over a broker.
 pub struct BrokerPages {
+    /// Empty while a starting node reads its copy of the metadata.
+    node: OnceLock<Node>,
+    max_response_bytes: usize,
+}
+
+struct Node {
     broker: Arc<Broker>,
     metrics: Arc<Metrics>,
     console: Console,
@@ -22,63 +29,113 @@ pub struct BrokerPages {
 impl BrokerPages {
     /// Pages over `broker`.
     pub fn new(broker: Arc<Broker>) -> Self {
-        let config = broker.config.current();
-        let console = Console::new(
-            Arc::clone(&broker),
-            config.inter_broker_listener_name.clone(),
-            config.console_client(),
-        );
+        let pages = Self::before_start(&broker.config);
+        pages.show(&broker);
+        pages
+    }
+
+    /// Pages that answer probes for a node that is yet to be built.
+    #[doc(hidden)]
+    pub fn before_start(config: &DynamicConfig) -> Self {
+        let memory = highwater_host::process_memory();
         Self {
-            metrics: Metrics::new(Arc::clone(&broker)),
-            broker,
-            console,
+            node: OnceLock::new(),
+            max_response_bytes: config.static_config().budget(Budget::HTTP, memory),
         }
+    }
+
+    /// Gives the pages their node, if they have none. It may still be starting.
+    #[doc(hidden)]
+    pub fn show(&self, broker: &Arc<Broker>) {
+        let config = broker.config.current();
+        self.node.get_or_init(|| Node {
+            broker: Arc::clone(broker),
+            metrics: Metrics::new(Arc::clone(broker)),
+            console: Console::new(
+                Arc::clone(broker),
+                config.inter_broker_listener_name.clone(),
+                config.console_client(),
+            ),
+        });
+    }
+
+    /// The node once it has started, or else what it waits for.
+    fn started(&self) -> Result<&Node, String> {
+        let waiting = |reason| format!("starting: {reason}");
+        let node = self
+            .node
+            .get()
+            .ok_or_else(|| waiting("reading the metadata"))?;
+        node.broker
+            .start_waits_for()
+            .map(waiting)
+            .map_or(Ok(node), Err)
     }
 }
 
 impl Pages for BrokerPages {
     fn metrics(&self) -> Result<String, fmt::Error> {
-        self.metrics.page(None)
+        (self.node.get()).map_or_else(metrics::page_of_process, |node| node.metrics.page(None))
     }
 
     fn max_response_bytes(&self) -> usize {
-        self.console.max_response_bytes()
+        self.max_response_bytes
     }
 
     fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {
-        Box::pin(Arc::clone(&self.metrics).scrape())
+        if let Ok(node) = self.started() {
+            return Box::pin(Arc::clone(&node.metrics).scrape());
+        }
+        let write: WriteMetrics = Box::new(move || self.metrics());
+        Box::pin(std::future::ready(write))
     }
 
     /// The controller answers, and its log can be written, where this node is the active controller. Others work without
     /// it: that the cluster has none is not cured by a restart of theirs. Partitions that are offline do not count: a
-    /// restart would take the others down with them.
+    /// restart would take the others down with them. A node that starts is healthy, since it exits if it fails.
     fn health(&self) -> BoxFuture<'_, Result<(), String>> {
-        let answer = self
-            .broker
-            .controller
-            .commit(|_, _| Decision::unchanged(()));
         Box::pin(async move {
-            match answer.await {
+            let Ok(Node { broker, .. }) = self.started() else {
+                return Ok(());
+            };
+            match broker
+                .controller
+                .commit(|_, _| Decision::unchanged(()))
+                .await
+            {
                 Ok(()) | Err(ControllerError::NotController { .. }) => Ok(()),
                 Err(error) => Err(error.to_string()),
             }
         })
     }
 
+    fn starting(&self) -> Option<String> {
+        self.started().err()
+    }
+
     fn ready(&self) -> Result<(), String> {
-        if self.broker.is_stopping() {
-            Err("stopping".to_owned())
-        } else {
-            Ok(())
+        if self.started()?.broker.is_stopping() {
+            return Err("stopping".to_owned());
         }
+        Ok(())
+    }
+
+    fn caught_up(&self) -> Result<(), String> {
+        self.ready()?;
+        self.started()?.broker.caught_up()
     }
 
     fn console(&self, query: &ConsoleQuery) -> BoxFuture<'_, Rows> {
         let query = query.clone();
-        Box::pin(async move { self.console.rows(&query).await })
+        Box::pin(async move {
+            match self.node.get() {
+                Some(node) => node.console.rows(&query).await,
+                None => Rows::new(),
+            }
+        })
     }
 
     fn console_calls(&self) -> Option<Arc<dyn Handler>> {
-        Some(self.console.calls())
+        Some(self.node.get()?.console.calls())
     }
 }

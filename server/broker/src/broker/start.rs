@@ -31,6 +31,7 @@ use super::wiring::{
     controller_registration, not_started, own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
+use crate::node::{Broker, Stage};
 use crate::security::{NodeSecurity, quotas};
 
 impl RunningBroker {
@@ -58,17 +59,17 @@ impl RunningBroker {
         config: Arc<DynamicConfig>,
         cancelled: impl Future<Output = ()>,
     ) -> Result<Self, StartError> {
-        Self::start_announced(listeners, log_dirs, config, cancelled, || {}).await
+        Self::start_announced(listeners, log_dirs, config, cancelled, |_| {}).await
     }
 
-    /// As [`start_unless`](Self::start_unless), and calls `before_clients` just before a broker accepts its first client.
+    /// As [`start_unless`](Self::start_unless), and shows `on_built` the node before it waits for any other.
     #[doc(hidden)]
     pub async fn start_announced(
         listeners: BoundListeners,
         log_dirs: LogDirs,
         config: Arc<DynamicConfig>,
         cancelled: impl Future<Output = ()>,
-        before_clients: impl FnOnce(),
+        on_built: impl FnOnce(&Arc<Broker>),
     ) -> Result<Self, StartError> {
         let BoundListeners {
             mut server,
@@ -132,6 +133,7 @@ impl RunningBroker {
             Arc::clone(&security),
         );
         local.open(&broker);
+        on_built(&broker);
         quotas::follow(
             broker.controller.publisher(),
             &broker.quotas,
@@ -178,10 +180,7 @@ impl RunningBroker {
             let entering = async {
                 running.enter(&current, &image, registration).await?;
                 let (server, broker) = (&mut running.server, &running.broker);
-                let serve_clients = || {
-                    before_clients();
-                    serve(server, ListenerKind::Broker, broker);
-                };
+                let serve_clients = || serve(server, ListenerKind::Broker, broker);
                 let created = create_at_start(broker, &topics, serve_clients).await;
                 created.map_err(|refusal| StartError::MetadataSource(refusal.into()))
             };
@@ -196,6 +195,7 @@ impl RunningBroker {
                 return Err(error);
             }
         }
+        running.broker.enter(Stage::Running);
         Ok(running)
     }
 
@@ -212,6 +212,7 @@ impl RunningBroker {
         let entering = Membership::enter(broker, current, registration, self.metadata.controller());
         let membership = self.membership.insert(entering.await?);
         let image = membership.until_caught_up(broker).await?;
+        broker.enter(Stage::Recovering);
         broker.authorizer.on_metadata_loaded();
         warn_of_outranked_settings(&broker.config, &image);
         broker.replicas.load_since(stored, &image, now_ms());
@@ -235,7 +236,9 @@ impl RunningBroker {
             subscribers.push(InertNotices::subscriber(&image));
         }
         broker.controller.publisher().join(&image, subscribers);
+        broker.enter(Stage::Unfencing);
         membership.serve(broker, current).await?;
+        broker.enter(Stage::CreatingTopics);
         let mut background = Background::start(&broker.replicas, current);
         background.start_forgetting_producers();
         background.start_cleaner(&broker.config, broker.controller.publisher());

@@ -9,27 +9,28 @@ use highwater_replication::runtime::partition::Partition;
 
 use super::families::{Families, number};
 use super::partitions::Health;
-use crate::node::Broker;
+use crate::node::{Broker, Stage};
 
-/// Kafka's numbers of a broker's states.
-const RUNNING: i64 = 3;
-const STOPPING: i64 = 6;
+/// By Kafka's numbers of a broker's states.
+pub(super) fn encode_state(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    let state: i64 = match broker.stage() {
+        _ if broker.is_stopping() => 6,
+        Stage::Registering => 1,
+        Stage::Recovering | Stage::Unfencing => 2,
+        Stage::CreatingTopics | Stage::Running => 3,
+    };
+    families.gauge(
+        "kafka_server_kafkaserver_brokerstate",
+        "1 while starting, 2 while recovering, 3 while running, 6 while stopping.",
+        state,
+    )
+}
 
 pub(super) fn encode(
     families: &mut Families<'_>,
     broker: &Broker,
     hosted: &[Arc<Partition>],
 ) -> fmt::Result {
-    let state = if broker.is_stopping() {
-        STOPPING
-    } else {
-        RUNNING
-    };
-    families.gauge(
-        "kafka_server_kafkaserver_brokerstate",
-        "3 while running, 6 while stopping.",
-        state,
-    )?;
     replicas(families, broker, hosted)?;
     families.gauge(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",

@@ -40,12 +40,17 @@ use self::families::Families;
 use self::lag::Lags;
 use self::recent::History;
 use crate::console::Peers;
-use crate::node::Broker;
+use crate::node::{Broker, Stage};
 
 /// What a broker counts; it is read when the registry is encoded. Encoding asks no other broker, so it has the lag of
 /// consumers only in the partitions that this one leads, and none of share groups.
 pub fn registry(broker: Arc<Broker>) -> Registry {
-    Metrics::new(broker).registry(None)
+    let metrics = Some(Metrics::new(broker));
+    Scrape {
+        metrics,
+        lags: None,
+    }
+    .registry()
 }
 
 /// Writes the page of one scrape, on a thread that may block.
@@ -98,24 +103,34 @@ impl Metrics {
 
     /// All metrics as OpenMetrics text. Without `lags`, as for [`registry`].
     pub(crate) fn page(self: &Arc<Self>, lags: Option<Lags>) -> Result<String, fmt::Error> {
-        let mut page = String::new();
-        text::encode(&mut page, &Arc::clone(self).registry(lags))?;
-        Ok(page)
-    }
-
-    fn registry(self: Arc<Self>, lags: Option<Lags>) -> Registry {
-        let mut registry = Registry::default();
-        registry.register_collector(Box::new(Scrape {
-            metrics: self,
-            lags,
-        }));
-        registry
+        let metrics = Some(Arc::clone(self));
+        Scrape { metrics, lags }.page()
     }
 }
 
+/// The metrics of the process alone, while it has no node.
+pub(crate) fn page_of_process() -> Result<String, fmt::Error> {
+    Scrape::default().page()
+}
+
+#[derive(Default)]
 struct Scrape {
-    metrics: Arc<Metrics>,
+    metrics: Option<Arc<Metrics>>,
     lags: Option<Lags>,
+}
+
+impl Scrape {
+    fn page(self) -> Result<String, fmt::Error> {
+        let mut page = String::new();
+        text::encode(&mut page, &self.registry())?;
+        Ok(page)
+    }
+
+    fn registry(self) -> Registry {
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(self));
+        registry
+    }
 }
 
 impl fmt::Debug for Scrape {
@@ -126,7 +141,10 @@ impl fmt::Debug for Scrape {
 
 impl Collector for Scrape {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let (metrics, broker) = (&*self.metrics, &*self.metrics.broker);
+        let Some(metrics) = &self.metrics else {
+            return process::encode(&mut Families::new(encoder, false));
+        };
+        let broker = &*metrics.broker;
         let families = &mut Families::new(encoder, broker.metrics_config.has_confluent_names);
         {
             let mut history = metrics.history.lock();
@@ -143,7 +161,12 @@ impl Collector for Scrape {
         cluster::encode(families, broker)?;
         broker::encode_for_any_role(families, broker)?;
         // Dashboards count the nodes that have these as brokers.
-        if broker.config.current().quorum.roles.broker {
+        let is_broker = broker.config.current().quorum.roles.broker;
+        if is_broker {
+            broker::encode_state(families, broker)?;
+        }
+        // Until then its partitions are not all there, and their recovery may hold locks for long.
+        if is_broker && broker.stage() >= Stage::CreatingTopics {
             let hosted = broker.replicas.partitions();
             broker::encode(families, broker, &hosted)?;
             topics::encode(families, broker, &hosted)?;

@@ -23,6 +23,7 @@ use highwater_share_coordinator::ShareCoordinator;
 use highwater_transactions::TransactionCoordinator;
 
 use super::parts::Parts;
+use super::progress::Progress;
 use crate::security::NodeSecurity;
 
 /// The components of a node, built by `RunningBroker::start`. A request handler sees only some of them.
@@ -66,6 +67,7 @@ pub struct Broker {
     pub(crate) metrics_config: MetricsConfig,
     pub(crate) share_coordinator: Arc<ShareCoordinator>,
     pub(crate) security: Arc<NodeSecurity>,
+    pub(crate) progress: Progress,
     pub(crate) stop: StopFlag,
     pub(crate) parts: Parts,
 }

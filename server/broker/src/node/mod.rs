@@ -2,8 +2,10 @@
 
 mod broker;
 mod parts;
+mod progress;
 
 pub use broker::Broker;
 pub(crate) use highwater_network::StopFlag;
 pub(crate) use highwater_records::RecordsPart;
 pub(crate) use parts::{ClusterPart, ControllerPart, GroupsPart, Parts, TransactionsPart};
+pub(crate) use progress::{Progress, Stage};

@@ -354,7 +354,7 @@ settings! {
 
     "Metrics and the HTTP port":
     active {
-        "http.listeners": List = "" => "Addresses of the HTTP port as host:port or https://host:port, with the console, /metrics (Prometheus), /health and /ready. Empty: no HTTP port. Highwater's own key.";
+        "http.listeners": List = "" => "Addresses of the HTTP port as host:port or https://host:port, with the console, /metrics (Prometheus), /health, /ready and /caught-up. Empty: no HTTP port. Highwater's own key.";
         "http.username": Text = "admin" => "The user of `http.password`. Highwater's own key.";
         "http.password": Password => "Password that the console and /metrics ask for, by HTTP Basic. Highwater's own key.";
         "http.bearer.token.file": Text => "File with a bearer token that opens the console and /metrics. Highwater's own key.";

@@ -75,7 +75,6 @@ pub(super) struct PlaygroundArguments {
 /// Starts the playground, serves until a signal ends it, and returns the exit code.
 pub(super) fn playground(arguments: &PlaygroundArguments) -> anyhow::Result<ExitCode> {
     highwater_broker::release::set_commit(COMMIT);
-    runtime::raise_open_file_limit();
     let runtime = runtime::build()?;
     let done = runtime.block_on(run(arguments));
     runtime.shutdown_background();

@@ -1,0 +1,74 @@
+//! How far a node has come since its start, for its probes.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use highwater_replication::cluster::catch_up::CatchUp;
+use parking_lot::Mutex;
+
+use super::Broker;
+
+/// What a node does, in the order of its start. One that is only a controller goes from the first to the last.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stage {
+    #[default]
+    Registering,
+    Recovering,
+    Unfencing,
+    CreatingTopics,
+    Running,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    pub(crate) stage: Mutex<Stage>,
+    /// Set once this node's controller has all that the quorum had committed when it started.
+    pub(crate) controller_has_caught_up: AtomicBool,
+    replicas: Mutex<CatchUp>,
+}
+
+impl Broker {
+    pub(crate) fn stage(&self) -> Stage {
+        *self.progress.stage.lock()
+    }
+
+    pub(crate) fn enter(&self, stage: Stage) {
+        *self.progress.stage.lock() = stage;
+    }
+
+    /// What the node's start waits for, unless it is over.
+    pub(crate) fn start_waits_for(&self) -> Option<&'static str> {
+        let has_controller = self.controller.active_controller().borrow().is_some();
+        Some(match self.stage() {
+            Stage::Running => return None,
+            Stage::Recovering => "recovering the logs",
+            _ if !has_controller => {
+                "waiting for an active controller, which takes a majority of the voters, or all of them in a new cluster"
+            }
+            Stage::Registering => "waiting for the controller to register this broker",
+            Stage::Unfencing => "waiting for the controller to unfence this broker",
+            Stage::CreatingTopics => "waiting for the topics of create.topics",
+        })
+    }
+
+    /// Whether a node that is running counts again, as a voter and as a replica. The text says why not.
+    pub(crate) fn caught_up(&self) -> Result<(), String> {
+        let (roles, quorum) = (self.config.current().quorum.roles, self.controller.quorum());
+        if roles.controller {
+            if !self
+                .progress
+                .controller_has_caught_up
+                .load(Ordering::Acquire)
+            {
+                return Err("this controller has not caught up with an active one".to_owned());
+            }
+            if quorum.is_voter(quorum.node_id()) && quorum.is_without_vote() {
+                return Err("this controller has a new directory, and does not vote yet".to_owned());
+            }
+        }
+        if roles.broker {
+            let mut replicas = self.progress.replicas.lock();
+            replicas.look(&self.image(), self.controller.broker_id())?;
+        }
+        Ok(())
+    }
+}

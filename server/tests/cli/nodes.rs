@@ -1,0 +1,159 @@
+//! Several nodes as processes.
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::Child;
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::process::{highwater, reserve_port, stderr};
+
+/// Brokers from 0 on, of which the first are controllers too.
+pub(super) struct Nodes {
+    pub(super) root: tempfile::TempDir,
+    bootstrap: String,
+    /// The address of each node's HTTP port.
+    pub(super) http: Vec<String>,
+    pub(super) running: Vec<(usize, Child)>,
+    /// A warning that may be right.
+    pub(super) excused: Option<&'static str>,
+    _reserved_ports: Vec<socket2::Socket>,
+}
+
+impl Nodes {
+    pub(super) fn new(count: usize, controllers: usize, settings: &str) -> Self {
+        let root = tempfile::tempdir().expect("a directory");
+        let (reserved, mut addresses): (Vec<_>, Vec<_>) =
+            (0..2 * count + controllers).map(|_| reserve_port()).unzip();
+        let http = Vec::from_iter(addresses.drain(..count).map(|it| it.to_string()));
+        let voters: Vec<_> = (0..controllers)
+            .map(|id| format!("{id}@{}", addresses[count + id]))
+            .collect();
+        for id in 0..count {
+            let (role, listener) = match addresses.get(count + id) {
+                Some(address) => (",controller", format!(",CONTROLLER://{address}")),
+                None => ("", String::new()),
+            };
+            let text = format!(
+                "node.id={id}\nlog.dirs={id}\nprocess.roles=broker{role}\nlisteners=PLAINTEXT://{}{listener}\n\
+                 controller.quorum.voters={}\ncontroller.listener.names=CONTROLLER\ndefault.replication.factor={count}\n\
+                 group.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=5\nhttp.listeners={}\n{settings}",
+                addresses[id],
+                voters.join(","),
+                http[id]
+            );
+            fs::write(root.path().join(format!("{id}.properties")), text).expect("written");
+        }
+        Self {
+            root,
+            bootstrap: addresses[0].to_string(),
+            http,
+            running: Vec::new(),
+            excused: None,
+            _reserved_ports: reserved,
+        }
+    }
+
+    fn log_path(&self, id: usize) -> PathBuf {
+        self.root.path().join(format!("{id}.log"))
+    }
+
+    pub(super) fn log(&self, id: usize) -> String {
+        fs::read_to_string(self.log_path(id)).expect("read")
+    }
+
+    pub(super) fn until(&self, id: usize, holds: impl Fn(&str) -> bool) {
+        let deadline = Instant::now() + Duration::from_secs(90);
+        while !holds(&self.log(id)) {
+            assert!(Instant::now() < deadline, "{}", self.log(id));
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+
+    pub(super) fn spawn(&mut self, ids: &[usize]) {
+        for &id in ids {
+            let log = File::create(self.log_path(id)).expect("created");
+            let mut command = highwater(&["start", "--cluster-id", "5L6g3nShT-eMCtK--X86sw"]);
+            command
+                .arg(format!("{id}.properties"))
+                .current_dir(&self.root);
+            command.stdout(log.try_clone().expect("cloned")).stderr(log);
+            self.running.push((id, command.spawn().expect("it starts")));
+        }
+    }
+
+    pub(super) fn start(&mut self, ids: &[usize]) {
+        self.spawn(ids);
+        for &id in ids {
+            self.until(id, |log| log.contains(" is ready on "));
+        }
+    }
+
+    pub(super) fn kill(&mut self, id: usize) {
+        for (_, mut child) in self.running.extract_if(.., |(own, _)| *own == id) {
+            child.kill().expect("killed");
+            child.wait().expect("ended");
+        }
+    }
+
+    pub(super) fn stop_quietly(&mut self, ids: &[usize]) {
+        for (_, child) in self.running.iter().filter(|(id, _)| ids.contains(id)) {
+            kill_process(Pid::from_child(child), Signal::TERM).expect("sent");
+        }
+        for (_, mut child) in self.running.extract_if(.., |(id, _)| ids.contains(id)) {
+            assert!(child.wait().expect("ended").success());
+        }
+        for &id in ids {
+            let log = self.log(id);
+            for line in log
+                .lines()
+                .filter(|line| self.excused.is_none_or(|text| !line.contains(text)))
+            {
+                // The last three are Rust's debug forms.
+                let is_noise = [" WARN ", " ERROR ", "partition=", "Some(", "=None", " { "]
+                    .iter()
+                    .any(|text| line.contains(text));
+                assert!(!is_noise, "node {id}: {line}\nin\n{log}");
+            }
+        }
+    }
+
+    pub(super) fn tool(&self, line: &str) -> String {
+        let mut command = highwater(&line.split(' ').collect::<Vec<_>>());
+        // Any lines will do as records.
+        command.stdin(File::open(self.root.path().join("0.properties")).expect("opened"));
+        let output = command
+            .args(["--bootstrap-server", &self.bootstrap])
+            .output()
+            .expect("it runs");
+        assert!(output.status.success(), "{line}: {}", stderr(&output));
+        String::from_utf8(output.stdout).expect("text")
+    }
+
+    pub(super) fn fill(&self) {
+        self.tool("topics --create --topic t --partitions 30");
+        self.tool("console-producer --topic t --message-send-max-retries 1000");
+        self.consume();
+    }
+
+    pub(super) fn consume(&self) {
+        self.tool("console-consumer --topic t --group g --from-beginning --max-messages 1 --timeout-ms 60000");
+    }
+
+    pub(super) fn until_in_sync(&self) {
+        self.until(0, |_| {
+            self.tool("topics --describe --under-replicated-partitions")
+                .is_empty()
+        });
+    }
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        for (_, child) in &mut self.running {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}

@@ -161,3 +161,10 @@ pub(crate) fn listener_of(variable: &str) -> Option<&str> {
         .strip_prefix("KAFKA_TLS_")?
         .strip_suffix("_CLIENT_AUTH")
 }
+
+/// Whether Bitnami's image takes this value of a variable for yes.
+pub fn is_yes(value: &str) -> bool {
+    ["yes", "true", "1"]
+        .iter()
+        .any(|yes| value.eq_ignore_ascii_case(yes))
+}

@@ -56,6 +56,8 @@ pub mod text;
 mod value;
 
 pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
+#[doc(hidden)]
+pub use bitnami_variables::is_yes;
 pub use broker_config::BrokerConfig;
 #[doc(hidden)]
 pub use console::ConsoleAccess;

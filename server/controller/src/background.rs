@@ -315,7 +315,7 @@ impl Work {
         let mut voter_set = quorum.voter_set();
         loop {
             let node_id = quorum.node_id();
-            let voters: Vec<i32> = quorum.voters().iter().map(|voter| voter.id).collect();
+            let voters = quorum.voter_ids();
             let due = move |image: &ClusterImage| {
                 let controllers = ControllerFeatures {
                     node_id,

@@ -171,6 +171,12 @@ impl QuorumView {
         self.voters.borrow().voters.clone()
     }
 
+    /// The ids of the controllers that vote.
+    #[doc(hidden)]
+    pub fn voter_ids(&self) -> Vec<i32> {
+        self.voters.borrow().voters.iter().map(|it| it.id).collect()
+    }
+
     /// Whether the controller `id` votes.
     pub fn is_voter(&self, id: i32) -> bool {
         self.voters.borrow().contains(id)

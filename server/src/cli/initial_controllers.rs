@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use highwater_broker::log_dirs;
-use highwater_config::BrokerConfig;
+use highwater_config::{BrokerConfig, is_yes};
 use highwater_controller::InitialControllers;
 use highwater_storage::MetaProperties;
 
@@ -49,9 +49,8 @@ pub(super) fn format_by_variables(
     let mut dirs = settings.all_dirs().into_iter();
     let formatted =
         dirs.find(|dir| settings.is_metadata_dir(dir) && dir.join("meta.properties").exists());
-    let is_yes = |text: String| ["yes", "true", "1"].contains(&text.to_ascii_lowercase().as_str());
     ensure!(
-        formatted.is_some() || !variable(SKIP_FORMAT).is_some_and(is_yes),
+        formatted.is_some() || !variable(SKIP_FORMAT).is_some_and(|it| is_yes(&it)),
         "{SKIP_FORMAT} is set, but the data directory is not formatted: run kafka-storage.sh format first"
     );
     let Some(list) = variable(INITIAL_CONTROLLERS).filter(|_| config.quorum.roles.controller)

@@ -63,7 +63,7 @@ async fn update(
     let defaults = replication_defaults(&config);
     let quorum = part.controller.quorum();
     let node_id = quorum.node_id();
-    let voters: Vec<i32> = quorum.voters().iter().map(|voter| voter.id).collect();
+    let voters = quorum.voter_ids();
     let submitted = submit_within(part, request.timeout_ms, move |image| {
         if config.quorum.voters.is_empty() {
             // Level 1 holds already, and a record of it would shut earlier releases out.

@@ -137,13 +137,7 @@ async fn submit(
         return Vec::new();
     }
     let count = changes.len();
-    let voters = part
-        .controller
-        .quorum()
-        .voters()
-        .iter()
-        .map(|voter| voter.id)
-        .collect();
+    let voters = part.controller.quorum().voter_ids();
     let rules = ServerConfigRules::new(part.config.clone()).with_voters(voters);
     let submitted = metadata_change::submit(part, move |image| {
         let mut records = Vec::new();

@@ -13,6 +13,7 @@ use highwater_sasl::Mechanism;
 use super::listeners::{list, listeners};
 use crate::bitnami_variables::{
     ALIASES, ALLOW_PLAINTEXT, MOUNTED_VARIABLE, PASSWORDS, STORE_PASSWORD, TLS_CLIENT_AUTH, USERS,
+    is_yes,
 };
 use crate::error::{ConfigError, Findings};
 use crate::layers::Entries;
@@ -130,10 +131,7 @@ impl Image<'_> {
             any(SecurityProtocol::has_tls),
             any(SecurityProtocol::has_sasl),
         );
-        let allowed = self.variable(ALLOW_PLAINTEXT).map(str::to_ascii_lowercase);
-        let is_allowed = allowed
-            .as_ref()
-            .map(|it| ["yes", "true", "1"].contains(&it.as_str()));
+        let is_allowed = self.variable(ALLOW_PLAINTEXT).map(is_yes);
         let wants_certificates = self.variable(TLS_CLIENT_AUTH) == Some("required");
         let is_open = !has_tls && !has_sasl;
         // Certificates then tell who a client is, and the users are left over.

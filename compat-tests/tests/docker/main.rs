@@ -4,6 +4,7 @@
 //! Only root can run a daemon. Elsewhere the tests are skipped, except in CI.
 
 mod bad_input;
+mod chart;
 mod daemon;
 mod demonstrations;
 mod drop_in;

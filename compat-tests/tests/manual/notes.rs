@@ -15,6 +15,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --broker 4 ", "it needs a fourth broker; the `cluster` suite drains one"),
     ("docs/operations.md", "highwater rebalance --bootstrap-server 127.0.0.1:9092 --drain ", "the same"),
     ("docs/operations.md", "highwater cluster-tool unregister ", "the same"),
+    ("docs/production.md", "", "they change the machine, or need Kubernetes; the `docker` suite installs the chart"),
     ("docs/test-cluster.md", "", "a build of the wheel; `python/check` makes it, and runs the page's other examples"),
     ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];

@@ -1,6 +1,6 @@
 """Runs what docker/release has built for Linux: on an older system, and for ARM64 under qemu with each size of page.
 
-Needs x86-64, root on Debian with qemu-user and debootstrap, and micromamba.
+Needs x86-64, root on Debian with qemu-user, libc6-arm64-cross and debootstrap, and micromamba.
 """
 
 import argparse
@@ -72,6 +72,10 @@ def serve(command: list[str], count: int, folder: Path) -> None:
         writer.until_more_are_acknowledged()
         writer.check()
         assert is_compacted()
+        for node in nodes.ids:
+            nodes.check_running(node)
+            # A follower fetches a damaged batch again, so clients need not notice it.
+            assert " ERROR " not in (log := nodes.log(node).read_text()), log
 
 
 def open_stored(command: list[str], archive: Path, folder: Path) -> None:
@@ -134,8 +138,10 @@ def aarch64(files: Path) -> None:
     with scratch() as unpacked:
         binary = unpack(files, "aarch64", unpacked)
         for page_size in PAGE_SIZES:
-            qemu = ["qemu-aarch64", "-p", str(page_size), "-L", str(root := glibc_2_17("aarch64"))]
-            assert run(*qemu, root / "usr/bin/getconf", "PAGESIZE").stdout == f"{page_size}\n"
+            # With larger pages, every program of glibc 2.17 crashes under qemu, also that library's own getconf.
+            root = glibc_2_17("aarch64") if page_size == 4096 else "/usr/aarch64-linux-gnu"
+            qemu = ["qemu-aarch64", "-p", str(page_size), "-L", str(root)]
+            assert run(*qemu, glibc_2_17("aarch64") / "usr/bin/getconf", "PAGESIZE").stdout == f"{page_size}\n"
             for count in (1, 3):
                 step(f"ARM64 with pages of {page_size} bytes, brokers: {count}")
                 with scratch() as folder:

@@ -26,9 +26,10 @@ use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use bytes::Bytes;
 use highwater_host::read_errors::{self, touch_pages};
@@ -167,7 +168,12 @@ impl MappedFile {
         // Otherwise reading ahead happens in whatever touches a marked page: a write to a socket, on a thread that
         // serves other connections.
         let advice = Advice::Random;
-        let map = with_room(|| self.new_map(&file, end.max(capacity), advice))?;
+        let len = if *MAPS_SEE_APPENDS {
+            end.max(capacity)
+        } else {
+            end
+        };
+        let map = with_room(|| self.new_map(&file, len, advice))?;
         read_errors::set_source(map.bytes(), &file);
         read_errors::set_folder(map.bytes(), &self.dir);
         self.open.map.store(Some(Arc::clone(&map)));
@@ -254,6 +260,22 @@ fn write_all_vectored_at(
         }
     }
     Ok(())
+}
+
+/// Whether a map shows what is appended to its file later. POSIX leaves that open. Linux and macOS do, but qemu cuts a
+/// map to its file when it emulates pages that are larger than the host's. Each read beyond a map then takes a new one.
+static MAPS_SEE_APPENDS: LazyLock<bool> = LazyLock::new(|| {
+    // A trial that cannot be made says nothing against it.
+    system::page_size() == 4096 || map_sees_append(system::page_size()).unwrap_or(true)
+});
+
+/// Tries it at the end of a map of `len` bytes. Within one page, even a map that was cut can be read.
+fn map_sees_append(len: usize) -> io::Result<bool> {
+    let file = system::file_in_memory(&[0])?;
+    // SAFETY: nobody else can open the file, and no reference into the map exists while it is written.
+    let map = unsafe { MmapOptions::new().len(len).map(&file)? };
+    file.write_all_at(&[1], len as u64 - 1)?;
+    Ok(map[len - 1] == 1)
 }
 
 /// A read-only map of a file, longer than the file may be.

@@ -136,3 +136,8 @@ fn a_bus_error_that_is_not_of_a_log_still_ends_the_process() {
         .expect("run");
     assert_eq!(child.status.signal(), Some(libc::SIGBUS));
 }
+
+#[test]
+fn the_trial_of_a_map_finds_that_this_system_shows_appends() {
+    assert!(super::map_sees_append(65_536).expect("tried"));
+}

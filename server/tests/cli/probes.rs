@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::nodes::Nodes;
-use super::process::{Running, highwater, stderr};
+use super::process::{Running, highwater, reserve_port, stderr};
 use super::running::get;
 
 impl Nodes {
@@ -161,10 +161,29 @@ fn a_node_that_is_only_a_controller_has_not_caught_up_without_a_quorum() {
     fs::write(&file, text).expect("written");
     nodes.spawn(&[0]);
     nodes.until_probe(0, "/ready", "200 ready");
-    let alone = "503 this controller has not caught up with an active one";
-    assert_eq!(nodes.probe(0, "/caught-up"), alone);
+    nodes.until_probe(0, "/caught-up", "503 this controller does not vote yet");
     nodes.start(&[1, 2]);
     nodes.until_probe(0, "/caught-up", "200 caught up");
+}
+
+#[test]
+fn a_controller_that_only_observes_needs_no_vote_to_have_caught_up() {
+    let mut nodes = Nodes::new(2, 1, "");
+    nodes.start(&[0]);
+    let (_reserved, address) = reserve_port();
+    let file = nodes.root.path().join("1.properties");
+    let text = fs::read_to_string(&file).expect("read");
+    let text = text
+        .replace("roles=broker", "roles=broker,controller")
+        .replace(
+            "\nlisteners=",
+            &format!("\nlisteners=CONTROLLER://{address},"),
+        )
+        .replace("voters=0@", "bootstrap.servers=");
+    fs::write(&file, text).expect("written");
+    nodes.start(&[1]);
+    nodes.until_probe(1, "/caught-up", "200 caught up");
+    assert!(!nodes.log(1).contains("this controller is a voter"));
 }
 
 #[test]

@@ -80,6 +80,7 @@ fn observers_added_replicas_and_deleted_topics_are_not_waited_for() {
     let adding = changed(
         &image,
         PartitionChangeRecord {
+            partition_id: 0,
             adding_replicas,
             ..PartitionChangeRecord::default()
         },

@@ -7,6 +7,9 @@ use parking_lot::Mutex;
 
 use super::Broker;
 
+const NO_VOTE: &str = "this controller does not vote yet: that takes an active controller, and on a new disk without \
+                       controller.quorum.voters also remove-controller and add-controller";
+
 /// What a node does, in the order of its start. One that is only a controller goes from the first to the last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
@@ -21,7 +24,7 @@ pub(crate) enum Stage {
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     pub(crate) stage: Mutex<Stage>,
-    /// Set once this node's controller has all that the quorum had committed when it started.
+    /// Set once this run of the controller is active or registered, which takes a vote, and has all that was committed then.
     pub(crate) controller_has_caught_up: AtomicBool,
     replicas: Mutex<CatchUp>,
 }
@@ -53,17 +56,16 @@ impl Broker {
     /// Whether a node that is running counts again, as a voter and as a replica. The text says why not.
     pub(crate) fn caught_up(&self) -> Result<(), String> {
         let (roles, quorum) = (self.config.current().quorum.roles, self.controller.quorum());
-        if roles.controller {
-            if !self
+        // No majority depends on an observer. A controller that knows of no voters yet may be one.
+        let may_vote = quorum.is_voter(quorum.node_id()) || quorum.voter_ids().is_empty();
+        if roles.controller
+            && may_vote
+            && !self
                 .progress
                 .controller_has_caught_up
                 .load(Ordering::Acquire)
-            {
-                return Err("this controller has not caught up with an active one".to_owned());
-            }
-            if quorum.is_voter(quorum.node_id()) && quorum.is_without_vote() {
-                return Err("this controller has a new directory, and does not vote yet".to_owned());
-            }
+        {
+            return Err(NO_VOTE.to_owned());
         }
         if roles.broker {
             let mut replicas = self.progress.replicas.lock();

@@ -95,6 +95,7 @@ def check_values() -> None:
     for value, named in [
         ("replicas=2", "replicas"),
         ("replica=4", "replica"),
+        ("storage.size=null", "size"),
         ("tls.secretName=x", "secretName"),
         ("tls.combined=x", "tls.secret"),
         ("clusterId=short", "clusterId"),
@@ -105,6 +106,8 @@ def check_values() -> None:
         done = run("helm", "template", "kafka", CHART, "--set", value, check=False)
         assert done.returncode != 0, value
         assert named in done.stderr, done.stderr
+    assert "begin with a letter" in run("helm", "template", "1kafka", CHART, check=False).stderr
+    run("helm", "template", "yes", CHART, "--set", "config=null,podAnnotations=null,resources=null")
     config = json.dumps({"config": {"log.retention.ms": 1e9, "a": "b\\c\nd=e"}})
     assert "    a=b\\\\c\\nd=e\n" in (text := run("helm", "template", "kafka", CHART, "--set-json", config).stdout)
     assert "    log.retention.ms=1000000000\n" in text
@@ -242,13 +245,15 @@ def the_other_objects_are_accepted(release: Release, folder: Path) -> None:
     values = {
         "external": {"type": "LoadBalancer", "host": "kafka-{id}.example.org", "annotations": {"name": "kafka-{id}"}},
         "podMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
-        "podSecurityContext": dict.fromkeys(["runAsUser", "runAsGroup", "fsGroup"]),
+        "podSecurityContext": None,
+        "config": {"http.listeners": "https://0.0.0.0:9644"},
         "storage": {"className": "fast"},
         "env": [{"name": "HIGHWATER_LOG_FORMAT", "value": "json"}],
     }
     rendered = folder / "rendered.yaml"
     rendered.write_text(run("helm", "template", "other", CHART, "--set-json", json.dumps(values)).stdout)
     assert "EXTERNAL://[kafka-2.example.org]:9094" in rendered.read_text()
+    assert '{"port":"http","scheme":"https"}' in rendered.read_text()
     assert '{"name":"kafka-2"}' in rendered.read_text()
     release.kubectl("create", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f", rendered)
 

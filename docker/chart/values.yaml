@@ -36,7 +36,7 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Set runAsUser, runAsGroup and fsGroup to null where the platform assigns them.
+# Set this to null where the platform assigns user and group.
 podSecurityContext:
   runAsUser: 1000
   runAsGroup: 1000
@@ -85,3 +85,5 @@ external:
 podMonitor:
   enabled: false
   labels: {}
+  # More fields of its endpoint, such as basicAuth and tlsConfig for a protected HTTP port.
+  endpoint: {}

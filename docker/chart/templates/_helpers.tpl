@@ -8,6 +8,11 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
+{{/* That of the HTTP port. */}}
+{{- define "highwater.scheme" -}}
+{{ get (.Values.config | default dict) "http.listeners" | toString | hasPrefix "https:" | ternary "https" "http" }}
+{{- end }}
+
 {{/* What follows a pod's name in its address. */}}
 {{- define "highwater.domain" -}}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
@@ -66,7 +71,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
   "config.providers.env.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
   "config.providers.dir.class" "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
 }}
-{{- range keys .config }}{{ if hasKey $fixed . }}{{ fail (printf "config: the chart sets %s itself" .) }}{{ end }}{{ end }}
+{{- range keys (.config | default dict) }}{{ if hasKey $fixed . }}{{ fail (printf "config: the chart sets %s itself" .) }}{{ end }}{{ end }}
 
 {{- /* A pod waits for the others as long as it takes. If it gave up, the three might never run at the same time. */}}
 {{- $settings := dict "initial.broker.registration.timeout.ms" 2147483647 }}
@@ -88,7 +93,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
     "sasl.mechanism.controller.protocol" .sasl.mechanism) }}
 {{- end }}
 
-{{- range $key, $value := mergeOverwrite $settings (deepCopy .config) $fixed }}
+{{- range $key, $value := mergeOverwrite $settings (deepCopy (.config | default dict)) $fixed }}
 {{- /* Helm would print a million as 1e+06. */}}
 {{- if kindIs "string" $value }}
 {{ $key }}={{ $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "highwater.labels" . | nindent 4 }}
 data:
   {{- range $id := until (int .Values.replicas) }}

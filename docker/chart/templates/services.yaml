@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "highwater.labels" . | nindent 4 }}
 spec:
   selector: {{- include "highwater.selector" . | nindent 4 }}

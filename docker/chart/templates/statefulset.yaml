@@ -1,7 +1,11 @@
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,49}$" .Release.Name) }}
+  {{- fail "the release's name goes into those of Services, so it has to begin with a letter, and have no dot and at most 50 characters" }}
+{{- end }}
+{{- $scheme := include "highwater.scheme" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "highwater.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -20,9 +24,9 @@ spec:
         {{- range until 3 }}{{ $files = print $files (include "highwater.properties" (list $ .)) }}{{ end }}
         {{- $annotations := dict "checksum/config" (sha256sum $files) }}
         {{- if not .Values.podMonitor.enabled }}
-        {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") }}
+        {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644" "prometheus.io/scheme" $scheme) }}
         {{- end }}
-        {{- mergeOverwrite $annotations .Values.podAnnotations | toYaml | nindent 8 }}
+        {{- mergeOverwrite $annotations (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       automountServiceAccountToken: false
       # A Service named kafka would set KAFKA_PORT, which a broker reads as a setting.
@@ -31,7 +35,7 @@ spec:
       terminationGracePeriodSeconds: 120
       securityContext:
         {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
-        {{- mergeOverwrite $context .Values.podSecurityContext | toYaml | nindent 8 }}
+        {{- mergeOverwrite $context (.Values.podSecurityContext | default dict) | toYaml | nindent 8 }}
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
@@ -63,15 +67,14 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: external, containerPort: 9094}
             - {name: http, containerPort: 9644}
-          {{- $scheme := get .Values.config "http.listeners" | toString | hasPrefix "https:" | ternary "HTTPS" "HTTP" }}
           livenessProbe:
-            httpGet: {path: /health, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /health, port: http, scheme: {{ upper $scheme }}}
             periodSeconds: 10
             timeoutSeconds: 6
             failureThreshold: 6
           # Not /ready: a rolling update must not stop the next broker before this one is back in sync.
           readinessProbe:
-            httpGet: {path: /caught-up, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /caught-up, port: http, scheme: {{ upper $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 6
           resources: {{ toJson .Values.resources }}
@@ -87,7 +90,7 @@ spec:
             {{- end }}{{ end }}
       volumes:
         - name: config
-          configMap: {name: {{ .Release.Name }}}
+          configMap: {name: {{ quote .Release.Name }}}
         {{- range $kind := list "tls" "sasl" }}{{ with (get $.Values $kind).secret }}
         - name: {{ $kind }}
           secret: {secretName: {{ quote . }}, defaultMode: 0440}

@@ -265,8 +265,9 @@ fn write_all_vectored_at(
 /// Whether a map shows what is appended to its file later. POSIX leaves that open. Linux and macOS do, but qemu cuts a
 /// map to its file when it emulates pages that are larger than the host's. Each read beyond a map then takes a new one.
 static MAPS_SEE_APPENDS: LazyLock<bool> = LazyLock::new(|| {
+    let may_be_emulated = cfg!(target_os = "linux") && system::page_size() > 4096;
     // A trial that cannot be made says nothing against it.
-    system::page_size() == 4096 || map_sees_append(system::page_size()).unwrap_or(true)
+    !may_be_emulated || map_sees_append(system::page_size()).unwrap_or(true)
 });
 
 /// Tries it at the end of a map of `len` bytes. Within one page, even a map that was cut can be read.

@@ -129,6 +129,7 @@ pub struct QuorumView {
     replicas: Mutex<Replicas>,
     /// `None` where no consensus runs behind this view.
     is_seated_voter: Mutex<Option<bool>>,
+    is_observer: Mutex<bool>,
     counters: QuorumCounters,
 }
 
@@ -146,6 +147,7 @@ impl QuorumView {
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_seated_voter: Mutex::default(),
+            is_observer: Mutex::default(),
             counters: QuorumCounters::default(),
         }
     }
@@ -192,6 +194,17 @@ impl QuorumView {
     #[doc(hidden)]
     pub fn is_without_vote(&self) -> bool {
         *self.is_seated_voter.lock() == Some(false)
+    }
+
+    /// Whether the log has admitted this controller's directory, and no voter has its `node.id`. That the voters lack the
+    /// id does not show that: an emptied voter replays memberships from before it joined.
+    #[doc(hidden)]
+    pub fn is_observer(&self) -> bool {
+        *self.is_observer.lock()
+    }
+
+    pub(super) fn set_observer(&self, is_observer: bool) {
+        *self.is_observer.lock() = is_observer;
     }
 
     /// Returns whether that is a change, of which [`Self::voter_set`] gives word.

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::nodes::Nodes;
 use super::process::{Running, highwater, reserve_port, stderr};
@@ -59,6 +59,13 @@ impl Nodes {
             "configs --alter --entity-type brokers --entity-name 0 {change}"
         ));
     }
+}
+
+/// The properties of a node with both roles, without the broker.
+fn only_a_controller(properties: &str) -> String {
+    let (_, listener) = properties.split_once(",CONTROLLER://").expect("a listener");
+    let address = listener.lines().next().expect("an address");
+    format!("{properties}\nprocess.roles=controller\nlisteners=CONTROLLER://{address}\n")
 }
 
 #[test]
@@ -155,15 +162,41 @@ fn a_node_that_is_only_a_controller_has_not_caught_up_without_a_quorum() {
     let mut nodes = Nodes::new(3, 3, "");
     let file = nodes.root.path().join("0.properties");
     let text = fs::read_to_string(&file).expect("read");
-    let (_, listener) = text.split_once(",CONTROLLER://").expect("a listener");
-    let address = listener.lines().next().expect("an address");
-    let text = format!("{text}\nprocess.roles=controller\nlisteners=CONTROLLER://{address}\n");
-    fs::write(&file, text).expect("written");
+    fs::write(&file, only_a_controller(&text)).expect("written");
     nodes.spawn(&[0]);
     nodes.until_probe(0, "/ready", "200 ready");
     nodes.until_probe(0, "/caught-up", "503 this controller does not vote yet");
     nodes.start(&[1, 2]);
     nodes.until_probe(0, "/caught-up", "200 caught up");
+}
+
+#[test]
+fn an_emptied_voter_does_not_pass_for_an_observer_while_it_replays_the_time_before_it_joined() {
+    let mut nodes = Nodes::new(3, 3, "");
+    let files = [0, 2].map(|id| nodes.root.path().join(format!("{id}.properties")));
+    let [of_first, of_last] = files
+        .each_ref()
+        .map(|it| fs::read_to_string(it).expect("read"));
+    let list = of_first.lines().find(|it| it.contains(".voters="));
+    let (alone, _) = list.and_then(|it| it.split_once(',')).expect("a list");
+    fs::write(&files[0], format!("{of_first}\n{alone}\n")).expect("written");
+    nodes.start(&[0]);
+    nodes.kill(0);
+    fs::write(&files[0], of_first).expect("written");
+    fs::write(&files[1], only_a_controller(&of_last)).expect("written");
+    nodes.start(&[0, 1, 2]);
+    nodes.until(2, |log| log.contains("this controller is a voter"));
+
+    nodes.kill(2);
+    fs::remove_dir_all(nodes.root.path().join("2")).expect("removed");
+    nodes.start(&[2]);
+    let deadline = Instant::now() + Duration::from_secs(90);
+    while !nodes.probe(2, "/caught-up").starts_with("200") {
+        assert!(Instant::now() < deadline, "{}", nodes.log(2));
+    }
+    // The other two are a majority only if it votes.
+    nodes.kill(1);
+    nodes.tool("topics --create --topic t --replication-factor 1");
 }
 
 #[test]

@@ -56,15 +56,12 @@ impl Broker {
     /// Whether a node that is running counts again, as a voter and as a replica. The text says why not.
     pub(crate) fn caught_up(&self) -> Result<(), String> {
         let (roles, quorum) = (self.config.current().quorum.roles, self.controller.quorum());
-        // No majority depends on an observer. A controller that knows of no voters yet may be one.
-        let may_vote = quorum.is_voter(quorum.node_id()) || quorum.voter_ids().is_empty();
-        if roles.controller
-            && may_vote
-            && !self
-                .progress
-                .controller_has_caught_up
-                .load(Ordering::Acquire)
-        {
+        let has_vote = self
+            .progress
+            .controller_has_caught_up
+            .load(Ordering::Acquire);
+        // No majority depends on an observer.
+        if roles.controller && !has_vote && !quorum.is_observer() {
             return Err(NO_VOTE.to_owned());
         }
         if roles.broker {

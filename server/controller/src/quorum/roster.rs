@@ -331,6 +331,7 @@ impl Roster {
         };
         let double = |id: u64| (id, directory_id(id).unwrap_or_default());
         self.view.set_doubles(doubles.into_iter().map(double));
+        self.view.set_observer(learners.contains(&state.id));
         self.view.set_voters(VoterSet {
             voters: voters.values().map(voter).collect(),
             is_dynamic,

@@ -2,6 +2,7 @@
 
 import socket
 import struct
+import time
 from collections.abc import Callable
 
 from confluent_kafka import Consumer, KafkaException, Producer, ShareConsumer
@@ -42,6 +43,7 @@ class Churn:
         self._producer = Producer(self._settings | {"enable.idempotence": True})
         self._consumer = Consumer(self._settings | {"group.id": "steady"})
         self._consumer.subscribe(["events", "latest"])
+        self._consumed_at = time.monotonic()
 
     def kinds(self) -> list[tuple[Callable[[int], None], float]]:
         """Each kind, and the seconds from one of its rounds to the next."""
@@ -64,6 +66,9 @@ class Churn:
         for message in self._consumer.consume(1000, 0.1):
             if message.error():
                 raise KafkaException(message.error())
+            self._consumed_at = time.monotonic()
+        if time.monotonic() - self._consumed_at > PATIENCE_S:
+            raise TimeoutError("the steady group gets no records")
 
     def topics(self, number: int) -> None:
         name = f"topic-{number}"

@@ -96,6 +96,10 @@ class Nodes:
         if (code := self.processes[node].poll()) is not None:
             raise RuntimeError(f"node {node} has ended with {code}:\n{self.log(node).read_text()[-4000:]}")
 
+    def logged_errors(self) -> list[str]:
+        """Clients need not notice them: a follower, for one, fetches a damaged batch again."""
+        return [line for node in self.ids for line in self.log(node).read_text().splitlines() if " ERROR " in line]
+
     def kill(self, node: int) -> None:
         process = self.processes.pop(node)
         process.kill()

@@ -74,8 +74,7 @@ def serve(command: list[str], count: int, folder: Path) -> None:
         assert is_compacted()
         for node in nodes.ids:
             nodes.check_running(node)
-            # A follower fetches a damaged batch again, so clients need not notice it.
-            assert " ERROR " not in (log := nodes.log(node).read_text()), log
+        assert not nodes.logged_errors(), nodes.logged_errors()
 
 
 def open_stored(command: list[str], archive: Path, folder: Path) -> None:
@@ -98,6 +97,7 @@ def open_stored(command: list[str], archive: Path, folder: Path) -> None:
         assert sum(it.offset for it in offsets.topic_partitions) == 1234
         write(Producer(client), [("plain", None, b"new")])
         assert len(read(client, "plain")) == 2001
+        assert not nodes.logged_errors(), nodes.logged_errors()
 
 
 def unpack(files: Path, processor: str, folder: Path) -> Path:

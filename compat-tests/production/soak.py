@@ -88,7 +88,7 @@ def soak(nodes: Nodes, minutes: float) -> list[str]:
 
     print("rounds:", ", ".join(f"{count} of {kind}" for kind, count in sorted(load.rounds.items())))
     print("medians of the second, third and last quarter:")
-    faults = load.errors
+    faults = load.errors + nodes.logged_errors()[:20]
     for (node, name), samples in series.items():
         print(f"  node {node} {name:12}", *(f"{level:12.0f}" for level in levels(samples)))
         if keeps_growing(samples, SLACK[name]):

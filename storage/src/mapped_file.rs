@@ -271,6 +271,10 @@ static MAPS_SEE_APPENDS: LazyLock<bool> = LazyLock::new(|| {
 });
 
 /// Tries it at the end of a map of `len` bytes. Within one page, even a map that was cut can be read.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the file is on no disk that a host could simulate"
+)]
 fn map_sees_append(len: usize) -> io::Result<bool> {
     let file = system::file_in_memory(&[0])?;
     // SAFETY: nobody else can open the file, and no reference into the map exists while it is written.

@@ -21,6 +21,7 @@ from records import Writer, in_sync, read, write
 
 ROOT = Path(__file__).parents[2]
 PAGE_SIZES = [4096, 16384, 65536]
+LARGE = bytes(range(256)) * 32768
 
 
 def step(title: str) -> None:
@@ -45,6 +46,7 @@ def serve(command: list[str], count: int, folder: Path) -> None:
         "ssl.truststore.type": "PEM",
         "min.insync.replicas": min(count, 2),
         "create.topics": f"numbers:3:{count}:segment.bytes=1048576,latest:1:{count}:compact:segment.ms=200",
+        "message.max.bytes": 2 * len(LARGE),
         "log.cleaner.backoff.ms": 200,
         "log.cleaner.min.cleanable.ratio": 0,
     }
@@ -56,6 +58,8 @@ def serve(command: list[str], count: int, folder: Path) -> None:
         for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
             producer = Producer(client | {"compression.type": codec, "enable.idempotence": True})
             write(producer, [("latest", str(key), codec.encode() * 1000) for key in range(200)])
+        write(Producer(client | {"message.max.bytes": 2 * len(LARGE)}), [("large", None, LARGE)])
+        assert [message.value() for message in read(client, "large")] == [LARGE]
 
         def is_compacted() -> bool:
             # Only an append closes the last segment.

@@ -370,7 +370,8 @@ pub(crate) fn is_resident(bytes: &[u8]) -> bool {
     let mut states = [0u8; PAGES_PER_QUESTION];
     let mut done = 0;
     while done < len {
-        let part = (len - done).min(PAGES_PER_QUESTION * page_size);
+        // Room for the smallest pages: where qemu emulates larger ones, the answer still has a byte for each of the host's.
+        let part = (len - done).min(PAGES_PER_QUESTION * 4096);
         let pages = part.div_ceil(page_size);
         // SAFETY: `start` is page-aligned, the pages are part of a live map (`bytes` borrows from it), and
         // `states` has room for one byte per page asked about. The call reads no memory of the map.

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_config::QuorumVoter;
+use highwater_host::clock::{self, Instant};
 use highwater_metadata::MetadataLog;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -124,6 +126,8 @@ pub struct QuorumView {
     voters: watch::Sender<VoterSet>,
     log: Arc<MetadataLog>,
     active: watch::Sender<Option<ControllerNode>>,
+    /// When this node last heard from an active controller, or was one.
+    heard_at: Mutex<Instant>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
@@ -144,6 +148,7 @@ impl QuorumView {
             }),
             log,
             active: watch::Sender::new(None),
+            heard_at: Mutex::new(clock::now()),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_seated_voter: Mutex::default(),
@@ -264,9 +269,28 @@ impl QuorumView {
         self.leader_id() == Some(self.node_id)
     }
 
+    /// How long this node has not heard from an active controller, which is how old its metadata may be.
+    /// [`leader_id`](Self::leader_id) does not tell: a dead leader stays the known one until another is elected.
+    #[doc(hidden)]
+    pub fn silence(&self) -> Duration {
+        if self.is_active() {
+            return Duration::ZERO;
+        }
+        self.heard_at.lock().elapsed()
+    }
+
+    /// Notes that the active controller has sent its latest records, or that it has none.
+    #[doc(hidden)]
+    pub fn on_leader_heard(&self) {
+        *self.heard_at.lock() = clock::now();
+    }
+
     /// Notes which controller is active. Word of an older epoch than the known one is ignored; `None` says that the
     /// known one is not active any more.
     pub fn set_active_controller(&self, node: Option<ControllerNode>) {
+        if self.is_active() {
+            self.on_leader_heard();
+        }
         self.active.send_if_modified(|active| {
             let is_older = match (&node, &*active) {
                 (Some(new), Some(known)) => new.epoch < known.epoch,

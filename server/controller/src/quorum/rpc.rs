@@ -299,6 +299,7 @@ impl QuorumServer {
         // Its sender leads, unless another does in a later term.
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.node.on_contact();
+            self.node.view.on_leader_heard();
         }
         Ok(Answer::AppendEntries(response))
     }

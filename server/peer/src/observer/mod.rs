@@ -392,6 +392,7 @@ impl Observer {
                 Err(error) => return self.on_disk_error(error).await,
             }
         }
+        self.view.on_leader_heard();
         self.snapshot_if_due();
         Ok(())
     }

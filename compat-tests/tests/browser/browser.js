@@ -9,6 +9,7 @@ const screenshots = process.env.SCREENSHOTS;
 const PATIENCE = 60_000;
 const MAX_SCREENSHOT_BYTES = 150_000;
 const DESKTOP = {width: 1280, height: 940};
+const LAPTOP = {width: 1366, height: 800};
 const PHONE = {width: 360, height: 760, isMobile: true, hasTouch: true};
 
 const seen = text => console.log(`seen: ${text}`);
@@ -18,7 +19,7 @@ function check(isSo, what) {
 }
 
 /** A page that fails the test when it logs an error, throws one, or asks for something from elsewhere. */
-async function open(browser, address, view = DESKTOP, scheme = 'light') {
+async function open(browser, address, view = DESKTOP, scheme = 'light', state = 'live') {
   const page = await browser.newPage();
   page.problems = [];
   page.on('console', message => ['error', 'warn'].includes(message.type()) && page.problems.push(message.text()));
@@ -33,7 +34,7 @@ async function open(browser, address, view = DESKTOP, scheme = 'light') {
   ]);
   await page.setViewport(view);
   await page.goto(address, {waitUntil: 'domcontentloaded'});
-  await page.waitForFunction(() => document.getElementById('state').textContent.includes('live'));
+  await page.waitForFunction(state => document.getElementById('state').textContent.includes(state), {}, state);
   return page;
 }
 
@@ -52,6 +53,12 @@ async function until(page, what, condition, ...args) {
   }
   seen(what);
 }
+
+/** Waits until the text of what `selector` finds has all of `parts`. */
+const shows = (page, selector, ...parts) => until(page, `${selector} with ${parts.join(', ')}`, (selector, parts) => {
+  const text = [...document.querySelectorAll(selector)].map(element => element.textContent).join('\n');
+  return parts.every(part => text.includes(part));
+}, selector, parts);
 
 const click = (page, selector) => page.$eval(selector, element => element.click());
 
@@ -147,4 +154,4 @@ const run = scenario => inBrowser(scenario).then(() => console.log('done'), erro
   process.exit(1);
 });
 
-module.exports = {DESKTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, until};
+module.exports = {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, shows, until};

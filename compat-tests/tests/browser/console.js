@@ -2,19 +2,13 @@
 // console.rs and streams.rs say what the brokers hold.
 'use strict';
 const {execFileSync, spawn} = require('node:child_process');
-const {DESKTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, until} = require('./browser');
+const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, shows, until} = require('./browser');
 
 const [url, binary, bootstrap, brokers, scenario] = process.argv.slice(2);
 const MARKUP = '<img src=x onerror=window.hacked=1>/?&#"';
 const MAX_TABS = 400;
 
 const tool = (name, args, input) => execFileSync(binary, [name, '--bootstrap-server', bootstrap, ...args], {input, encoding: 'utf8', stdio: 'pipe'});
-
-/** Waits until the text of what `selector` finds has all of `parts`. */
-const shows = (page, selector, ...parts) => until(page, `${selector} with ${parts.join(', ')}`, (selector, parts) => {
-  const text = [...document.querySelectorAll(selector)].map(element => element.textContent).join('\n');
-  return parts.every(part => text.includes(part));
-}, selector, parts);
 
 /** Waits until the list of records begins with these. */
 const lists = (page, ...rows) => until(page, `the records ${rows.join(', ')}`, rows =>
@@ -74,13 +68,13 @@ async function refused(page, selector, text) {
 }
 
 async function overview(page) {
-  await shows(page, '#tiles', `Brokers active${brokers} of ${brokers}`, 'Topics4 and 2 internal', 'Partitions6 and ');
+  await shows(page, '#tiles', `Brokers active${brokers} of ${brokers}`, 'Topics6 and 2 internal', 'Partitions8 and ');
   await shows(page, '#controllers', brokers === '1' ? 'inside this process' : '127.0.0.1:');
   await shows(page, '#groups', MARKUP);
   await shows(page, '#transactions', MARKUP);
   await look(page, 'overview');
   await press(page, '#internal', null, 'Space');
-  await until(page, 'tiles that count internal topics', () => /Topics6Partitions/.test(document.getElementById('tiles').textContent));
+  await until(page, 'tiles that count internal topics', () => /Topics8Partitions/.test(document.getElementById('tiles').textContent));
   await press(page, '#brokers a', `Broker ${brokers}`);
   await shows(page, '#listeners', '://127.0.0.1:');
   await shows(page, '#partitions', 'orders-2', 'LEO 40');
@@ -95,6 +89,21 @@ async function overview(page) {
 
 async function records(page) {
   await press(page, '#views a', 'Topics');
+  const sortedAs = (...names) => until(page, `the topics ${names}`, names =>
+    [...document.querySelectorAll('#topics th')].map(cell => cell.textContent).join().startsWith(names), names.join());
+  await sortedAs('many', 'odd', 'orders', 'payments', 'secret', 'typed');
+  await until(page, 'records, size and readers', (row, group) => new RegExp(row).test(document.querySelector('#topics tr:nth-child(3)').textContent)
+    && document.querySelector('#topics tr:nth-child(3) td a').textContent === group, `^orders3${brokers}120\\d+\\.\\d KiB`, MARKUP);
+  await press(page, '#sort-records');
+  await sortedAs('many', 'orders', 'payments', 'odd', 'typed', 'secret');
+  await look(page, 'topics-sorted');
+  await press(page, '#sort-bytes');
+  await sortedAs('many', 'odd', 'payments', 'orders', 'typed', 'secret');
+  await press(page, '#sort-bytes');
+  await page.reload();
+  await sortedAs('secret', 'typed', 'orders');
+  await press(page, '#sort-readers');
+  await sortedAs('orders', 'many');
   await fill(page, '#topics-filter', 'ord');
   await until(page, 'one topic', () => document.querySelectorAll('#topics tr').length === 1);
   await look(page, 'topics');
@@ -140,7 +149,7 @@ async function oddRecords(page) {
   await visit(page, {topic: 'odd', start: 'oldest'});
   const expected = [
     [`key ${MARKUP}`, `value ${MARKUP}`, `name ${MARKUP}=header ${MARKUP}`], ['tombstone'], ['ff 00 80'], ['schema id 258', '{"id":9007199254740993}'],
-    ['first 512 B of 9.5 MiB'], ['✓committed'], ['commit marker'], ['✕aborted'], ['abort marker'], ['not stable yet'],
+    ['9.5 MiBa long text', '…'], ['✓committed'], ['commit marker'], ['✕aborted'], ['abort marker'], ['not stable yet'],
   ];
   for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
   await look(page, 'odd');
@@ -151,7 +160,7 @@ async function oddRecords(page) {
     await lists(page, row);
     await shows(page, '#status', '1 found in 10 of 10 offsets');
   }
-  await choose(page, '#format', 'hex');
+  await choose(page, '#key-format', 'hex');
   await shows(page, '#records', '67 6f 6e 65');
   await press(page, '#records a');
   await shows(page, '#tiles', 'tombstone');
@@ -183,6 +192,49 @@ async function oddRecords(page) {
   await shows(page, '#records', '"transactionalId":"<img', '"transactionStatus"');
   await visit(page, {topic: 'secret'});
   await refused(page, '.problem', 'TOPIC_AUTHORIZATION_FAILED: The ACLs do not allow Fetch to User:console.');
+}
+
+/** JSON as Python writes it, with a long tail and headers. */
+async function realRecords(page) {
+  await visit(page, {topic: 'payments'});
+  await lists(page, '0 @ 29');
+  await shows(page, '#tiles', 'Offline');
+  await page.setViewport(LAPTOP);
+  const visible = await page.$$eval('#records tr', rows => rows.filter(row => row.getBoundingClientRect().bottom <= innerHeight).length);
+  check(visible >= 10, `${visible} records are on the first screen`);
+  await screenshot(page, `payments-${brokers}-laptop`);
+  await page.setViewport(DESKTOP);
+  const finds = async (text, count, how, ...marks) => {
+    await fill(page, '#search', text);
+    await page.keyboard.press('Enter');
+    await shows(page, '#status', `${count} found in 30 of 30 offsets, ${how}`);
+    await until(page, `the marks ${marks}`, (count, marks) => document.querySelectorAll('#records th').length === count
+      && [...document.querySelectorAll('#records tr:first-child mark')].map(mark => mark.textContent).join() === marks, count, marks.join());
+  };
+  await finds('failed', 10, 'as a text', 'FAILED');
+  await finds('"status":"FAILED"', 10, 'as a text', '"status": "FAILED"');
+  await finds('Zoë', 15, 'as a text', 'Zo\\u00eb');
+  await finds('status = FAILED and total > 100', 6, 'by a filter on JSON', '"FAILED"', '270.5');
+  await finds('status != PAID and total > 100', 13, 'by a filter on JSON', '"PENDING"', '290.5');
+  await look(page, 'filter');
+  // Beyond the bytes that a list has of a value, in a header, and in a key of type Long.
+  await finds('carrier = post-7', 1, 'by a filter on JSON', '"post-7"');
+  await finds('TRACE-12', 1, 'as a text', 'trace-12');
+  await finds('5000000021', 1, 'as a text', '5000000021');
+  await press(page, '#match-case', null, 'Space');
+  await finds('failed', 0, 'as a text');
+
+  await visit(page, {topic: 'typed', start: 'oldest'});
+  const expected = [
+    ['Integer-7', 'Long9007199254740993'], ['Long1767225600000', 'Double-12.5'], ['f81d4fae-7dec-11d0-a765-00a0c91e6bf6', 'UUID0f8fad5b-d9cb-469f-a165-70867728950e'],
+    ['Short300', 'Protobuf1: 150, 2: "tea", 3: {1: -1, 2: 0.25}, 4: 0xff00'], ['schema id 7Protobuf1: "rice", 2: 1.1'],
+  ];
+  for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
+  await look(page, 'typed');
+  await choose(page, '#format', 'integer');
+  await shows(page, '#records', 'Long-4600145544382251008', 'not Integer');
+  await visit(page, {topic: 'typed', partition: 0, offset: 3});
+  await shows(page, '#value', '1: 150\n2: "tea"\n3: {\n  1: -1\n  2: 0.25\n}');
 }
 
 async function manyRecords(page) {
@@ -370,9 +422,29 @@ async function changes(page) {
   const read = tool('console-consumer', ['--topic', 'fresh', '--from-beginning', '--max-messages', '3', ...printed]);
   check(read.endsWith(`trace:a=b\t${MARKUP}\tgrüß\ndich\nNO_HEADERS\t${MARKUP}\tnull\n`), `a consumer reads ${read}`);
 
-  await press(page, 'main .tabs a', 'Partitions');
+  const described = () => tool('topics', ['--describe', '--topic', 'fresh']);
+  await press(page, 'main .tabs a', 'Settings');
+  await press(page, '#set');
+  await fill(page, '#setting-name', 'retention.ms');
+  await fill(page, '#setting-value', 'a week');
+  await submit(page);
+  await refused(page, 'dialog .problem', 'INVALID_CONFIG');
+  await look(page, 'set');
+  await fill(page, '#setting-value', '5000');
+  await submit(page);
+  await shows(page, '#settings', 'retention.ms5000this topic');
+  await press(page, '[aria-label="Change cleanup.policy"]');
+  await press(page, '#setting-default', null, 'Space');
+  await submit(page);
+  await until(page, 'the default again', () => !document.getElementById('settings').textContent.includes('cleanup.policy'));
+  check(/retention.ms=5000/.test(described()) && !described().includes('cleanup.policy'), 'the settings are others');
+  await press(page, '#add-partitions');
+  await fill(page, '#partition-count', '62');
+  await look(page, 'add-partitions');
+  await submit(page);
   await press(page, '#partitions-next');
-  await shows(page, '.pager', '51–60 of 60');
+  await shows(page, '.pager', '51–62 of 62');
+  check(described().includes('PartitionCount: 62'), 'no partition was added');
   await press(page, '#delete');
   await submit(page);
   await shows(page, 'dialog .problem', 'not the name');
@@ -388,7 +460,7 @@ run(async browser => {
   const page = await open(browser, url);
   await press(page, '.skip');
   check(await page.evaluate(() => document.activeElement.id) === 'main', 'the first link does not lead past the header');
-  const parts = scenario === 'streams' ? [streamsGroups] : [overview, records, oddRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, changes];
+  const parts = scenario === 'streams' ? [streamsGroups] : [overview, records, oddRecords, realRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, changes];
   for (const part of parts) {
     await part(page);
     seen(part.name);

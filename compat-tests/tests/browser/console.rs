@@ -73,7 +73,7 @@ fn drive(http: &str, brokers: &[SocketAddr]) {
     tool(&format!(
         "topics --create --topic orders --replica-assignment {spread} --config retention.ms=86400000"
     ));
-    for topic in ["odd", "many", "secret"] {
+    for topic in ["odd", "many", "secret", "payments", "typed"] {
         tool(&format!(
             "topics --create --topic {topic} --replica-assignment {}",
             led_by(count - 1)
@@ -94,6 +94,9 @@ fn drive(http: &str, brokers: &[SocketAddr]) {
     let leader = &mut connections[count - 1];
     write_odd_records(leader);
     write_ten_million(leader);
+    for (topic, batch) in [("payments", payments()), ("typed", typed_records())] {
+        write(leader, &produce_request(topic, vec![(0, batch.encode())]));
+    }
     tool(
         "consumer-groups --reset-offsets --group MARKUP --topic orders:0 --to-offset 30 --execute",
     );
@@ -141,6 +144,72 @@ fn orders(partition: usize) -> Batch {
     let mut batch = Batch::of((0..40).map(record).collect());
     batch.base_timestamp = batch.base_timestamp / 1000 * 1000 - 245_000;
     batch
+}
+
+/// Keys of type Long, JSON with blanks and escapes as Python writes it, and headers.
+fn payments() -> Batch {
+    let record = |number: usize| {
+        let status = ["FAILED", "PAID", "PENDING"][number % 3];
+        let name = ["Amir Haddad", r"Zo\u00eb M\u00fcller"][number % 2];
+        let items = [r#"{"sku": "tea-500g", "quantity": 2, "price": 4.9}"#; 12].join(", ");
+        let value = format!(
+            r#"{{"status": "{status}", "total": {}.5, "customer": {{"name": "{name}"}}, "items": [{items}], "carrier": "post-{number}"}}"#,
+            number * 10
+        );
+        let mut record = Record::new("", &value);
+        record.key = Some((5_000_000_000 + number as i64).to_be_bytes().into());
+        let headers = [
+            ("id", format!("trace-{number}")),
+            ("type", "application/json".to_owned()),
+        ];
+        record.headers = headers
+            .map(|(name, value)| (name.to_owned(), Some(value.into())))
+            .into();
+        record.timestamp_delta = number as i64 * 7300;
+        record
+    };
+    let mut batch = Batch::of((0..30).map(record).collect());
+    batch.base_timestamp -= 215_000;
+    batch
+}
+
+/// What Kafka's serializers write, the 16 bytes of a UUID, and Protobuf without and with Confluent's prefix.
+fn typed_records() -> Batch {
+    let minus_one = [&[0xff; 9][..], &[1]].concat();
+    let inner = [&[0x08][..], &minus_one, &[0x11], &0.25_f64.to_le_bytes()].concat();
+    let message = [
+        &b"\x08\x96\x01\x12\x03tea\x1a\x14"[..],
+        &inner,
+        b"\x22\x02\xff\0",
+    ]
+    .concat();
+    let with_schema = [
+        &b"\0\0\0\0\x07\0\x0a\x04rice\x15"[..],
+        &1.1_f32.to_le_bytes(),
+    ]
+    .concat();
+    let pairs: [(&[u8], &[u8]); 5] = [
+        (
+            &(-7_i32).to_be_bytes(),
+            &9_007_199_254_740_993_i64.to_be_bytes(),
+        ),
+        (
+            &1_767_225_600_000_i64.to_be_bytes(),
+            &(-12.5_f64).to_be_bytes(),
+        ),
+        (
+            b"f81d4fae-7dec-11d0-a765-00a0c91e6bf6",
+            &0x0f8fad5b_d9cb_469f_a165_70867728950e_u128.to_be_bytes(),
+        ),
+        (&300_i16.to_be_bytes(), &message),
+        (b"", &with_schema),
+    ];
+    let record = |(key, value): (&[u8], &[u8])| Record {
+        key: Some(key.into()),
+        value: Some(value.into()),
+        ..Record::default()
+    };
+    Batch::of(pairs.map(record).into())
 }
 
 /// Markup, a tombstone, bytes, a schema id, 10 MB, and a committed, an aborted and an open transaction.

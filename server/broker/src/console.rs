@@ -50,6 +50,12 @@ impl Console {
         self.console.overview(query).await
     }
 
+    /// What a test cluster uses beside the pages.
+    #[doc(hidden)]
+    pub fn inner(&self) -> &highwater_console::Console {
+        &self.console
+    }
+
     pub(crate) fn calls(&self) -> Arc<dyn Handler> {
         Arc::new(self.console.clone())
     }

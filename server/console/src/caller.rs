@@ -3,6 +3,7 @@
 //! Another broker sees this node's login and not that principal. So a call asks [`Caller::permit`] before each request
 //! that needs a right, and this node's authorizer decides by the same table and ACLs as the other broker's would.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::timeout;
 
 use crate::failure::{Failure, Result, check};
+use crate::health::PING_TIMEOUT;
 use crate::{Peers, Shared};
 
 /// Time for a broker to say how things stand.
@@ -78,6 +80,15 @@ impl<'a> Caller<'a> {
         }
     }
 
+    /// The node itself, on the connections for pings.
+    pub(crate) fn for_pings(console: &'a Shared) -> Self {
+        Caller {
+            peers: &console.ping_peers,
+            timeout: PING_TIMEOUT,
+            ..Self::of_node(console)
+        }
+    }
+
     /// Fails unless the caller may send a request of this API for the resource.
     pub(crate) fn permit(&self, api: ApiKey, resource: Resource<'_>) -> Result<()> {
         self.permit_key(api as i16, resource)
@@ -117,25 +128,44 @@ impl<'a> Caller<'a> {
         request: R,
     ) -> Result<R::Response> {
         self.check_is_broker()?;
-        let (node, version) = (&self.console.node, version(R::KEY));
-        let answer = async {
-            if broker == self.own_broker() {
-                let answer = node
-                    .local
-                    .call_as(self.ctx.clone(), version, &request)
-                    .await;
-                return answer.map_err(|error| error.to_string());
+        let failed =
+            |reason: &dyn Display| Failure::unavailable(format!("Broker {broker}: {reason}."));
+        // How the operating system puts it helps nobody here.
+        let unreachable = || Failure::unavailable(format!("Broker {broker} is unreachable."));
+        if broker == self.own_broker() {
+            let answer = timeout(self.timeout, self.call_here(&request)).await;
+            let answer = answer.map_err(|_| failed(&"no answer in time"))?;
+            return answer.map_err(|reason| failed(&reason));
+        }
+        let client = self.peers.client(&self.image, broker);
+        let client = client.ok_or_else(|| failed(&"it has no address for brokers"))?;
+        let versions = version(R::KEY)..=version(R::KEY);
+        match timeout(self.timeout, client.call_within(versions, |_| request)).await {
+            Ok(Ok((_, response))) => Ok(response),
+            Ok(Err(error)) if !error.is_retriable() => Err(failed(&error)),
+            Ok(Err(error)) => {
+                tracing::debug!(%error, "the console does not reach broker {broker}");
+                Err(unreachable())
             }
-            let client = self.peers.client(&self.image, broker);
-            let client = client.ok_or("it has no address for brokers")?;
-            let answer = client.call_within(version..=version, |_| request).await;
-            answer
-                .map(|(_, response)| response)
-                .map_err(|error| error.to_string())
-        };
-        let answer = timeout(self.timeout, answer).await;
-        let answer = answer.unwrap_or_else(|_| Err("no answer in time".to_owned()));
-        answer.map_err(|reason| Failure::unavailable(format!("broker {broker}: {reason}")))
+            Err(_) => Err(unreachable()),
+        }
+    }
+
+    /// Has this node serve a request, however long that takes.
+    pub(crate) async fn call_here<R: Request>(
+        &self,
+        request: &R,
+    ) -> std::result::Result<R::Response, String> {
+        let local = &self.console.node.local;
+        let answer = local
+            .call_as(self.ctx.clone(), version(R::KEY), request)
+            .await;
+        answer.map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn is_connected_to(&self, broker: BrokerId) -> bool {
+        let client = self.peers.client(&self.image, broker);
+        client.is_some_and(|client| client.is_connected())
     }
 
     /// A node that is only a controller has neither a listener nor a login by which to reach brokers.
@@ -224,8 +254,8 @@ fn version(api_key: i16) -> i16 {
         Ok(DeleteTopics) => 6,
         Ok(ListGroups | DescribeGroups) => 5,
         Ok(DescribeConfigs | DescribeLogDirs) => 4,
-        Ok(DescribeAcls) => 3,
-        Ok(ShareGroupDescribe | DescribeShareGroupOffsets) => 1,
+        Ok(DescribeAcls | CreatePartitions) => 3,
+        Ok(ShareGroupDescribe | DescribeShareGroupOffsets | IncrementalAlterConfigs) => 1,
         _ if api_key == StreamsGroupDescribeRequest::KEY => 1,
         _ => 0,
     }

@@ -18,7 +18,8 @@ use serde_json::json;
 use crate::caller::Caller;
 use crate::failure::{Failure, Result};
 use crate::{
-    Console, Shared, changes, groups, overview, records, security, settings, traffic, transactions,
+    Console, Shared, changes, groups, health, overview, records, security, settings, topics,
+    traffic, transactions,
 };
 
 const JSON: &str = "application/json";
@@ -88,7 +89,8 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         .unwrap_or_default()
     {
         "about" => overview::about(node, read().err(), write().err()),
-        "topics" => overview::topics(node, &arguments(&body)?),
+        "health" => health::report(node).await,
+        "topics" => topics::list(node, arguments(&body)?).await,
         "topic" => overview::topic(node, arguments(&body)?).await?,
         "broker" => overview::broker(node, arguments(&body)?).await?,
         "traffic" => traffic::totals(node, arguments(&body)?).await?,
@@ -111,6 +113,8 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         }
         "produce" => changes::produce(&write()?, arguments(&body)?).await?,
         "create-topic" => changes::create_topic(&write()?, arguments(&body)?).await?,
+        "alter-topic" => changes::alter_topic(&write()?, arguments(&body)?).await?,
+        "add-partitions" => changes::add_partitions(&write()?, arguments(&body)?).await?,
         "delete-topic" => changes::delete_topic(&write()?, arguments(&body)?).await?,
         "plan-offsets" => changes::plan_offsets(&write()?, arguments(&body)?).await?,
         "reset-offsets" => changes::reset_offsets(&write()?, arguments(&body)?).await?,

@@ -5,26 +5,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_authorizer::Resource;
-use highwater_cluster::ClusterImage;
 use highwater_cluster::topic_name::is_internal;
+use highwater_cluster::{ClusterImage, ResourceType};
 use highwater_host::{clock, random};
-use highwater_storage::BrokerId;
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_storage::{BrokerId, TopicId};
 use highwater_wire::java::partition_of_key;
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
+use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    AlterShareGroupOffsetsRequest, ApiKey, CreateTopicsRequest, DeleteTopicsRequest,
-    OffsetCommitRequest, ProduceRequest,
+    AlterShareGroupOffsetsRequest, ApiKey, CreatePartitionsRequest, CreateTopicsRequest,
+    DeleteTopicsRequest, IncrementalAlterConfigsRequest, OffsetCommitRequest, ProduceRequest,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
 use serde::Deserialize;
@@ -44,6 +48,9 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest string of the protocol.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 const ACKS_ALL: i16 = -1;
+/// Operations of IncrementalAlterConfigs.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
 
 /// A record to write. Key, value and the values of headers are in Base64.
 #[derive(Deserialize)]
@@ -112,14 +119,7 @@ pub(crate) struct NewTopic {
 
 pub(crate) async fn create_topic(caller: &Caller<'_>, new: NewTopic) -> Result {
     let texts = new.settings.iter().flat_map(|(name, value)| [name, value]);
-    if texts
-        .chain([&new.name])
-        .any(|text| text.len() > MAX_TEXT_BYTES)
-    {
-        return Err(Failure::invalid(format!(
-            "A name or a value has more than {MAX_TEXT_BYTES} bytes."
-        )));
-    }
+    check_lengths(texts.chain([&new.name]))?;
     caller.permit(ApiKey::CreateTopics, Resource::Topic(&new.name))?;
     let settings = new.settings.iter();
     let settings = settings.map(|(name, value)| {
@@ -145,7 +145,15 @@ pub(crate) async fn create_topic(caller: &Caller<'_>, new: NewTopic) -> Result {
     until_known(caller, |image| image.topic(&new.name).is_some()).await
 }
 
-/// A topic as its page has shown it. The id keeps a later topic of the same name from being deleted.
+fn check_lengths<'a>(mut texts: impl Iterator<Item = &'a String>) -> Result<()> {
+    if texts.any(|text| text.len() > MAX_TEXT_BYTES) {
+        let text = format!("A name or a value has more than {MAX_TEXT_BYTES} bytes.");
+        return Err(Failure::invalid(text));
+    }
+    Ok(())
+}
+
+/// A topic as its page has shown it. The id keeps a later topic of the same name from being changed.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ShownTopic {
@@ -153,18 +161,98 @@ pub(crate) struct ShownTopic {
     id: String,
 }
 
+impl ShownTopic {
+    /// The topic's id, if the caller may change the topic by this API.
+    fn permit(&self, caller: &Caller<'_>, api: ApiKey) -> Result<TopicId> {
+        caller.permit(api, Resource::Topic(&self.name))?;
+        let id = caller.topic(&self.name)?.id;
+        if is_internal(&self.name) {
+            return Err(Failure::invalid(
+                "The console changes and deletes no internal topic.",
+            ));
+        }
+        if id.to_string() != self.id {
+            let text = "The topic has been created anew since the page showed it.";
+            return Err(Failure::new(StatusCode::CONFLICT, text));
+        }
+        Ok(id)
+    }
+}
+
+/// One setting of a topic. Without a value, the topic goes back to the default.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewSetting {
+    topic: ShownTopic,
+    name: String,
+    value: Option<String>,
+}
+
+pub(crate) async fn alter_topic(caller: &Caller<'_>, new: NewSetting) -> Result {
+    let NewSetting { topic, name, value } = new;
+    topic.permit(caller, ApiKey::IncrementalAlterConfigs)?;
+    check_lengths(value.iter().chain([&name]))?;
+    let config = AlterableConfig::default()
+        .with_name(text(&name))
+        .with_config_operation(if value.is_some() { SET } else { DELETE })
+        .with_value(value.as_deref().map(text));
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(ResourceType::Topic.id())
+        .with_resource_name(text(&topic.name))
+        .with_configs(vec![config]);
+    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+    let to = value
+        .as_ref()
+        .map_or("its default".to_owned(), |value| format!("{value:?}"));
+    let change = format!("set {name:?} of the topic {} to {to}", topic.name);
+    let altered = only(
+        send(caller, &change, caller.own_broker(), request)
+            .await?
+            .responses,
+    )?;
+    check_change(altered.error_code, altered.error_message.as_ref())?;
+    until_known(caller, |image| {
+        image
+            .topic_configs(&topic.name)
+            .and_then(|configs| configs.get(&name))
+            == value.as_ref()
+    })
+    .await
+}
+
+/// How many partitions a topic is to have in all.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewPartitions {
+    topic: ShownTopic,
+    count: i32,
+}
+
+pub(crate) async fn add_partitions(caller: &Caller<'_>, new: NewPartitions) -> Result {
+    let NewPartitions { topic, count } = new;
+    topic.permit(caller, ApiKey::CreatePartitions)?;
+    let asked = CreatePartitionsTopic::default()
+        .with_name(topic_name(&topic.name))
+        .with_count(count)
+        .with_assignments(None);
+    let request = CreatePartitionsRequest::default()
+        .with_topics(vec![asked])
+        .with_timeout_ms(TIMEOUT_MS);
+    let change = format!("give the topic {} {count} partitions", topic.name);
+    let added = only(
+        send(caller, &change, caller.own_broker(), request)
+            .await?
+            .results,
+    )?;
+    check_change(added.error_code, added.error_message.as_ref())?;
+    until_known(caller, |image| {
+        image.partition(&topic.name, count - 1).is_some()
+    })
+    .await
+}
+
 pub(crate) async fn delete_topic(caller: &Caller<'_>, shown: ShownTopic) -> Result {
-    caller.permit(ApiKey::DeleteTopics, Resource::Topic(&shown.name))?;
-    let id = caller.topic(&shown.name)?.id;
-    if is_internal(&shown.name) {
-        return Err(Failure::invalid("The console deletes no internal topic."));
-    }
-    if id.to_string() != shown.id {
-        return Err(Failure::new(
-            StatusCode::CONFLICT,
-            "The topic has been created anew since the page showed it.",
-        ));
-    }
+    let id = shown.permit(caller, ApiKey::DeleteTopics)?;
     let topic = DeleteTopicState::default()
         .with_name(None)
         .with_topic_id(id.0);

@@ -12,6 +12,7 @@ mod calls;
 mod changes;
 mod failure;
 mod groups;
+mod health;
 pub mod lag;
 mod metadata;
 pub mod offsets;
@@ -20,10 +21,12 @@ mod peers;
 mod records;
 mod security;
 mod settings;
+mod topics;
 mod traffic;
 mod transactions;
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use highwater_authorizer::Authorizer;
 use highwater_client::ClientConfig;
@@ -32,6 +35,7 @@ use highwater_controller::ControllerHandle;
 use highwater_peer::controller_channel::LocalController;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, ResponseBudget};
+use kafka_protocol::protocol::Request;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
@@ -58,6 +62,9 @@ pub struct Node {
     pub commit: &'static str,
 }
 
+/// Lists, in sentences, the faults that a test cluster is causing. No node can see all of them.
+pub type InjectedFaults = Box<dyn Fn() -> Vec<String> + Send + Sync>;
+
 /// The console of one node. Clones share their state.
 #[derive(Clone)]
 pub struct Console(Arc<Shared>);
@@ -70,6 +77,11 @@ struct Shared {
     action_peers: Peers,
     /// Likewise for the offsets of share groups, for which a coordinator waits on other brokers.
     share_peers: Peers,
+    /// Likewise for pings, which must not wait behind any other request.
+    ping_peers: Peers,
+    pings: health::LastPings,
+    topic_readers: groups::LastReaders,
+    injected_faults: OnceLock<InjectedFaults>,
     /// The overview's groups and transactions, and when they were asked for.
     coordinated: Mutex<Option<(Instant, Rows)>>,
     readers: Arc<Semaphore>,
@@ -82,7 +94,7 @@ impl Console {
         let peers = |timeout| {
             let client = ClientConfig {
                 request_timeout: timeout,
-                connection_setup_timeout: OVERVIEW_TIMEOUT,
+                connection_setup_timeout: timeout.min(health::PING_TIMEOUT),
                 ..client.clone()
             };
             Peers::new(listener_name.clone(), client)
@@ -95,6 +107,10 @@ impl Console {
             overview_peers: peers(OVERVIEW_TIMEOUT),
             action_peers: peers(ACTION_TIMEOUT),
             share_peers: peers(OVERVIEW_TIMEOUT),
+            ping_peers: peers(health::PING_TIMEOUT),
+            pings: Default::default(),
+            topic_readers: Default::default(),
+            injected_faults: OnceLock::new(),
             listener_name,
             coordinated: Mutex::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
@@ -104,5 +120,34 @@ impl Console {
     /// The rows of the first page.
     pub async fn overview(&self, query: &ConsoleQuery) -> Rows {
         overview::rows(&Caller::of_node(&self.0), query).await
+    }
+
+    /// Has every page show these faults. Only the first call counts.
+    pub fn show_faults(&self, faults: InjectedFaults) {
+        self.0.injected_faults.get_or_init(|| faults);
+    }
+
+    /// Has this node's broker serve a request, which no ACL limits.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn ask<R: Request>(&self, request: R) -> Result<R::Response, String> {
+        Caller::of_node(&self.0).call_here(&request).await
+    }
+
+    /// The partitions that a group reads, with the offsets that it has committed. Those of a share group are its start offsets.
+    ///
+    /// # Errors
+    /// When there is no such group, or its coordinator does not answer.
+    pub async fn group_offsets(
+        &self,
+        group: &str,
+    ) -> Result<BTreeMap<(Arc<str>, i32), Option<i64>>, String> {
+        let group = groups::named(&Caller::of_node(&self.0), group).await;
+        let group = group.map_err(|failure| failure.text)?;
+        let partitions = group.partitions().into_iter();
+        Ok(partitions
+            .map(|partition| (partition.clone(), group.committed.get(partition).copied()))
+            .collect())
     }
 }

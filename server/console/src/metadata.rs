@@ -5,16 +5,18 @@ use std::sync::Arc;
 
 use highwater_cluster::{BrokerRegistration, ClusterImage, PartitionImage, TopicImage};
 use highwater_config::QuorumVoter;
-use highwater_controller::QuorumStatus;
 use highwater_storage::BrokerId;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, PARTITIONS_PER_PAGE};
+use hyper::StatusCode;
 use serde_json::{Value, json};
 
-use super::offsets::Answer;
+use crate::failure::Result;
+use crate::health::Health;
+use crate::offsets::Answer;
 
 /// What each broker said of its replicas, or why it said nothing.
-pub(crate) type Answers = BTreeMap<BrokerId, Result<Answer, String>>;
+pub(crate) type Answers = BTreeMap<BrokerId, Result<Answer>>;
 
 /// A partition on the page.
 #[derive(Debug, Clone)]
@@ -77,7 +79,7 @@ impl Page {
 }
 
 /// Whether a topic is shown only on demand.
-fn is_hidden(topic: &TopicImage) -> bool {
+pub(crate) fn is_hidden(topic: &TopicImage) -> bool {
     topic.name.starts_with("__")
 }
 
@@ -113,37 +115,48 @@ pub(crate) fn paged<T>(
     page_of(rows.collect(), skip, matching)
 }
 
-/// The rows of the cluster, its controllers and the topics of the page.
-pub(crate) fn rows(
-    image: &ClusterImage,
-    quorum: &QuorumStatus,
-    voters: &[QuorumVoter],
-    page: &Page,
-) -> Rows {
-    let mut cluster = counts(image.topics());
-    cluster["internal"] = counts(image.topics().filter(|topic| is_hidden(topic)));
+/// The rows of the cluster and of the topics of the page.
+pub(crate) fn rows(image: &ClusterImage, health: &Health, page: &Page) -> Rows {
+    let mut cluster = counts(image.topics(), health);
+    cluster["internal"] = counts(image.topics().filter(|topic| is_hidden(topic)), health);
     cluster["cluster_id"] = json!(&**image.cluster_id());
-    cluster["controller"] = quorum.leader_id.into();
-    cluster["controller_epoch"] = quorum.leader_epoch.into();
+    cluster["controller"] = health.controller.into();
     cluster["matching"] = page.matching.into();
     cluster["skip"] = page.skip.into();
     cluster["page_size"] = PARTITIONS_PER_PAGE.into();
     let mut rows = Rows::from([("cluster".to_owned(), cluster)]);
-    for voter in voters {
-        let row = json!({
-            "id": voter.id,
-            "active": quorum.leader_id == Some(voter.id),
-            "address": controller_address(image, voter),
-        });
-        rows.insert(format!("controller/{:08}", voter.id), row);
-    }
     for topic in &page.topics {
-        rows.insert(format!("topic/{}", topic.name), topic_row(image, topic));
+        rows.insert(
+            format!("topic/{}", topic.name),
+            topic_row(image, topic, health),
+        );
     }
     rows
 }
 
-fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>) -> Value {
+/// The rows of the controllers.
+pub(crate) fn controller_rows(
+    image: &ClusterImage,
+    health: &Health,
+    voters: &[QuorumVoter],
+) -> Rows {
+    let row = |voter: &QuorumVoter| {
+        let is_active = health.controller == Some(voter.id);
+        let is_silent = health.gone_controllers.contains(&voter.id)
+            || health.no_answer(BrokerId(voter.id)).is_some();
+        let row = json!({
+            "id": voter.id,
+            "active": is_active,
+            "unreachable": is_silent && !is_active,
+            "in_doubt": health.controller.is_none(),
+            "address": controller_address(image, voter),
+        });
+        (format!("controller/{:08}", voter.id), row)
+    };
+    voters.iter().map(row).collect()
+}
+
+fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>, health: &Health) -> Value {
     let topics = Vec::from_iter(topics);
     let partitions = || topics.iter().flat_map(|topic| &topic.partitions);
     json!({
@@ -151,15 +164,16 @@ fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>) -> Value {
         "partitions": partitions().count(),
         "offline": partitions().filter(|partition| partition.leader.is_none()).count(),
         "under_replicated": partitions().filter(|partition| is_under_replicated(partition)).count(),
+        "in_doubt": partitions().any(|partition| health.doubts(partition)),
     })
 }
 
-pub(crate) fn topic_row(image: &ClusterImage, topic: &Arc<TopicImage>) -> Value {
+pub(crate) fn topic_row(image: &ClusterImage, topic: &Arc<TopicImage>, health: &Health) -> Value {
     let configs: BTreeMap<&String, &String> = image
         .topic_configs(&topic.name)
         .map(|configs| configs.iter().collect())
         .unwrap_or_default();
-    let mut row = counts([topic].into_iter());
+    let mut row = counts([topic].into_iter(), health);
     row["topic"] = json!(&*topic.name);
     row["replication_factor"] = topic
         .partitions
@@ -196,7 +210,7 @@ pub(crate) fn broker_key(id: BrokerId) -> String {
 }
 
 /// The rows of the brokers. What is counted is counted over all partitions.
-pub(crate) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
+pub(crate) fn broker_rows(image: &ClusterImage, health: &Health) -> Rows {
     let mut counts: BTreeMap<BrokerId, (usize, usize)> = BTreeMap::new();
     for partition in image.topics().flat_map(|topic| &topic.partitions) {
         for replica in &partition.replicas {
@@ -208,9 +222,6 @@ pub(crate) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
     }
     let row = |broker: &BrokerRegistration| {
         let (leads, replicas) = counts.get(&broker.id).copied().unwrap_or_default();
-        let refusal = answers
-            .get(&broker.id)
-            .and_then(|answer| answer.as_ref().err());
         json!({
             "id": broker.id.0,
             "state": state(broker),
@@ -219,7 +230,7 @@ pub(crate) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
             "broker_epoch": broker.epoch.0,
             "leads": leads,
             "replicas": replicas,
-            "no_answer": refusal,
+            "no_answer": health.no_answer(broker.id),
         })
     };
     let brokers = image.brokers().values();
@@ -255,7 +266,11 @@ pub(crate) fn partition_row(
     let replica = |id: &BrokerId| {
         let said = match answers.get(id) {
             Some(Ok(answer)) => answer.get(&key).cloned(),
-            Some(Err(reason)) => Some(Err(reason.clone())),
+            // This node is only a controller.
+            Some(Err(failure)) if failure.status == StatusCode::FORBIDDEN => {
+                Some(Err("not asked".to_owned()))
+            }
+            Some(Err(_)) => Some(Err("unreachable".to_owned())),
             None if image.broker(*id).is_some() => Some(Err("fenced".to_owned())),
             None => Some(Err("not registered".to_owned())),
         };
@@ -287,7 +302,7 @@ pub(crate) fn partition_row(
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use highwater_cluster::MetadataRecord;
     use highwater_cluster::records::{
         PartitionRecord, RegisterBrokerRecord, TopicRecord, UnfenceBrokerRecord,
@@ -295,18 +310,11 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
+    use crate::failure::Failure;
     use crate::offsets::ReplicaOffsets;
 
-    const QUORUM: QuorumStatus = QuorumStatus {
-        leader_id: Some(3001),
-        leader_epoch: 4,
-        high_watermark: 0,
-        voters: Vec::new(),
-        observers: Vec::new(),
-    };
-
     /// Brokers 1 and 2, the latter fenced, and topics with so many partitions each.
-    fn image(topics: &[(&str, i32)]) -> ClusterImage {
+    pub(crate) fn image(topics: &[(&str, i32)]) -> ClusterImage {
         let mut records: Vec<MetadataRecord> = Vec::new();
         for broker_id in [1, 2] {
             let record = RegisterBrokerRecord {
@@ -398,14 +406,21 @@ mod tests {
         let leader = json!({"id": 1, "in_sync": true, "log_end_offset": 7, "high_watermark": 6, "error": null});
         let fenced = json!({"id": 2, "in_sync": false, "log_end_offset": null, "high_watermark": null, "error": "fenced"});
         assert_eq!(row["replicas"], json!([leader, fenced]));
-        let silent = [(BrokerId(1), Err("no answer in time".to_owned()))].into();
-        let rows = partition_rows(&page, &image, &silent);
+        let failure = Failure::unavailable("Broker 1 is unreachable.");
+        let rows = partition_rows(&page, &image, &[(BrokerId(1), Err(failure.clone()))].into());
         assert_eq!(
             rows["partition/t/000000"]["replicas"][0]["error"],
-            "no answer in time"
+            "unreachable"
         );
-        let rows = broker_rows(&image, &silent);
-        assert_eq!(rows["broker/00000001"]["no_answer"], "no answer in time");
+        let health = Health {
+            round_trips: Arc::new([(BrokerId(1), Err(failure))].into()),
+            ..Health::default()
+        };
+        let rows = broker_rows(&image, &health);
+        assert_eq!(
+            rows["broker/00000001"]["no_answer"],
+            "Broker 1 is unreachable."
+        );
         assert_eq!(rows["broker/00000001"]["leads"], 1);
         assert_eq!(rows["broker/00000002"]["state"], "fenced");
     }
@@ -419,7 +434,17 @@ mod tests {
             host: "::1".to_owned(),
             port: 9093,
         };
-        let rows = rows(&image, &QUORUM, &[voter], &page);
+        assert_eq!(
+            rows(&image, &Health::default(), &page)["cluster"]["in_doubt"],
+            true
+        );
+        let health = Health {
+            controller: Some(3001),
+            ..Health::default()
+        };
+        let mut rows = rows(&image, &health, &page);
+        rows.extend(controller_rows(&image, &health, &[voter]));
+        assert_eq!(rows["cluster"]["in_doubt"], false);
         assert_eq!(rows["controller/00003001"]["address"], "[::1]:9093");
         assert_eq!(rows["cluster"]["under_replicated"], 5);
         assert_eq!(rows["cluster"]["internal"]["under_replicated"], 2);

@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Failure, Result};
-use crate::metadata::{self, Answers, Page, paged};
+use crate::health::Health;
+use crate::metadata::{self, Answers, Page};
 use crate::offsets::{self, EARLIEST, TopicPartitions};
 use crate::{groups, transactions};
 
@@ -26,16 +27,25 @@ const COORDINATORS_INTERVAL: Duration = Duration::from_secs(3);
 /// The rows of the first page.
 pub(crate) async fn rows(caller: &Caller<'_>, query: &ConsoleQuery) -> Rows {
     let (node, image) = (&caller.console.node, &caller.image);
-    let quorum = node.controller.quorum_status(clock::now_ms());
     let page = Page::of(image, query);
-    let (answers, coordinated) = tokio::join!(replica_offsets(caller, &page), coordinated(caller));
-    let mut rows = metadata::rows(image, &quorum, &node.controller.quorum().voters(), &page);
+    let (answers, coordinated, health) = tokio::join!(
+        replica_offsets(caller, &page),
+        coordinated(caller),
+        Health::of(caller)
+    );
+    let quorum = node.controller.quorum();
+    let mut rows = metadata::rows(image, &health, &page);
+    rows.extend(metadata::controller_rows(image, &health, &quorum.voters()));
     if let Some(Value::Object(cluster)) = rows.get_mut("cluster") {
+        cluster.insert(
+            "controller_epoch".into(),
+            quorum.status(clock::now_ms()).leader_epoch.into(),
+        );
         cluster.insert("node_id".into(), node.controller.broker_id().0.into());
         cluster.insert("version".into(), node.version.into());
         cluster.insert("commit".into(), node.commit.into());
     }
-    rows.extend(metadata::broker_rows(image, &answers));
+    rows.extend(metadata::broker_rows(image, &health));
     rows.extend(metadata::partition_rows(&page, image, &answers));
     rows.extend(coordinated);
     rows
@@ -60,22 +70,15 @@ pub(crate) fn about(
     })
 }
 
-/// The topics whose name contains a text.
-pub(crate) fn topics(caller: &Caller<'_>, asked: &Named) -> Value {
-    let topics = metadata::matching(&caller.image, &asked.name, asked.internal);
-    paged(topics, asked.skip, |topic| {
-        metadata::topic_row(&caller.image, topic)
-    })
-}
-
 /// A topic with a page of its partitions.
 pub(crate) async fn topic(caller: &Caller<'_>, asked: Named) -> Result {
     let topic: &Arc<TopicImage> = caller.topic(&asked.name)?;
     let page = Page::select([topic], asked.skip, |_| true);
-    let mut row = metadata::topic_row(&caller.image, topic);
+    let (page, health) = tokio::join!(partitions(caller, &page), Health::of(caller));
+    let mut row = metadata::topic_row(&caller.image, topic, &health);
     row["id"] = topic.id.to_string().into();
     row["internal"] = is_internal(&topic.name).into();
-    row["page"] = partitions(caller, &page).await.0;
+    row["page"] = page;
     Ok(row)
 }
 
@@ -86,8 +89,8 @@ pub(crate) async fn broker(caller: &Caller<'_>, asked: Named) -> Result {
     let page = Page::select(topics, asked.skip, |partition| {
         partition.replicas.contains(&broker.id)
     });
-    let (page, answers) = partitions(caller, &page).await;
-    let mut rows = metadata::broker_rows(&caller.image, &answers);
+    let (page, health) = tokio::join!(partitions(caller, &page), Health::of(caller));
+    let mut rows = metadata::broker_rows(&caller.image, &health);
     let mut row = rows
         .remove(&metadata::broker_key(broker.id))
         .unwrap_or_default();
@@ -114,7 +117,7 @@ pub(crate) fn named_broker<'a>(
 }
 
 /// The rows of a page of partitions, each with its log start offset.
-async fn partitions(caller: &Caller<'_>, page: &Page) -> (Value, Answers) {
+async fn partitions(caller: &Caller<'_>, page: &Page) -> Value {
     let shown = page.partitions.iter();
     let shown: TopicPartitions = shown
         .map(|shown| (Arc::clone(&shown.topic), shown.number))
@@ -128,10 +131,7 @@ async fn partitions(caller: &Caller<'_>, page: &Page) -> (Value, Answers) {
         row["log_start_offset"] = json!(offsets::known(&starts, key));
         row
     });
-    (
-        metadata::page_of(rows.collect(), page.skip, page.matching),
-        answers,
-    )
+    metadata::page_of(rows.collect(), page.skip, page.matching)
 }
 
 /// What each active broker says of its replicas on the page.
@@ -147,7 +147,7 @@ async fn replica_offsets(caller: &Caller<'_>, page: &Page) -> Answers {
     }
     let asked = wanted.into_iter().map(async |(broker, partitions)| {
         let answer = offsets::of_broker(caller, broker, &partitions).await;
-        (broker, answer.map_err(|failure| failure.text))
+        (broker, answer)
     });
     join_all(asked).await.into_iter().collect()
 }

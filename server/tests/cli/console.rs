@@ -14,7 +14,9 @@ const AUTHORIZER: &str =
 const READS: [&str; 9] = [
     "members", "settings", "log-dirs", "acls", "users", "quotas", "records", "record", "download",
 ];
-const WRITES: [&str; 5] = [
+const WRITES: [&str; 7] = [
+    "alter-topic",
+    "add-partitions",
     "produce",
     "create-topic",
     "delete-topic",
@@ -291,6 +293,20 @@ fn with_an_authorizer_each_call_needs_the_principals_right() {
             vec![("create-topic", json!({"name": "u"}))],
         ),
         (
+            "AlterConfigs --topic t",
+            vec![(
+                "alter-topic",
+                json!({"topic": {"name": "t", "id": id}, "name": "retention.ms", "value": "9"}),
+            )],
+        ),
+        (
+            "Alter --topic t",
+            vec![(
+                "add-partitions",
+                json!({"topic": {"name": "t", "id": id}, "count": 3}),
+            )],
+        ),
+        (
             "Delete --topic t",
             vec![("delete-topic", json!({"name": "t", "id": id}))],
         ),
@@ -388,7 +404,32 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
         "consumer-groups --reset-offsets --group g --topic t --to-earliest --execute",
     )
     .unwrap();
+    let shown = json!({"name": "t", "id": console.ok("topic", json!({"name": "t"}))["id"]});
     for (name, body, status, reason) in [
+        (
+            "add-partitions",
+            json!({"topic": shown, "count": i32::MIN}),
+            409,
+            "INVALID_PARTITIONS",
+        ),
+        (
+            "add-partitions",
+            json!({"topic": {"name": "__consumer_offsets", "id": ""}, "count": 99}),
+            400,
+            "no internal topic",
+        ),
+        (
+            "alter-topic",
+            json!({"topic": shown, "name": "retention.mss", "value": "1"}),
+            409,
+            "INVALID_CONFIG",
+        ),
+        (
+            "alter-topic",
+            json!({"topic": {"name": "t", "id": "earlier"}, "name": "retention.ms"}),
+            409,
+            "created anew",
+        ),
         (
             "produce",
             json!({"topic": "t", "partition": 2}),

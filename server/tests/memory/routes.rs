@@ -81,6 +81,7 @@ fn no_route_takes_a_broker_beyond_its_budgets() {
         record(1),
         page,
         search,
+        json!({"topic": TOPIC, "start": "newest", "search": "YSA9IDE=", "ignore_case": true}),
     ];
     let pages = arms(PAGES).filter(|path| path.starts_with('/'));
     let calls = arms(CALLS).flat_map(|name| {

@@ -59,6 +59,12 @@ impl BrokerPages {
         });
     }
 
+    /// The node's console, once the pages have their node.
+    #[doc(hidden)]
+    pub fn node_console(&self) -> Option<&highwater_console::Console> {
+        Some(self.node.get()?.console.inner())
+    }
+
     /// The node once it has started, or else what it waits for.
     fn started(&self) -> Result<&Node, String> {
         let waiting = |reason| format!("starting: {reason}");

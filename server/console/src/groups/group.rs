@@ -244,7 +244,7 @@ impl Group {
     }
 
     /// What is committed, assigned, or a source of its topology.
-    pub(super) fn partitions(&self) -> BTreeSet<&Partition> {
+    pub(crate) fn partitions(&self) -> BTreeSet<&Partition> {
         let assigned = self.members.iter().flat_map(|member| &member.assigned);
         self.lags
             .keys()

@@ -1,6 +1,7 @@
 //! Groups as their coordinators describe them.
 
 mod group;
+mod readers;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +26,7 @@ use serde_json::{Value, json};
 
 pub(crate) use self::group::Group;
 use self::group::{CLASSIC, CONSUMER, SHARE, STREAMS};
+pub(crate) use self::readers::{LastReaders, readers};
 use crate::caller::{Caller, text};
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};

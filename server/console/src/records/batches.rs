@@ -5,13 +5,12 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{
-    AbortedTransactions, BatchError, BatchFate, BatchHeader, Batches, FieldKind, Keep, KeptRecord,
+    AbortedTransactions, BatchError, BatchFate, BatchHeader, Batches, Keep, KeptRecord,
     RecordReader, verify_crc,
 };
-use memchr::memmem::Finder;
-use serde::Deserialize;
 
 use super::scan::Direction;
+use super::search::{Matches, Search, Searcher};
 
 /// The answer to a fetch.
 pub(super) struct Chunk {
@@ -42,6 +41,7 @@ pub(super) struct Entry {
     pub(super) kind: Kind,
     /// Or why the batch cannot be read, which then has this one entry.
     pub(super) record: Result<KeptRecord, String>,
+    pub(super) matches: Matches,
 }
 
 impl Chunk {
@@ -73,23 +73,13 @@ impl Batch {
         direction: Direction,
         limit: usize,
     ) -> Vec<Entry> {
-        let entry = |offset, timestamp, record| Entry {
-            offset,
-            timestamp,
-            header: self.header,
-            kind: self.kind,
-            record,
-        };
         let (first, last) = (
             self.header.base_offset.max(range.start),
             self.header.last_offset().min(range.end - 1),
         );
         match self.records(range, (search, keep), direction, limit) {
             _ if first > last => Vec::new(),
-            Ok(records) => records
-                .into_iter()
-                .map(|(offset, timestamp, record)| entry(offset, timestamp, Ok(record)))
-                .collect(),
+            Ok(entries) => entries.into(),
             Err(error) => {
                 let offset = if direction == Direction::Forward {
                     last
@@ -98,38 +88,61 @@ impl Batch {
                 };
                 let reason =
                     format!("The batch of offsets {first} to {last} cannot be read: {error}");
-                vec![entry(offset, self.header.max_timestamp, Err(reason))]
+                vec![self.entry(
+                    offset,
+                    self.header.max_timestamp,
+                    Err(reason),
+                    Matches::default(),
+                )]
             }
         }
     }
 
-    /// Each with its offset and its timestamp.
+    fn entry(
+        &self,
+        offset: i64,
+        timestamp: i64,
+        record: Result<KeptRecord, String>,
+        matches: Matches,
+    ) -> Entry {
+        Entry {
+            offset,
+            timestamp,
+            header: self.header,
+            kind: self.kind,
+            record,
+            matches,
+        }
+    }
+
     fn records(
         &self,
         range: &Range<i64>,
         (search, keep): (Option<&Search>, Keep),
         direction: Direction,
         limit: usize,
-    ) -> Result<VecDeque<(i64, i64, KeptRecord)>, BatchError> {
+    ) -> Result<VecDeque<Entry>, BatchError> {
         verify_crc(&self.bytes)?;
         let (mut reader, mut found) = (RecordReader::new(&self.bytes)?, VecDeque::new());
-        let mut unsearched = Vec::new();
+        let mut searcher = search.map(Searcher::new);
         while let Some((offset, timestamp)) =
             reader.advance()?.filter(|(offset, _)| *offset < range.end)
         {
             if offset < range.start {
                 continue;
             }
-            let mut is_match = search.is_none();
             let record = reader.read(keep, &mut |kind, piece, is_last| {
-                if let Some(search) = search.filter(|_| !is_match && !self.header.is_control()) {
-                    is_match = search.finds(kind, &mut unsearched, piece, is_last);
+                if let Some(searcher) = searcher.as_mut().filter(|_| !self.header.is_control()) {
+                    searcher.take(kind, piece, is_last);
                 }
             })?;
-            if !is_match {
+            let Some(matches) = searcher
+                .as_mut()
+                .map_or(Some(Matches::default()), Searcher::finish)
+            else {
                 continue;
-            }
-            let record = (offset, timestamp, record);
+            };
+            let record = self.entry(offset, timestamp, Ok(record), matches);
             match direction {
                 Direction::Forward if found.len() == limit => break,
                 Direction::Forward => found.push_back(record),
@@ -141,67 +154,11 @@ impl Batch {
     }
 }
 
-/// Where in a record a search looks.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Place {
-    #[default]
-    Anywhere,
-    Key,
-    Value,
-    /// Their names and their values.
-    Headers,
-}
-
-/// A search for a sequence of bytes.
-pub(super) struct Search {
-    finder: Finder<'static>,
-    place: Place,
-}
-
-impl Search {
-    pub(super) fn new(needle: &[u8], place: Place) -> Self {
-        Search {
-            finder: Finder::new(needle).into_owned(),
-            place,
-        }
-    }
-
-    /// Takes the next piece of a field. `unsearched` keeps the end of the earlier ones, where a match may begin.
-    fn finds(
-        &self,
-        kind: FieldKind,
-        unsearched: &mut Vec<u8>,
-        piece: &[u8],
-        is_last: bool,
-    ) -> bool {
-        let place = match kind {
-            FieldKind::Key => Place::Key,
-            FieldKind::Value => Place::Value,
-            FieldKind::Header => Place::Headers,
-        };
-        if ![Place::Anywhere, place].contains(&self.place) {
-            return false;
-        }
-        if is_last && unsearched.is_empty() {
-            return self.finder.find(piece).is_some();
-        }
-        unsearched.extend_from_slice(piece);
-        let needle_bytes = self.finder.needle().len();
-        if !is_last && unsearched.len() < 2 * needle_bytes {
-            return false;
-        }
-        let is_found = self.finder.find(unsearched).is_some();
-        let kept = if is_last || is_found { 0 } else { needle_bytes };
-        unsearched.drain(..unsearched.len() - kept);
-        is_found
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use highwater_storage::record_batch::{Compression, EndTransactionMarker, RecordBatchBuilder};
 
+    use super::super::search::Place;
     use super::*;
 
     fn data(offset: i64, producer: Option<i64>) -> Bytes {
@@ -274,7 +231,7 @@ mod tests {
     fn a_search_looks_only_where_it_is_told_to() {
         let batches = chunk(&[data(0, None)], None).batches();
         let finds = |needle: &str, place| {
-            let search = Search::new(needle.as_bytes(), place);
+            let search = Search::new(needle.as_bytes(), false, place);
             !batches[0]
                 .entries(
                     &(0..1),
@@ -309,7 +266,7 @@ mod tests {
             builder.append(1, Some(b"the ne"), Some(b"edle"));
             builder.append(1, None, Some(&value));
             let batches = chunk(&[builder.build().unwrap()], None).batches();
-            let search = Search::new(b"the needle", Place::Anywhere);
+            let search = Search::new(b"the needle", false, Place::Anywhere);
             let found = batches[0].entries(
                 &(0..2),
                 (Some(&search), Keep::default()),

@@ -4,8 +4,11 @@
 //! search is a series of calls, and it stops when the page makes no further one.
 
 mod batches;
+mod filter;
 mod merge;
 mod scan;
+mod search;
+mod text;
 mod view;
 
 use std::collections::BTreeMap;
@@ -27,9 +30,10 @@ use serde_json::{Value, json};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 
-use self::batches::{Chunk, Entry, Place, Search};
+use self::batches::{Chunk, Entry};
 use self::merge::Merged;
 use self::scan::{Direction, Scan};
+use self::search::{Place, Search};
 use self::view::Detail;
 use crate::base64;
 use crate::caller::{Caller, topic_name};
@@ -69,8 +73,10 @@ pub(crate) struct Wanted {
     cursors: BTreeMap<i32, i64>,
     /// From the last answer: the topic that the cursors are of.
     topic_id: Option<String>,
-    /// The bytes that a record must contain, in Base64.
+    /// A text or a filter that a record must match, in Base64.
     search: Option<String>,
+    #[serde(default)]
+    ignore_case: bool,
     #[serde(default)]
     search_in: Place,
 }
@@ -86,7 +92,9 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
         return Err(Failure::new(StatusCode::CONFLICT, text));
     }
     let needle = wanted.search.as_deref().map(base64::decode).transpose()?;
-    let search = needle.map(|needle| Arc::new(Search::new(&needle, wanted.search_in)));
+    let needle = needle.filter(|needle| !needle.is_empty());
+    let search =
+        needle.map(|needle| Arc::new(Search::new(&needle, wanted.ignore_case, wanted.search_in)));
     let (direction, position) = match wanted.start {
         Start::Newest | Start::Tail => (Direction::Backward, Position::Latest),
         Start::From(position) => (Direction::Forward, position),
@@ -154,6 +162,7 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
         "passed": passed,
         "left": left,
         "in_order": is_in_order,
+        "is_filter": search.is_some_and(|search| search.is_filter()),
         "problems": problems,
     }))
 }

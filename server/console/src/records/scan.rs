@@ -8,7 +8,8 @@ use std::ops::Range;
 use highwater_storage::record_batch::Keep;
 use serde_json::Value;
 
-use super::batches::{Chunk, Entry, Search};
+use super::batches::{Chunk, Entry};
+use super::search::Search;
 
 /// The size of the first fetch. Each further one is twice as large, up to the maximum.
 const FIRST_FETCH_BYTES: i32 = 32 << 10;
@@ -153,7 +154,7 @@ mod tests {
     use bytes::Bytes;
     use highwater_storage::record_batch::{Record, RecordBatchBuilder};
 
-    use super::super::batches::Place;
+    use super::super::search::Place;
     use super::*;
 
     /// Batches by their last offset, and each record's offset and whether a search finds it.
@@ -219,7 +220,9 @@ mod tests {
             let random = &mut fastrand::Rng::with_seed(seed);
             let log = log(random);
             let direction = [Direction::Forward, Direction::Backward][random.usize(0..2)];
-            let search = random.bool().then(|| Search::new(b"needle", Place::Key));
+            let search = random
+                .bool()
+                .then(|| Search::new(b"needle", false, Place::Key));
             let some_offset = log
                 .records
                 .get(random.usize(0..20))

@@ -8,6 +8,7 @@ use highwater_storage::record_batch::{BatchFate, Field, Keep, KeptRecord};
 use serde_json::{Value, json};
 
 use super::batches::{Entry, Kind};
+use super::search::Matches;
 use crate::base64;
 
 /// How much of a record is sent.
@@ -75,6 +76,16 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
     row["headers"] = headers
         .map(|header| json!(header.each_ref().map(kept)))
         .collect();
+    let Matches {
+        key,
+        value,
+        header,
+        is_too_large,
+    } = &entry.matches;
+    row["found"] = json!({"key": key, "value": value, "header": header});
+    if *is_too_large && value.is_empty() {
+        row["error"] = "It is too large for the filter, and may or may not match.".into();
+    }
     let text = |json: Json| {
         let text = json.to_string();
         field(text.as_bytes(), text.len(), max_bytes)

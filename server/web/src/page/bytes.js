@@ -1,6 +1,6 @@
-// The bytes of a key, a value or a header as text, JSON or hex.
+// The bytes of a key, a value or a header as text, JSON, a number, Protobuf or hex.
 
-const FORMATS = [['auto', 'Best fit'], ['text', 'Text'], ['json', 'JSON'], ['hex', 'Hex']];
+const FORMATS = [['auto', 'Best fit'], ['text', 'Text'], ['json', 'JSON'], ['integer', 'Integer'], ['double', 'Double'], ['uuid', 'UUID'], ['protobuf', 'Protobuf'], ['hex', 'Hex']];
 const MAX_HEX_BYTES = 64 * 1024;
 /** Deeper JSON is indented no further, or its size would grow with the square of its depth. */
 const MAX_INDENT = 20;
@@ -52,14 +52,57 @@ function indented(text) {
   });
 }
 
+const viewOf = bytes => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+
 /** Confluent's serializers write a zero byte and the schema's id in four bytes before the data. Eight bytes are more likely a number. */
 function schemaId(bytes) {
-  const id = bytes.length >= 5 && bytes.length !== 8 && bytes[0] === 0 ? new DataView(bytes.buffer).getInt32(1) : 0;
+  const id = bytes.length >= 5 && bytes.length !== 8 && bytes[0] === 0 ? viewOf(bytes).getInt32(1) : 0;
   return id > 0 ? id : null;
 }
 
-/** A field of a record in a format. `isWhole` is for the record's own page, where there is room. */
-function bytesView(given, format, isWhole) {
+/** The bits of a count, a time or most ids, read as a double, are a number far outside this range. */
+const isLikelyReal = real => Math.abs(real) >= 1e-9 && Math.abs(real) < 1e15;
+
+/** A float has the fewest digits that are the same float, as in Java. */
+function realText(real, length) {
+  const shortest = length === 4 && [1, 2, 3, 4, 5, 6, 7, 8, 9].map(digits => Number(real.toPrecision(digits))).find(near => Math.fround(near) === real);
+  return String(shortest || real);
+}
+
+/**
+ * For each binary format, [name, text] of the bytes in it, or nothing if they are not in it. Kafka's serializers write
+ * numbers big-endian. That of UUIDs writes text; other programs write the 16 bytes.
+ */
+const DECODERS = {
+  integer: bytes => {
+    const [name, read] = {2: ['Short', 'getInt16'], 4: ['Integer', 'getInt32'], 8: ['Long', 'getBigInt64']}[bytes.length] || [];
+    return name && [name, String(viewOf(bytes)[read](0))];
+  },
+  double: bytes => {
+    const [name, read] = {4: ['Float', 'getFloat32'], 8: ['Double', 'getFloat64']}[bytes.length] || [];
+    return name && [name, realText(viewOf(bytes)[read](0), bytes.length)];
+  },
+  uuid: bytes => bytes.length === 16 && ['UUID', hex(bytes).replaceAll(' ', '').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')],
+  protobuf: (bytes, how) => {
+    const text = protobufText(how.hasSchema ? bytes.subarray(5) : bytes, how);
+    return text && ['Protobuf', text];
+  },
+};
+
+/** The binary formats that bytes which are no text may be in, the likeliest first. */
+function likelyFormats(bytes) {
+  // Nearly every message begins with its field 1, and hardly any number with these bytes.
+  const message = [0x08, 0x0a].includes(bytes[0]) ? ['protobuf'] : [];
+  if (bytes.length === 8 && isLikelyReal(viewOf(bytes).getFloat64(0))) return [...message, 'double'];
+  const isUuid = bytes.length === 16 && bytes[8] >> 6 === 2 && bytes[6] >> 4 >= 1 && bytes[6] >> 4 <= 8;
+  return [...message, 'integer', ...isUuid ? ['uuid'] : [], 'protobuf'];
+}
+
+/** Every second part is a match of the search. */
+const markedParts = parts => parts.map((part, at) => at % 2 ? h('mark', null, part) : part);
+
+/** A field of a record in a format. `isWhole` is for the record's own page, and `found` is the search's excerpt of the field. */
+function bytesView(given, format, isWhole, found = []) {
   if (given === null) return h('span', {class: 'quiet'}, 'null');
   if (given.size === 0) return h('span', {class: 'quiet'}, 'empty');
   const shown = given.decoded && format !== 'hex' ? given.decoded : given;
@@ -68,22 +111,32 @@ function bytesView(given, format, isWhole) {
   const bytes = schema && format !== 'hex' ? all.subarray(5) : all;
   let length = all.length;
   const text = format === 'hex' ? null : textOf(bytes, length < shown.size);
+  const how = {hasSchema: Boolean(schema), isCut: length < shown.size, isGuess: format === 'auto', isWhole};
+  const candidates = format in DECODERS ? [format] : how.isGuess && text === null ? likelyFormats(all) : [];
+  const [kind, decoded] = candidates.reduce((first, each) => first || DECODERS[each](all, how), null) || [];
   const json = text !== null && (format === 'json' || (format === 'auto' && isWhole)) ? indented(text) : null;
-  let content = json ?? text ?? (format === 'text' ? new TextDecoder().decode(bytes) : null);
+  let content = decoded ?? json ?? text ?? (format === 'text' ? new TextDecoder().decode(bytes) : null);
   const isHex = content === null;
   if (isHex) {
     length = Math.min(length, isWhole ? MAX_HEX_BYTES : 64);
     content = (isWhole ? hexDump : hex)(all.subarray(0, length));
   }
-  const isCut = length < shown.size;
+  const isExcerpt = found.length > 0 && text !== null && !kind && shown === given;
+  const isCut = length < shown.size && !isExcerpt;
+  const isNot = format === 'json' ? json === null && length === shown.size : format in DECODERS && !kind && format !== 'uuid';
   const marks = [
-    schema && badge('info', '', `schema id ${schema}`),
+    schema && !(kind && kind !== 'Protobuf') && badge('info', '', `schema id ${schema}`),
     shown !== given && badge('', '', 'decoded'),
+    kind && badge('', '', kind),
     isHex && format !== 'hex' && badge('', '', 'hex'),
-    format === 'json' && json === null && !isCut && badge('warn', '', 'not JSON'),
-    isCut && badge('', '', `first ${sizeText(length)} of ${sizeText(shown.size)}`),
+    isNot && badge('warn', '', `not ${FORMATS.find(([name]) => name === format)[1]}`),
+    isCut && badge('', '', isWhole ? `first ${sizeText(length)} of ${sizeText(shown.size)}` : sizeText(shown.size)),
   ].filter(Boolean);
+  let parts = [content];
+  if (isExcerpt) parts = [schema ? found[0].replace(/^\0[^{["]*/, '') : found[0], ...found.slice(1)];
+  // What was decoded has other offsets than the bytes, so the match is looked for again.
+  else if (found.length) parts = content.includes(found[1]) ? content.split(found[1]).flatMap((part, at) => at ? [found[1], part] : [part]) : ['', content];
   const isDump = isHex && isWhole;
   return h('div', {class: 'bytes'}, marks.length ? h('div', {class: 'marks'}, marks) : null,
-    h('pre', {class: isDump ? 'dump' : null, tabindex: isDump ? 0 : null}, content, isCut && !isDump ? '…' : null));
+    h('pre', {class: isDump ? 'dump' : null, tabindex: isDump ? 0 : null}, markedParts(parts), isCut && !isDump ? '…' : null));
 }

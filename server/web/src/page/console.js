@@ -50,12 +50,14 @@ addEventListener('popstate', () => render(true));
   for (;;) {
     try {
       Object.assign(about, await call('about', {}));
-      say(byId('about'), `Cluster ${about.cluster_id}, seen from node ${about.node_id}${about.principal ? ` as ${about.principal}` : ''} · Highwater ${about.version} (${about.commit})`);
+      say(byId('node'), `node ${about.node_id}${about.principal ? ` as ${about.principal}` : ''}`);
+      say(byId('about'), `Cluster ${about.cluster_id} · Highwater ${about.version} (${about.commit})`);
+      watchHealth();
       break;
     } catch (error) {
       say(byId('about'), error.message);
-      // A program that embeds the broker may serve the overview alone.
-      if (error.status) break;
+      // A program that embeds the broker may serve the overview alone. 503 comes from a node that is starting.
+      if (error.status && error.status !== 503) break;
       await pause(2000);
     }
   }

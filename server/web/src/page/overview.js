@@ -1,17 +1,24 @@
 // The first page, and the columns that it shares with the others.
 
-const troubleBadge = (count, kind) => count ? badge(kind, '▲', numberText(count)) : badge('good', '✓', 'none');
+/** "None" is said only if the node has a controller and the brokers concerned answer. */
+const troubleBadge = (count, kind, isInDoubt) => count ? badge(kind, '▲', numberText(count)) : isInDoubt ? badge('warn', '?', 'unknown') : badge('good', '✓', 'none');
+
+function replicaState({in_sync, error}, leads) {
+  if (!in_sync && !leads) return badge('warn', '▲', 'out of sync');
+  if (error) return badge('warn', '?', leads ? 'leader' : 'in the ISR');
+  return leads ? badge('info', '★', 'leader') : badge('good', '✓', 'in sync');
+}
 
 function replicaItem(replica, leader) {
   const leads = replica.id === leader;
-  const state = leads ? badge('info', '★', 'leader') : replica.in_sync ? badge('good', '✓', 'in sync') : badge('warn', '▲', 'out of sync');
   const offsets = replica.error
-    ? h('span', {class: 'offsets'}, replica.error)
+    ? h('span', {class: 'offsets failed'}, replica.error)
     : h('span', {class: 'offsets'},
       h('span', null, h('abbr', {title: 'log end offset'}, 'LEO'), ' ', h('b', null, numberText(replica.log_end_offset))),
       h('span', null, h('abbr', {title: 'high watermark'}, 'HW'), ' ', h('b', null, numberText(replica.high_watermark))));
-  return h('li', {class: `replica${leads ? ' leads' : ''}${replica.in_sync ? '' : ' out'}`},
-    h('strong', null, `Broker ${replica.id} `, state), offsets);
+  const isWell = replica.in_sync && !replica.error;
+  return h('li', {class: `replica${isWell ? leads ? ' leads' : '' : ' out'}`},
+    h('strong', null, `Broker ${replica.id} `, replicaState(replica, leads)), offsets);
 }
 
 const partitionColumns = [
@@ -26,7 +33,7 @@ const partitionColumns = [
 const partitionColumnsWithStart = [...partitionColumns.slice(0, 3), ['First offset', row => figure(row.log_start_offset)], partitionColumns[3]];
 
 function brokerState(row) {
-  if (row.state === 'active') return row.no_answer ? [badge('warn', '▲', 'no answer'), note(row.no_answer)] : badge('good', '✓', 'active');
+  if (row.state === 'active') return row.no_answer ? badge('bad', '✕', 'unreachable') : badge('good', '✓', 'active');
   return row.state === 'fenced' ? badge('bad', '✕', 'fenced') : badge('warn', '▲', row.state);
 }
 
@@ -41,15 +48,15 @@ const brokerColumns = [
 
 const controllerColumns = [
   ['Controller', row => `Controller ${row.id}`],
-  ['Role', row => row.active ? badge('info', '★', 'active') : badge('', '', 'standby')],
+  ['Role', row => row.active ? badge('info', '★', 'active') : row.unreachable ? badge('bad', '✕', 'unreachable') : badge('', '', row.in_doubt ? 'unknown' : 'standby')],
   ['Address', row => row.address ? mono(row.address) : 'inside this process; it opens no port'],
 ];
 
 const topicColumns = [
-  ['Topic', row => topicLink(row.topic)],
-  ['Partitions', row => figure(row.partitions)],
+  ['Topic', row => topicLink(row.topic), null, 'name'],
+  ['Partitions', row => figure(row.partitions), null, 'partitions'],
   ['Replicas', row => figure(row.replication_factor)],
-  ['Under-replicated', row => troubleBadge(row.under_replicated, 'warn')],
+  ['Under-replicated', row => troubleBadge(row.under_replicated, 'warn', row.in_doubt)],
   ['Own settings', row => Object.keys(row.configs).length
     ? Object.entries(row.configs).map(([key, value]) => h('div', {class: 'small'}, mono(`${key}=${value}`)))
     : h('span', {class: 'quiet'}, 'none')],
@@ -86,11 +93,11 @@ function clusterTiles(cluster, brokers, withInternal) {
   const count = (label, key, show, kind) => {
     const hidden = withInternal ? 0 : cluster.internal?.[key] || 0;
     const rest = `and ${numberText(hidden)} internal`;
-    return [label, show(cluster[key] - hidden, kind), hidden && (kind ? badge(kind, '▲', rest) : rest)];
+    return [label, show(cluster[key] - hidden, kind, cluster.in_doubt), hidden && (kind ? badge(kind, '▲', rest) : rest)];
   };
   return [
-    ['Brokers active', numberText(brokers.filter(broker => broker.state === 'active').length), `of ${brokers.length}`],
-    ['Active controller', cluster.controller === null ? 'none' : String(cluster.controller), `epoch ${cluster.controller_epoch}`],
+    ['Brokers active', numberText(brokers.filter(broker => broker.state === 'active' && !broker.no_answer).length), `of ${brokers.length}`],
+    ['Active controller', cluster.controller === null ? badge('bad', '✕', 'none') : String(cluster.controller), `epoch ${cluster.controller_epoch}`],
     count('Topics', 'topics', numberText),
     count('Partitions', 'partitions', numberText),
     count('Under-replicated', 'under_replicated', troubleBadge, 'warn'),
@@ -120,19 +127,27 @@ function overviewPage(query) {
     say(alarm, `${cluster.under_replicated} partitions are under-replicated, ${cluster.offline} have no leader.`);
     pages.show(cluster);
   };
+  const problem = problemLine();
+  const onState = state => {
+    // Without calls there is no `watchHealth`.
+    if (about.node_id === undefined) showState(state);
+    problem.classList.toggle('old', state !== 'live');
+    if (state === 'live') say(problem, '');
+    else if (!problem.textContent) say(problem, `This page has had no updates since ${new Date().toLocaleTimeString()}: the node is gone, or too many overviews are open.`);
+  };
   let stop = () => {};
   const watch = changes => {
     Object.assign(shown, changes);
     remember({filter: shown.topic || null, skip: shown.skip || null, internal: shown.internal ? 1 : null});
     stop();
-    if (!document.hidden) stop = follow(`/events?${new URLSearchParams({...shown, internal: Number(shown.internal)})}`, draw, showState);
+    if (!document.hidden) stop = follow(`/events?${new URLSearchParams({...shown, internal: Number(shown.internal)})}`, draw, onState);
   };
   const pages = pager('partitions', skip => watch({skip}));
   visit.signal.addEventListener('abort', () => stop());
   document.addEventListener('visibilitychange', () => watch({}), {signal: visit.signal});
   watch({});
   return [
-    title('Overview', null, button('create', 'Create a topic', createTopic)),
+    title('Overview', null, button('create', 'Create a topic', createTopic)), problem,
     h('div', {class: 'glance'}, glance, trafficChart({})), alarm,
     card('Partitions', h('div', {class: 'bar'},
       filterBox('topic', 'Topics whose name contains', shown.topic, topic => watch({topic, skip: 0})),

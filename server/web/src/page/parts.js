@@ -11,6 +11,11 @@ let visit = new AbortController();
 
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
+function ageText(since) {
+  const seconds = Math.round((Date.now() - since) / 1000);
+  return seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min`;
+}
+
 /** Makes a call. A refusal is thrown with the broker's sentence and the status. */
 async function send(name, body, signal) {
   let answer;
@@ -21,10 +26,8 @@ async function send(name, body, signal) {
     });
   } catch (error) {
     if (signal?.aborted) throw error;
-    showState('lost');
     throw new Error('The broker does not answer.');
   }
-  showState('live');
   if (answer.ok) return answer;
   const refusal = await answer.json().catch(() => ({error: `The broker answers with status ${answer.status}.`}));
   throw Object.assign(new Error(refusal.error), {status: answer.status});
@@ -37,17 +40,27 @@ async function untilVisible() {
   while (document.hidden) await new Promise(resolve => document.addEventListener('visibilitychange', resolve, {once: true}));
 }
 
-/** Repeats a call until `signal` ends it or a right is lacking. A failure is written into `problem`. */
+/**
+ * Repeats a call until `signal` ends it or a right is lacking. A failure is written into `problem`, with the age of
+ * what an earlier answer has drawn.
+ */
 async function poll(name, body, draw, problem, {signal = visit.signal, every = POLL_MS} = {}) {
+  let drawn = null;
   while (!signal.aborted) {
     try {
       const answer = await call(name, typeof body === 'function' ? body() : body, signal);
       say(problem, (answer.problems || []).join(' '));
+      problem.classList.remove('old');
       draw(answer);
+      drawn = Date.now();
     } catch (error) {
       if (signal.aborted) return;
-      say(problem, error.message);
-      if (error.status === 404) draw(null);
+      if (error.status === 404) {
+        draw(null);
+        drawn = null;
+      }
+      say(problem, drawn ? `${error.message} What is shown is as of ${ageText(drawn)} ago.` : error.message);
+      problem.classList.toggle('old', Boolean(drawn));
       if (error.status === 403) return;
     }
     await pause(every);
@@ -111,11 +124,15 @@ function tiles() {
   return element;
 }
 
-/** A table whose columns are [label, content of a row's cell, class]. The first column names the row. */
-function table(id, columns, nothing) {
+/**
+ * A table whose columns are [label, content of a row's cell, class, name to sort by]. The first column names the row.
+ * `onSort` gets the name of a column whose heading is pressed.
+ */
+function table(id, columns, nothing, onSort) {
   const body = h('tbody', {id});
   const empty = h('p', {class: 'empty', id: `no-${id}`, hidden: true}, nothing);
-  const grid = h('table', {class: 'stack'}, h('thead', null, h('tr', null, columns.map(([label]) => h('th', {scope: 'col'}, label)))), body);
+  const heading = ([label, , , name]) => h('th', {scope: 'col', 'data-sort': onSort && name}, onSort && name ? button(`sort-${name}`, label, () => onSort(name)) : label);
+  const grid = h('table', {class: 'stack'}, h('thead', null, h('tr', null, columns.map(heading))), body);
   const element = h('div', null, grid, empty);
   const row = value => h('tr', null, columns.map(([label, content, kind], at) =>
     at ? h('td', {'data-label': label, class: kind}, h('div', null, content(value))) : h('th', {scope: 'row'}, content(value))));
@@ -123,6 +140,9 @@ function table(id, columns, nothing) {
     keyed(body, rows.map((value, at) => [key(value, at), value]), row);
     grid.hidden = rows.length === 0;
     empty.hidden = rows.length > 0;
+  };
+  element.sorted = (name, isDescending) => {
+    for (const cell of grid.tHead.rows[0].cells) cell.ariaSort = cell.dataset.sort !== name ? null : isDescending ? 'descending' : 'ascending';
   };
   // For a column whose meaning is known only with the first answer.
   element.relabel = (at, label) => {
@@ -173,11 +193,22 @@ function list(heading, name, columns, nothing, {id = name, of, draw, hasInternal
   const query = new URLSearchParams(location.search);
   const skip = Math.max(0, parseInt(query.get(`${id}.skip`)) || 0);
   const asked = {name: of ?? query.get(`${id}.filter`) ?? '', skip, internal: query.get('internal') === '1'};
-  const [rows, line] = [table(id, columns, nothing), problem ? null : problemLine()];
+  const canSort = columns.some(column => column[3]);
+  if (canSort) {
+    const sort = columns.map(column => column[3]).find(name => name === query.get('sort')) || 'name';
+    Object.assign(asked, {sort, descending: query.get('descending') === '1'});
+  }
+  // A name begins with A, and a figure with the largest.
+  const onSort = sort => watch({sort, descending: sort === asked.sort ? !asked.descending : sort !== 'name', skip: 0});
+  const [rows, line] = [table(id, columns, nothing, canSort && onSort), problem ? null : problemLine()];
   let watching;
   const watch = changes => {
     Object.assign(asked, changes);
     remember({[`${id}.skip`]: asked.skip || null, [`${id}.filter`]: (of === undefined && asked.name) || null, internal: asked.internal ? 1 : null});
+    if (canSort) {
+      remember({sort: asked.sort === 'name' ? null : asked.sort, descending: asked.descending ? 1 : null});
+      rows.sorted(asked.sort, asked.descending);
+    }
     watching?.abort();
     watching = withinVisit();
     poll(name, asked, answer => {
@@ -196,25 +227,34 @@ function list(heading, name, columns, nothing, {id = name, of, draw, hasInternal
   return Object.assign(element, {relabel: rows.relabel});
 }
 
-/** The settings of a topic, a group or a broker. */
-function settingsCard(owner) {
+/** The settings of a topic, a group or a broker. With `change`, each has a button that calls it, and so has the card. */
+function settingsCard(owner, change) {
   if (about.no_read) return closed('Settings');
   const problem = problemLine();
+  const edit = async row => await change(row, shown.all) && watch();
   const rows = table('settings', [
     ['Setting', row => mono(row.name)],
     ['Value', row => row.secret && row.source !== 'default' ? badge('', '', 'secret') : row.value === null ? h('span', {class: 'quiet'}, 'not set') : mono(row.value)],
     ['Source', row => row.source === 'default' ? h('span', {class: 'quiet'}, row.source) : badge('info', '', row.source)],
-  ], 'All settings here have their defaults.');
+    change && ['Action', row => h('button', {type: 'button', class: 'change', 'aria-label': `Change ${row.name}`, onclick: () => edit(row)}, 'Change')],
+  ].filter(Boolean), 'All settings here have their defaults.');
   const shown = {all: [], filter: '', defaults: false};
   const draw = changes => {
     Object.assign(shown, changes);
     // A filter finds a setting whether or not it has its default.
     rows.show(shown.all.filter(row => shown.filter ? row.name.includes(shown.filter) : shown.defaults || row.source !== 'default'), row => row.name);
   };
-  poll('settings', owner, answer => draw({all: answer?.rows || []}), problem, {every: SLOW_POLL_MS});
+  let watching;
+  const watch = () => {
+    watching?.abort();
+    watching = withinVisit();
+    poll('settings', owner, answer => draw({all: answer?.rows || []}), problem, {signal: watching.signal, every: SLOW_POLL_MS});
+  };
+  watch();
   return card('Settings', h('div', {class: 'bar'},
     filterBox('settings-filter', 'Filter settings', '', filter => draw({filter})),
-    checkbox('defaults', 'defaults too', false, defaults => draw({defaults}))), problem, rows);
+    checkbox('defaults', 'defaults too', false, defaults => draw({defaults})),
+    change && button('set', 'Set another', () => edit(null), 'change')), problem, rows);
 }
 
 const field = (label, control, hint) => h('label', {class: 'field'}, h('span', {class: 'small'}, label, hint ? h('span', {class: 'quiet'}, ` ${hint}`) : null), control);

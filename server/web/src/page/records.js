@@ -39,17 +39,27 @@ const headerText = ([name, value]) => [name, value].map(each => {
 const moreHeaders = record => record.header_count > record.headers?.length
   && note(`and ${plural(record.header_count - record.headers.length, 'more header')}`);
 
-function recordColumns(topic, format) {
+/** The headers of a record in a list. One that the search has found comes first, since it may be none of those sent. */
+function headersView({headers = [], found, header_count}) {
+  const texts = headers.map(headerText);
+  const match = found?.header[1];
+  const at = match === undefined ? -1 : texts.findIndex(text => text.includes(match));
+  const first = at < 0 ? found?.header || [] : texts.splice(at, 1)[0].split(match).flatMap((part, index) => index ? [match, part] : [part]);
+  const more = header_count > headers.length && `and ${numberText(header_count - headers.length)} more`;
+  return h('pre', {class: 'quiet'}, markedParts(first), first.length && texts.length ? ', ' : '', [...texts.map(text => named(text)), more].filter(Boolean).flatMap((each, index) => index ? [', ', each] : [each]));
+}
+
+function recordColumns(topic, keyFormat, format, hasHeaders) {
   return [
-    ['Partition and offset', record => link({topic, partition: record.partition, offset: record.offset}, `${record.partition} @ ${record.offset}`)],
-    ['Time', record => [h('span', {class: 'number'}, timeText(record.timestamp)), h('div', {class: 'marks'}, recordMarks(record))], 'whole'],
-    ['Key', record => record.key === undefined ? null : bytesView(record.key, format), 'key'],
+    ['Partition @ offset', record => link({topic, partition: record.partition, offset: record.offset}, `${record.partition} @ ${record.offset}`)],
+    ['Time', record => h('span', {class: 'number'}, timeText(record.timestamp)), 'whole'],
+    ['Key', record => record.key === undefined ? null : bytesView(record.key, keyFormat, false, record.found?.key), 'key'],
     ['Value', record => [
-      record.error ? h('p', {class: 'problem'}, record.error) : null,
-      record.value === undefined ? null : bytesView(record.value, format),
-      ...(record.headers || []).map(header => note(mono(headerText(header)))),
-      moreHeaders(record)], 'wide value'],
-  ];
+      ...recordMarks(record),
+      record.value === undefined ? null : bytesView(record.value, format, false, record.found?.value),
+      record.error ? h('p', {class: 'problem'}, record.error) : null], 'wide value'],
+    hasHeaders && ['Headers', headersView, 'wide headers'],
+  ].filter(Boolean);
 }
 
 function recordsCard(topic, query) {
@@ -59,19 +69,26 @@ function recordsCard(topic, query) {
   const offset = wholeInput('from-offset', {value: start.value === 'offset' ? at : 0, required: true});
   const time = timeInput('from-time', start.value === 'time' && at !== null ? at : Date.now() - CHART_MS);
   const partition = wholeInput('partition', {placeholder: 'all', value: query.get('partition')});
-  const search = input('search', {type: 'search', value: query.get('search')});
+  const search = input('search', {type: 'search', value: query.get('search'), placeholder: 'a text, or status = FAILED and total > 100'});
+  const matchCase = checkbox('match-case', 'match case', query.get('case') === '1', () => form.requestSubmit());
   const place = select('place', PLACES, query.get('in'));
   const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); makeTable(); });
+  const keyFormat = select('key-format', FORMATS, query.get('key'), () => { remember({key: keyFormat.value}); makeTable(); });
+  const wrap = checkbox('wrap', 'wrap lines', query.get('wrap') === '1', isOn => { remember({wrap: isOn ? 1 : null}); makeTable(); });
   const [problem, status, progress] = [problemLine(), h('span', {id: 'status', class: 'small quiet', role: 'status'}), h('progress', {hidden: true, 'aria-label': 'Progress of the search'})];
   const step = button('step', 'Stop', () => running ? running.abort() : read());
   const more = button('more', 'More', () => running || read());
   const holder = h('div');
-  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, running = null;
+  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, hasHeaders, running = null;
 
   const offerFields = () => { offer(offset, start.value === 'offset'); offer(time, start.value === 'time'); };
-  const draw = () => rows.show(records, record => `${record.partition}/${record.offset}`);
+  const anyHeader = () => records.some(record => record.header_count);
+  const draw = () => anyHeader() === hasHeaders ? rows.show(records, record => `${record.partition}/${record.offset}`) : makeTable();
   const makeTable = () => {
-    holder.replaceChildren(rows = table('records', recordColumns(topic, format.value), 'No record here.'));
+    hasHeaders = anyHeader();
+    // A record has one line, unless that would hide a match or the layout of JSON.
+    holder.className = wrap.control.checked || asked.search || format.value === 'json' ? '' : 'lines';
+    holder.replaceChildren(rows = table('records', recordColumns(topic, keyFormat.value, format.value, hasHeaders), 'No record here.'));
     if (records.length) draw();
   };
   const tell = state => {
@@ -79,7 +96,8 @@ function recordsCard(topic, query) {
     const counts = isTail ? `${plural(found, 'record')}${left ? `, ${numberText(left)} passed over to keep up` : ''}`
       : asked.search ? `${numberText(found)} found in ${numberText(passed)} of ${plural(passed + left, 'offset')}`
         : `${plural(found, 'record')}${left ? `, ${plural(left, 'offset')} to go` : ''}`;
-    say(status, `${state}${counts}${isInOrder ? '' : '. They are in the order found, not in that of their times.'}`);
+    const how = !asked.search || !asked.cursors ? '' : isFilter ? ', by a filter on JSON' : ', as a text';
+    say(status, `${state}${counts}${how}${isInOrder ? '' : '. They are in the order found, not in that of their times.'}`);
     progress.hidden = !asked.search || isTail;
     progress.max = passed + left || 1;
     progress.value = passed + left ? passed : Number(Boolean(asked.cursors));
@@ -100,6 +118,7 @@ function recordsCard(topic, query) {
       try {
         const answer = await call('records', asked, own.signal);
         Object.assign(asked, {cursors: answer.cursors, topic_id: answer.topic_id});
+        isFilter = answer.is_filter;
         isInOrder &&= answer.in_order || isTail || answer.records.length === 0 || Object.keys(answer.cursors).length === 1;
         const problems = Object.entries(answer.problems);
         say(problem, problems.length ? `${plural(problems.length, 'partition')} could not be read. Partition ${problems[0].join(': ')}` : '');
@@ -127,10 +146,10 @@ function recordsCard(topic, query) {
     const from = {oldest: 'earliest', offset: {offset: numberIn(offset)}, time: {time: timeIn(time)}}[start.value];
     asked = {
       topic, partition: numberIn(partition), start: from ? {from} : start.value,
-      search: search.value ? toBase64(utf8(search.value)) : null, search_in: place.value,
+      search: search.value ? toBase64(utf8(search.value)) : null, search_in: place.value, ignore_case: !matchCase.control.checked,
     };
     if (event) {
-      remember({start: start.value, at: from?.offset ?? from?.time, partition: asked.partition, search: search.value || null, in: search.value ? place.value : null});
+      remember({start: start.value, at: from?.offset ?? from?.time, partition: asked.partition, search: search.value || null, in: search.value ? place.value : null, case: asked.ignore_case ? null : 1});
     }
     running?.abort();
     [records, passed, left, found, isInOrder] = [[], 0, 0, 0, true];
@@ -140,11 +159,12 @@ function recordsCard(topic, query) {
   };
   const form = h('form', {class: 'controls', onsubmit: begin},
     field('Start', start), field('Offset', offset), field('Time', time), field('Partition', partition),
-    field('Contains', search), field('Look in', place), field('Show as', format),
+    field('Search', search), field('Look in', place), matchCase,
     h('button', {id: 'show', type: 'submit', class: 'primary'}, 'Show'));
   offerFields();
   begin();
-  const element = card('Records', null, form, h('div', {class: 'bar progress'}, step, progress, status), problem, holder, more);
+  const display = h('div', {class: 'bar push'}, h('label', {class: 'small'}, 'Keys', keyFormat), h('label', {class: 'small'}, 'Values', format), wrap);
+  const element = h('section', {class: 'card records', 'aria-label': 'Records'}, form, h('div', {class: 'bar progress'}, step, progress, status, display), problem, holder, more);
   element.refresh = () => asked.start === 'tail' || begin();
   return element;
 }
@@ -155,6 +175,7 @@ function recordPage(query) {
   if (about.no_read) return [heading, closed('Record')];
   const [facts, problem, fields] = [tiles(), problemLine(), h('div', {class: 'sections'})];
   const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); draw(); });
+  const keyFormat = select('key-format', FORMATS, query.get('key'), () => { remember({key: keyFormat.value}); draw(); });
   let record;
   const download = async part => {
     try {
@@ -167,10 +188,10 @@ function recordPage(query) {
     }
   };
   const part = (name, label) => card(label, record[name]?.size ? button(`download-${name}`, `Download ${sizeText(record[name].size)}`, () => download(name)) : null,
-    h('div', {id: name}, bytesView(record[name], format.value, true)));
+    h('div', {id: name}, bytesView(record[name], (name === 'key' ? keyFormat : format).value, true)));
   const draw = () => {
     if (!record?.headers) return;
-    const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, format.value)]], 'No header.');
+    const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, ['text', 'hex'].includes(format.value) ? format.value : 'auto')]], 'No header.');
     headers.show(record.headers);
     fields.replaceChildren(part('key', 'Key'), part('value', 'Value'), card('Headers', null, headers, moreHeaders(record)));
   };
@@ -188,5 +209,5 @@ function recordPage(query) {
     draw();
   }, error => say(problem, error.message));
   const from = {topic: address.topic, partition: address.partition, start: 'offset', at: address.offset};
-  return [heading, h('div', {class: 'bar'}, topicLink(address.topic), link(from, 'The records from here on'), h('label', {class: 'small push'}, 'Show as', format)), problem, facts, fields];
+  return [heading, h('div', {class: 'bar'}, topicLink(address.topic), link(from, 'The records from here on'), h('label', {class: 'small push'}, 'Key', keyFormat), h('label', {class: 'small'}, 'Value', format)), problem, facts, fields];
 }

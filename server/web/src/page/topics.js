@@ -1,8 +1,21 @@
 // The list of topics, the page of one, and what changes them.
 
+/** Each look asks the leaders of all topics shown. */
+const TOPICS_POLL_MS = 5000;
+
+const readersView = ({readers, reader_count}) => readers.length
+  ? [...readers.map(group => h('div', null, link({group}, group))), reader_count > readers.length && note(`and ${numberText(reader_count - readers.length)} more`)]
+  : h('span', {class: 'quiet'}, reader_count === 0 ? 'none' : '–');
+
 const topicsPage = () => [
   title('Topics', null, button('create', 'Create a topic', createTopic)),
-  list('Topics', 'topics', topicColumns, 'No topic here.', {hasInternal: true}),
+  list('Topics', 'topics', [
+    ...topicColumns.slice(0, 3),
+    ['Records', row => figure(row.records), 'whole', 'records'],
+    ['Size', row => h('span', {class: 'number'}, sizeText(row.bytes ?? -1)), 'whole', 'bytes'],
+    ['Readers', readersView, null, 'readers'],
+    ...topicColumns.slice(3),
+  ], 'No topic here.', {hasInternal: true, every: TOPICS_POLL_MS}),
 ];
 
 function topicPage(query) {
@@ -11,36 +24,38 @@ function topicPage(query) {
   const tabs = [['records', 'Records'], ['partitions', 'Partitions'], ['settings', 'Settings']];
   const [tab] = tabs.find(([id]) => id === query.get('tab')) || tabs[about.no_read ? 1 : 0];
   const [glance, problem, done] = [tiles(), problemLine(), h('p', {id: 'done', class: 'done', role: 'status'})];
-  let topic = null;
+  let topic = null, content;
   const actions = [
     button('produce', 'Produce a record', () => produce(name, written => {
       done.replaceChildren('Written: ', link({topic: name, ...written}, `partition ${written.partition}, offset ${written.offset}`));
       content.refresh?.();
     })),
+    button('add-partitions', 'Add partitions', async () => await addPartitions(topic) && go({topic: name, tab: 'partitions'})),
     button('delete', 'Delete the topic', () => deleteTopic(topic), 'danger'),
   ];
   const draw = answer => {
     topic = answer;
     for (const action of actions) action.hidden = !topic || topic.internal;
+    content?.classList.toggle('fixed', !topic || topic.internal);
     glance.show(topic ? [
       ['Partitions', numberText(topic.partitions)],
       ['Replicas', numberText(topic.replication_factor)],
-      ['Under-replicated', troubleBadge(topic.under_replicated, 'warn')],
-      ['Offline', troubleBadge(topic.offline, 'bad')],
+      ['Under-replicated', troubleBadge(topic.under_replicated, 'warn', topic.in_doubt)],
+      ['Offline', troubleBadge(topic.offline, 'bad', topic.in_doubt)],
     ] : []);
   };
   draw(null);
-  let content;
   if (tab === 'partitions') {
     content = list('Partitions', 'topic', partitionColumnsWithStart, 'No partition here.', {id: 'partitions', of: name, draw, problem});
   } else {
     // Beyond the last partition, so that no broker is asked for offsets that are not shown.
     poll('topic', {name, skip: 2 ** 31}, draw, problem);
-    content = tab === 'records' ? recordsCard(name, query) : settingsCard({topic: name});
+    content = tab === 'records' ? recordsCard(name, query) : settingsCard({topic: name}, !about.no_write && ((row, all) => changeSetting(topic, row, all)));
+    content.classList.add('fixed');
   }
   return [
     title('Topic', name, ...actions), problem, done,
-    h('div', {class: 'glance'}, glance, trafficChart({topic: name})),
+    h('div', {class: 'glance brief'}, glance, trafficChart({topic: name})),
     h('nav', {class: 'tabs', 'aria-label': 'Topic'}, tabs.map(([id, text]) => link({topic: name, tab: id}, text, id === tab))),
     content,
   ];
@@ -59,11 +74,35 @@ async function createTopic() {
   if (await dialog('Create a topic', content, 'Create', create)) go({topic: name.value.trim()});
 }
 
+const shownTopic = topic => ({name: topic.topic, id: topic.id});
+
+/** `row` is one of `all` settings, or null if the user is to name one. */
+function changeSetting(topic, row, all) {
+  const fillIn = () => { value.value = all.find(each => each.name === name.value.trim())?.value ?? value.value; };
+  const name = input('setting-name', {required: true, list: 'setting-names', value: row?.name, readonly: Boolean(row), onchange: fillIn});
+  const value = input('setting-value', {value: row?.value, autofocus: Boolean(row)});
+  const save = () => call('alter-topic', {topic: shownTopic(topic), name: name.value.trim(), value: value.disabled ? null : value.value.trim()});
+  return dialog('Change a setting', [
+    field('Setting', name), h('datalist', {id: 'setting-names'}, all.map(each => h('option', {value: each.name}))), field('Value', value),
+    checkbox('setting-default', "Use the brokers' default", false, isDefault => { value.disabled = isDefault; }),
+    note('A shorter retention or another cleanup.policy can delete records at once.'),
+  ], 'Save', save);
+}
+
+function addPartitions(topic) {
+  const count = wholeInput('partition-count', {required: true, min: topic.partitions + 1, value: topic.partitions + 1});
+  return dialog('Add partitions', [
+    h('p', null, `${topic.topic} has ${plural(topic.partitions, 'partition')}. With more, producers send a key to another partition than before, `
+      + 'so its new records may be read before its old ones. Partitions cannot be removed again.'),
+    field('Partitions in all', count),
+  ], 'Add', () => call('add-partitions', {topic: shownTopic(topic), count: numberIn(count)}), true);
+}
+
 async function deleteTopic(topic) {
   const typed = input('confirm-name');
   const remove = () => {
     if (typed.value.trim() !== topic.topic) throw new Error('That is not the name of this topic.');
-    return call('delete-topic', {name: topic.topic, id: topic.id});
+    return call('delete-topic', shownTopic(topic));
   };
   const content = [h('p', null, `This deletes all records of ${topic.topic}, in ${plural(topic.partitions, 'partition')}, and the offsets that groups have committed for it. It cannot be undone.`),
     field('Type the name to confirm', typed)];

@@ -1,0 +1,279 @@
+//! What is wrong with the cluster, as this node sees it. Every page shows it above its content.
+//!
+//! The metadata alone can lie: they list a dead broker as active until the controller fences it, and for ever if there
+//! is no controller. So the brokers are asked whether they answer, and the age of the metadata is part of the verdict.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use highwater_cluster::topic_rules::{ReplicationDefaults, TopicRules};
+use highwater_cluster::{ClusterImage, PartitionImage};
+use highwater_controller::replication_defaults;
+use highwater_host::clock;
+use highwater_storage::BrokerId;
+use kafka_protocol::messages::ApiVersionsRequest;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::caller::Caller;
+use crate::failure::Result;
+use crate::metadata::{is_hidden, matching};
+
+/// Time for a broker to answer a ping. It includes TLS and the login, which take several round trips.
+pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(3);
+/// A round trip from which a broker is called slow. None between two continents takes so long.
+const SLOW: Duration = Duration::from_millis(500);
+/// How long other calls rely on the last pings. An open page renews them sooner.
+const PINGS_LIFETIME: Duration = Duration::from_secs(6);
+/// A broker hears from an idle controller twice a second, however short `controller.quorum.fetch.timeout.ms` is.
+const MIN_SILENCE: Duration = Duration::from_secs(2);
+/// Partitions that one sentence names.
+const MAX_NAMED: usize = 3;
+
+/// For each other broker, the time of a round trip, or why there was none. The time is zero for a new connection.
+type RoundTrips = BTreeMap<BrokerId, Result<Duration>>;
+/// The last pings, and when they ended.
+pub(crate) type LastPings = parking_lot::Mutex<Option<(Instant, Arc<RoundTrips>)>>;
+
+/// How far this node's metadata can be trusted.
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    /// The active controller, unless it has fallen silent.
+    pub(crate) controller: Option<i32>,
+    /// How long ago this node last heard from an active controller.
+    pub(crate) age: Duration,
+    pub(crate) round_trips: Arc<RoundTrips>,
+    /// Only a controller learns of these, as it sends to the others.
+    pub(crate) gone_controllers: BTreeSet<i32>,
+}
+
+impl Health {
+    /// The health by the last pings, if they are recent.
+    pub(crate) async fn of(caller: &Caller<'_>) -> Self {
+        let last = caller.console.pings.lock().clone();
+        match last.filter(|(at, _)| at.elapsed() < PINGS_LIFETIME) {
+            Some((_, round_trips)) => Self::with(caller, round_trips),
+            None => Self::anew(caller).await,
+        }
+    }
+
+    async fn anew(caller: &Caller<'_>) -> Self {
+        let pinger = &Caller::for_pings(caller.console);
+        let others = caller.image.brokers().keys().copied();
+        let others = others.filter(|id| *id != caller.own_broker());
+        let pings = others.filter(|_| caller.check_is_broker().is_ok());
+        let pings = pings.map(async |broker| {
+            let began = pinger.is_connected_to(broker).then(clock::now);
+            let answer = pinger.call(broker, ApiVersionsRequest::default()).await;
+            let took = began.map_or(Duration::ZERO, |began| began.elapsed());
+            (broker, answer.map(|_| took))
+        });
+        let round_trips = Arc::new(RoundTrips::from_iter(join_all(pings).await));
+        *caller.console.pings.lock() = Some((clock::now(), Arc::clone(&round_trips)));
+        Self::with(caller, round_trips)
+    }
+
+    fn with(caller: &Caller<'_>, round_trips: Arc<RoundTrips>) -> Self {
+        let node = &caller.console.node;
+        let (quorum, config) = (node.controller.quorum(), node.config.current());
+        let limit = config.controller_quorum_fetch_timeout_ms.unsigned_abs();
+        let limit = Duration::from_millis(limit.into()).max(MIN_SILENCE);
+        let age = quorum.silence();
+        Health {
+            controller: quorum.leader_id().filter(|_| age < limit),
+            age,
+            round_trips,
+            gone_controllers: quorum.gone().borrow().clone(),
+        }
+    }
+
+    /// Why a broker did not answer its ping.
+    pub(crate) fn no_answer(&self, broker: BrokerId) -> Option<&str> {
+        let failure = self.round_trips.get(&broker)?.as_ref().err()?;
+        Some(&failure.text)
+    }
+
+    /// Whether a partition may be worse off than the metadata say.
+    pub(crate) fn doubts(&self, partition: &PartitionImage) -> bool {
+        let is_silent = |id: &BrokerId| self.no_answer(*id).is_some();
+        self.controller.is_none() || partition.isr.iter().any(is_silent)
+    }
+
+    /// Each problem with its level and a sentence, the causes before their effects.
+    fn problems(
+        &self,
+        image: &ClusterImage,
+        defaults: &ReplicationDefaults,
+    ) -> Vec<(Level, String)> {
+        let mut problems = Vec::new();
+        if self.controller.is_none() {
+            let text = format!(
+                "This node has no controller. The brokers, leaders and replicas shown are as of {} ago.",
+                age_text(self.age)
+            );
+            problems.push((BAD, text));
+        }
+        let gone = self
+            .gone_controllers
+            .iter()
+            .filter(|id| image.broker(BrokerId(**id)).is_none());
+        problems.extend(gone.map(|id| (BAD, format!("Controller {id} is unreachable."))));
+        for broker in image.brokers().values() {
+            let id = broker.id;
+            problems.extend(match (self.round_trips.get(&id), broker.fenced) {
+                (Some(Err(failure)), false) => Some((BAD, failure.text.clone())),
+                (Some(Err(failure)), true) => Some((BAD, format!("{} The controller has fenced it.", failure.text))),
+                (_, true) => Some((BAD, format!("Broker {id} is fenced: it is starting, or its heartbeats do not reach the controller."))),
+                _ if broker.in_controlled_shutdown => Some((WARN, format!("Broker {id} is shutting down."))),
+                (Some(Ok(took)), _) if *took >= SLOW => {
+                    let seconds = took.as_secs_f64();
+                    Some((WARN, format!("Broker {id} is slow: it takes {seconds:.1} s to answer this node.")))
+                }
+                _ => None,
+            });
+        }
+        let mut troubled: BTreeMap<Trouble, (usize, Vec<String>)> = BTreeMap::new();
+        // Users' own topics are named first.
+        let hidden = image.topics().filter(|topic| is_hidden(topic));
+        for topic in matching(image, "", false).chain(hidden) {
+            let rules = std::cell::LazyCell::new(|| TopicRules::of(image, topic, defaults));
+            for (number, partition) in topic.partitions.iter().enumerate() {
+                let is_missed = |id: &BrokerId| {
+                    !partition.isr.contains(id)
+                        && !partition.adding_replicas.contains(id)
+                        && !rules.is_observer(*id)
+                };
+                let trouble = match partition.leader {
+                    None => Trouble::NoLeader,
+                    Some(leader) if self.no_answer(leader).is_some() => Trouble::SilentLeader,
+                    _ if !partition.replicas.iter().any(is_missed) => continue,
+                    _ if partition.isr.len() < rules.effective_min_isr(&partition.replicas) => {
+                        Trouble::UnderMinIsr
+                    }
+                    _ => Trouble::UnderReplicated,
+                };
+                let (count, names) = troubled.entry(trouble).or_default();
+                *count += 1;
+                if names.len() < MAX_NAMED {
+                    names.push(format!("{}-{number}", topic.name));
+                }
+            }
+        }
+        problems.extend(troubled.into_iter().map(|(trouble, (count, names))| {
+            let (level, what) = trouble.describe();
+            let more = match count - names.len() {
+                0 => String::new(),
+                more => format!(" and {more} more"),
+            };
+            (level, format!("{what}: {}{more}.", names.join(", ")))
+        }));
+        problems
+    }
+}
+
+/// The class by which a page colours a problem.
+type Level = &'static str;
+const BAD: Level = "bad";
+const WARN: Level = "warn";
+
+/// The worst that is wrong with a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Trouble {
+    NoLeader,
+    SilentLeader,
+    UnderMinIsr,
+    UnderReplicated,
+}
+
+impl Trouble {
+    fn describe(self) -> (Level, &'static str) {
+        match self {
+            Self::NoLeader => (BAD, "Without a leader, so neither written nor read"),
+            Self::SilentLeader => (BAD, "Led by an unreachable broker"),
+            Self::UnderMinIsr => (BAD, "Below min.insync.replicas, so acks=all is refused"),
+            Self::UnderReplicated => (WARN, "With a replica out of sync"),
+        }
+    }
+}
+
+fn age_text(age: Duration) -> String {
+    match age.as_secs() {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds => format!("{} min", seconds / 60),
+    }
+}
+
+/// The answer to the call `health`.
+pub(crate) async fn report(caller: &Caller<'_>) -> Value {
+    let health = Health::anew(caller).await;
+    let node = &caller.console.node;
+    let defaults = replication_defaults(&node.config.current());
+    // Taken anew, since the pings may have taken seconds.
+    let mut problems = health.problems(&node.controller.image(), &defaults);
+    let injected = caller.console.injected_faults.get().map(|list| list());
+    problems.extend(injected.into_iter().flatten().map(|text| ("info", text)));
+    json!({"controller": health.controller, "age_seconds": health.age.as_secs(), "findings": problems})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::failure::Failure;
+    use crate::metadata::tests::image;
+
+    fn texts(health: &Health, image: &ClusterImage, min_insync_replicas: i32) -> Vec<String> {
+        let defaults = ReplicationDefaults {
+            min_insync_replicas,
+            ..ReplicationDefaults::default()
+        };
+        let problems = health.problems(image, &defaults).into_iter();
+        problems.map(|(_, text)| text).collect()
+    }
+
+    #[test]
+    fn the_causes_come_first_and_users_topics_before_internal_ones() {
+        let image = image(&[("__offsets", 50), ("t", 2)]);
+        let mut health = Health {
+            controller: Some(1),
+            ..Health::default()
+        };
+        let fenced =
+            "Broker 2 is fenced: it is starting, or its heartbeats do not reach the controller.";
+        let names = "t-0, t-1, __offsets-0 and 49 more.";
+        assert_eq!(
+            texts(&health, &image, 1),
+            [fenced, &format!("With a replica out of sync: {names}")]
+        );
+        assert!(texts(&health, &image, 2)[1].starts_with("Below min.insync.replicas"));
+
+        health.round_trips = Arc::new([(BrokerId(1), Err(Failure::unavailable("Gone.")))].into());
+        health.gone_controllers = [1, 3001].into();
+        (health.controller, health.age) = (None, Duration::from_secs(200));
+        assert_eq!(
+            texts(&health, &image, 1),
+            [
+                "This node has no controller. The brokers, leaders and replicas shown are as of 3 min ago.",
+                "Controller 3001 is unreachable.",
+                "Gone.",
+                fenced,
+                &format!("Led by an unreachable broker: {names}"),
+            ]
+        );
+    }
+
+    #[test]
+    fn a_broker_on_another_continent_is_not_slow() {
+        let is_slow = |ms| {
+            let round_trips = Arc::new([(BrokerId(1), Ok(Duration::from_millis(ms)))].into());
+            let health = Health {
+                controller: Some(1),
+                round_trips,
+                ..Health::default()
+            };
+            texts(&health, &image(&[]), 1)[0].contains("slow")
+        };
+        assert_eq!([350, 500].map(is_slow), [false, true]);
+    }
+}

@@ -1,0 +1,346 @@
+//! Conditions on the fields of JSON, such as `status = FAILED and (total > 100 or customer.vip = true)`.
+//!
+//! No tree is built of a record: a condition follows its path through the text, which bounds the memory, keeps large
+//! integers exact, and gives the place to mark.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::ops::Range;
+
+use serde::de::{Deserializer as _, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+
+use super::text::{MAX_MARKS, fold};
+
+/// A longer search is only a text. This bounds the passes over each record.
+const MAX_FILTER_BYTES: usize = 1024;
+/// How deep in a record a condition looks, and how deep parentheses go.
+const MAX_DEPTH: usize = 32;
+
+/// Each operator before those that it begins with.
+const OPERATORS: [(&str, Test); 8] = [
+    ("==", Test::Order(Ordering::is_eq)),
+    ("!=", Test::Order(Ordering::is_ne)),
+    ("<=", Test::Order(Ordering::is_le)),
+    (">=", Test::Order(Ordering::is_ge)),
+    ("=", Test::Order(Ordering::is_eq)),
+    ("<", Test::Order(Ordering::is_lt)),
+    (">", Test::Order(Ordering::is_gt)),
+    ("contains", Test::Contains),
+];
+
+#[derive(Clone, Copy)]
+enum Test {
+    Order(fn(Ordering) -> bool),
+    Contains,
+}
+
+pub(super) enum Filter {
+    Any(Vec<Filter>),
+    All(Vec<Filter>),
+    One(Condition),
+}
+
+pub(super) struct Condition {
+    /// Names with dots between them. Like `operand`, it is folded if case is ignored.
+    path: String,
+    test: Test,
+    operand: String,
+    /// An operand in quotes is never a number.
+    is_number: bool,
+    ignores_case: bool,
+}
+
+impl Filter {
+    /// `None` if the text is no filter.
+    pub(super) fn parse(text: &str, ignores_case: bool) -> Option<Self> {
+        let mut parser = Parser {
+            rest: Some(text).filter(|text| text.len() <= MAX_FILTER_BYTES)?,
+            ignores_case,
+        };
+        parser.any(0).filter(|_| parser.rest.trim().is_empty())
+    }
+
+    /// The values that make the filter hold for `json`; none if it does not hold, or if that is no JSON.
+    pub(super) fn find(&self, json: &str) -> Vec<Range<usize>> {
+        let mut marks = Vec::new();
+        match self {
+            Filter::Any(filters) => {
+                marks.extend(filters.iter().flat_map(|filter| filter.find(json)))
+            }
+            Filter::All(filters) => {
+                for filter in filters {
+                    let found = filter.find(json);
+                    if found.is_empty() {
+                        return found;
+                    }
+                    marks.extend(found);
+                }
+            }
+            Filter::One(condition) => {
+                condition.visit(json.trim(), &condition.path, 0, &mut |value| {
+                    let start = value.as_ptr().addr() - json.as_ptr().addr();
+                    if marks.len() < MAX_MARKS {
+                        marks.push(start..start + value.len());
+                    }
+                })
+            }
+        }
+        marks
+    }
+}
+
+impl Condition {
+    /// Reports each value at `path` in `json` that passes the test. An array stands for each of its elements, unless the
+    /// path goes on with an index.
+    fn visit<'a>(&self, json: &'a str, path: &str, depth: usize, report: &mut dyn FnMut(&'a str)) {
+        if !json.starts_with(['{', '[']) {
+            if path.is_empty() && self.holds_for(json) {
+                report(json);
+            }
+            return;
+        }
+        if depth == MAX_DEPTH {
+            return;
+        }
+        let is_array = json.starts_with('[');
+        let has_index = path
+            .split('.')
+            .next()
+            .is_some_and(|name| name.parse::<usize>().is_ok());
+        let on_child = |name: &str, child: &'a RawValue| {
+            // A name may have dots itself, as `http.status` has.
+            let rest = path.strip_prefix(&*folded(name, self.ignores_case));
+            let rest = rest.and_then(|rest| {
+                if rest.is_empty() {
+                    Some(rest)
+                } else {
+                    rest.strip_prefix('.')
+                }
+            });
+            if let Some(rest) = if is_array && !has_index {
+                Some(path)
+            } else {
+                rest
+            } {
+                self.visit(child.get(), rest, depth + 1, report);
+            }
+        };
+        // Where the JSON is cut short or broken, the fields before that place still count.
+        let _ = serde_json::Deserializer::from_str(json).deserialize_any(Children(on_child));
+    }
+
+    fn holds_for(&self, json: &str) -> bool {
+        let unquoted = serde_json::from_str::<String>(json).ok();
+        let value = unquoted.as_deref().unwrap_or(json);
+        match self.test {
+            Test::Contains => folded(value, self.ignores_case).contains(&self.operand),
+            Test::Order(is_wanted) if self.is_number => match compare_numbers(value, &self.operand)
+            {
+                Some(order) => is_wanted(order),
+                // What is no number is neither less nor greater than one, but it differs.
+                None => is_wanted(Ordering::Less) && is_wanted(Ordering::Greater),
+            },
+            Test::Order(is_wanted) => {
+                is_wanted(folded(value, self.ignores_case).cmp(&self.operand))
+            }
+        }
+    }
+}
+
+fn folded(text: &str, ignores_case: bool) -> String {
+    match text {
+        _ if !ignores_case => text.to_owned(),
+        _ if text.is_ascii() => text.to_ascii_lowercase(),
+        _ => text.chars().flat_map(fold).collect(),
+    }
+}
+
+/// Integers are compared as such: ids differ in digits that a double does not have.
+fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
+    if let (Ok(one), Ok(other)) = (one.parse::<i128>(), other.parse::<i128>()) {
+        return Some(one.cmp(&other));
+    }
+    let double = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite());
+    double(one)?.partial_cmp(&double(other)?)
+}
+
+/// Hands on each member of an object with its name, and each element of an array with its index.
+struct Children<F>(F);
+
+impl<'a, F: FnMut(&str, &'a RawValue)> Visitor<'a> for Children<F> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object or an array")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(mut self, mut members: A) -> Result<(), A::Error> {
+        while let Some((name, value)) = members.next_entry::<String, _>()? {
+            (self.0)(&name, value);
+        }
+        Ok(())
+    }
+
+    fn visit_seq<A: SeqAccess<'a>>(mut self, mut elements: A) -> Result<(), A::Error> {
+        for index in 0_usize.. {
+            let Some(value) = elements.next_element()? else {
+                break;
+            };
+            (self.0)(&index.to_string(), value);
+        }
+        Ok(())
+    }
+}
+
+/// `and` binds more tightly than `or`.
+struct Parser<'a> {
+    rest: &'a str,
+    ignores_case: bool,
+}
+
+impl Parser<'_> {
+    fn any(&mut self, depth: usize) -> Option<Filter> {
+        let mut filters = vec![self.all(depth)?];
+        while self.takes("or") {
+            filters.push(self.all(depth)?);
+        }
+        Some(Filter::Any(filters))
+    }
+
+    fn all(&mut self, depth: usize) -> Option<Filter> {
+        let mut filters = vec![self.one(depth)?];
+        while self.takes("and") {
+            filters.push(self.one(depth)?);
+        }
+        Some(Filter::All(filters))
+    }
+
+    fn one(&mut self, depth: usize) -> Option<Filter> {
+        if depth < MAX_DEPTH && self.takes("(") {
+            return self.any(depth + 1).filter(|_| self.takes(")"));
+        }
+        // JSONPath's `$.items[0].sku` is `items.0.sku`.
+        let path = self.word()?.0.replace('[', ".").replace(']', "");
+        let path = path
+            .strip_prefix("$.")
+            .unwrap_or(&path)
+            .trim_start_matches('.');
+        let (_, test) = OPERATORS.into_iter().find(|(name, _)| self.takes(name))?;
+        let (operand, is_quoted) = self.word()?;
+        Some(Filter::One(Condition {
+            path: folded(path, self.ignores_case),
+            test,
+            is_number: !is_quoted && compare_numbers(&operand, "0").is_some(),
+            operand: folded(&operand, self.ignores_case),
+            ignores_case: self.ignores_case,
+        }))
+    }
+
+    /// Goes past `token` if that comes next. A word must end there.
+    fn takes(&mut self, token: &str) -> bool {
+        let next = self.rest.trim_start().split_at_checked(token.len());
+        let next = next.filter(|(next, rest)| {
+            next.eq_ignore_ascii_case(token)
+                && !(token.starts_with(char::is_alphabetic)
+                    && rest.starts_with(char::is_alphanumeric))
+        });
+        next.inspect(|(_, rest)| self.rest = rest).is_some()
+    }
+
+    /// A word, or a text in quotes; and whether it was in quotes.
+    fn word(&mut self) -> Option<(String, bool)> {
+        let text = self.rest.trim_start();
+        let (word, length) = if text.starts_with('"') {
+            let mut strings = serde_json::Deserializer::from_str(text).into_iter();
+            (strings.next()?.ok()?, strings.byte_offset())
+        } else if let Some(quoted) = text.strip_prefix('\'') {
+            let (word, _) = quoted.split_once('\'')?;
+            (word.to_owned(), word.len() + 2)
+        } else {
+            let mut words =
+                text.split(|letter: char| letter.is_whitespace() || "()=!<>".contains(letter));
+            let word = words.next().filter(|word| !word.is_empty())?;
+            (word.to_owned(), word.len())
+        };
+        self.rest = &text[length..];
+        Some((word, text.starts_with(['"', '\''])))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ORDER: &str = r#" {"status": "FAILED", "total": 120.5, "id": 9007199254740993, "price": "7", "note": null,
+        "customer": {"name": "Zo\u00eb O'Neil", "vip": true}, "http.status": 500, "at": "2026-03-01T10:00:00Z",
+        "items": [{"sku": "tea"}, {"sku": "rice"}], "tags": ["a", "b"]}"#;
+
+    fn marked(filter: &str, ignores_case: bool) -> String {
+        let parsed =
+            Filter::parse(filter, ignores_case).unwrap_or_else(|| panic!("{filter} is no filter"));
+        Vec::from_iter(parsed.find(ORDER).into_iter().map(|mark| &ORDER[mark])).join(" ")
+    }
+
+    #[test]
+    fn a_filter_marks_the_values_that_make_it_hold() {
+        for (filter, values) in [
+            ("status = FAILED and total > 100", r#""FAILED" 120.5"#),
+            ("status = FAILED and total > 1000", ""),
+            ("STATUS==failed AND total<=120.50", r#""FAILED" 120.5"#),
+            ("total < 0 and status = x or customer.vip = true", "true"),
+            ("total < 0 and (status = x or customer.vip = true)", ""),
+            ("id = 9007199254740992", ""),
+            ("id > 9007199254740992", "9007199254740993"),
+            ("price < 10", r#""7""#),
+            ("price < '10'", ""),
+            ("status > 0", ""),
+            ("status != 0", r#""FAILED""#),
+            ("absent != 1", ""),
+            ("note = null", "null"),
+            (r#"customer.name = "zoë o'neil""#, r#""Zo\u00eb O'Neil""#),
+            ("customer.name contains ZOË", r#""Zo\u00eb O'Neil""#),
+            ("name contains Zoë", ""),
+            ("http.status >= 500", "500"),
+            ("at > 2026-02-28T23:00", r#""2026-03-01T10:00:00Z""#),
+            ("items.sku = rice", r#""rice""#),
+            ("$.items[0].sku = rice", ""),
+            ("items[1].sku = rice", r#""rice""#),
+            ("tags = b", r#""b""#),
+        ] {
+            assert_eq!(marked(filter, true), values, "{filter}");
+        }
+        assert_eq!(marked("status = failed or Total > 1", false), "");
+        assert_eq!(marked("status = FAILED", false), r#""FAILED""#);
+    }
+
+    #[test]
+    fn other_texts_are_no_filters() {
+        for text in [
+            "",
+            "failed",
+            "a b",
+            "a =",
+            "= 1",
+            "a = 1 and",
+            "a = 1 b",
+            "(a = 1",
+            "a = \"1",
+            "a containsb",
+            "a = 1 order = 2",
+            &"(".repeat(1024),
+        ] {
+            assert!(Filter::parse(text, true).is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn json_that_is_nested_without_end_is_left_alone() {
+        let filter = Filter::parse("a = 1", true).unwrap();
+        let nested = |depth| format!(r#"{}{{"a":1}}{}"#, "[".repeat(depth), "]".repeat(depth));
+        assert_eq!(
+            [20, 100_000].map(|depth| filter.find(&nested(depth)).len()),
+            [1, 0]
+        );
+    }
+}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestRecordsSurviveALostResponseAndTheDeathOfTheLeader(t *testing.T) {
-	cluster := Start(t, "--brokers", "3", "--topic", "orders:1:3")
+	cluster := Start(t, "--strict", "--brokers", "3", "--topic", "orders:1:3")
 	call(t, cluster, "move_leader", `{"topic": "orders", "partition": 0, "broker": 2}`)
 	ctx, client := connect(t, cluster, kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("billing"))
 	produce := func(value string) {
@@ -49,7 +49,7 @@ func TestRecordsSurviveALostResponseAndTheDeathOfTheLeader(t *testing.T) {
 }
 
 func TestAnErrorReachesTheProducer(t *testing.T) {
-	cluster := Start(t, "--topic", "orders")
+	cluster := Start(t, "--strict", "--topic", "orders")
 	ctx, client := connect(t, cluster)
 
 	call(t, cluster, "fail_requests", `{"api": "Produce", "error": "TOPIC_AUTHORIZATION_FAILED"}`)

@@ -5,7 +5,7 @@ import { startCluster } from "./test-cluster.mjs";
 
 /** Starts a cluster with a connected producer and consumer. All end with the test, the clients first. */
 async function connect(t, ...args) {
-  const cluster = await startCluster(...args);
+  const cluster = await startCluster("--strict", ...args);
   const brokers = cluster.bootstrapServers.split(",");
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50, retries: 10 } });
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
@@ -60,4 +60,10 @@ test("a refused call has the message of the server", async (t) => {
 
 test("a failed start has its cause", async () => {
   await assert.rejects(startCluster("--topic", "orders:many"), /orders:many/);
+});
+
+test("a fault that met no request fails a strict cluster's end", async () => {
+  const cluster = await startCluster("--strict");
+  await cluster.call("disconnect_requests", { api: "Produce", topic: "ordres" });
+  await assert.rejects(cluster.stop(), /no request met .*ordres/);
 });

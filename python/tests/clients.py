@@ -136,5 +136,5 @@ class Clients:
             values.append(message.value().decode())
 
     def _config(self, settings: dict[str, Any]) -> dict[str, Any]:
-        settings = {"bootstrap_servers": self._cluster.bootstrap_servers, **QUICK, **settings}
+        settings = {**self._cluster.client_settings, **QUICK, **settings}
         return {key.replace("_", "."): value for key, value in settings.items()}

@@ -77,10 +77,12 @@ def test_each_method_sends_all_its_arguments_to_its_operation(cluster, openapi, 
         with pytest.raises(SentError) as raised:
             method(**arguments)
         verb, call, body = raised.value.args
+        if "headers" in arguments:
+            arguments["headers"] = [["headers", "headers"]]
         assert ([verb.lower()], f"/{call}", body or {}) == (list(item), path, arguments)
 
 
-@pytest.mark.parametrize("name", ["Broker", "PartitionState", "RequestFault", "Request"])
+@pytest.mark.parametrize("name", ["Broker", "PartitionState", "RequestFault", "Request", "Record"])
 def test_the_results_have_the_fields_of_the_schemas(openapi, name):
     fields = [field.name for field in dataclasses.fields(getattr(highwater, name))]
     assert fields == list(openapi["components"]["schemas"][name]["properties"])
@@ -107,6 +109,12 @@ def test_a_wrong_call_gets_400_with_its_field(cluster):
         ("fail_requests", {**produce, "partition": 0}, "partition"),
         ("delay_requests", {"api": "Fetch", "ms": 3_600_001}, "ms"),
         ("disconnect_requests", {"api": "Fetch", "when": "during"}, "when"),
+        ("produce", {"topic": "absent"}, "topic"),
+        ("produce", {"topic": "t", "partition": 1}, "partition"),
+        ("produce", {"topic": "t", "value": {"a": 1}}, "value"),
+        ("records", {"topic": "absent"}, "topic"),
+        ("wait_for_committed", {"group": "g", "topic": "absent"}, "topic"),
+        ("wait_for_committed", {"group": "g", "partition": 0}, "partition"),
         ("roll", {"topic": "absent"}, "topic"),
         ("compact", {"topic": "t"}, "topic"),
         ("apply_retention", {"topic": "compacted"}, "topic"),

@@ -1,4 +1,4 @@
-"""The examples of docs/test-cluster.md and of the package's README are run as they stand."""
+"""The examples of docs/test-cluster.md and of both READMEs are run as they stand."""
 
 import inspect
 import json
@@ -13,6 +13,7 @@ from clients import PATIENCE_S
 from highwater import Cluster, find_binary
 
 PAGE = Path(__file__).parents[2] / "docs/test-cluster.md"
+FRONT_PAGE = Path(__file__).parents[2] / "README.md"
 README = Path(__file__).parents[1] / "README.md"
 
 
@@ -20,7 +21,7 @@ def blocks(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.parametrize(("page", "tests"), [(PAGE, 5), (README, 1)], ids=["page", "readme"])
+@pytest.mark.parametrize(("page", "tests"), [(PAGE, 6), (README, 1), (FRONT_PAGE, 1)], ids=["page", "readme", "front"])
 def test_the_python_examples_pass(pytester, page, tests):
     pytester.makepyfile("\n\n".join(blocks(page, "python")))
     pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)

@@ -7,16 +7,19 @@ with highwater.Cluster(brokers=3, topics=["orders:3"]) as cluster:
 
 from ._binary import find_binary
 from ._cluster import Cluster
-from ._errors import CallError, HighwaterError, StartError
-from ._types import Broker, PartitionState, Peer, Request, RequestFault, Settings, State, When
+from ._errors import CallError, HighwaterError, HighwaterWarning, StartError
+from ._types import Broker, PartitionState, Peer, Position, Record, Request, RequestFault, Settings, State, When
 
 __all__ = [
     "Broker",
     "CallError",
     "Cluster",
     "HighwaterError",
+    "HighwaterWarning",
     "PartitionState",
     "Peer",
+    "Position",
+    "Record",
     "Request",
     "RequestFault",
     "Settings",

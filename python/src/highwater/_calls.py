@@ -4,9 +4,24 @@ from __future__ import annotations
 
 import dataclasses
 from abc import ABC, abstractmethod
+from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
 
-from ._types import Broker, PartitionState, Peer, Request, RequestFault, Settings, State, When, as_text
+from ._types import (
+    Broker,
+    PartitionState,
+    Peer,
+    Position,
+    Record,
+    Request,
+    RequestFault,
+    Settings,
+    State,
+    When,
+    as_payload,
+    as_text,
+    from_payload,
+)
 
 _Result = TypeVar("_Result", Broker, PartitionState, Request, RequestFault)
 
@@ -126,6 +141,7 @@ class Calls(ABC):
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
+        optional: bool = False,
     ) -> None:
         """Answers the next `count` matching requests of clients with an error.
 
@@ -140,6 +156,7 @@ class Calls(ABC):
             client_id: Only requests with this client id.
             broker: Only requests to this broker.
             count: How many requests are affected.
+            optional: It is no mistake if no request meets the fault.
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
         self._post(
@@ -148,6 +165,7 @@ class Calls(ABC):
             group=group,
             transactional_id=transactional_id,
             count=count,
+            optional=optional,
             error=error,
             when=when,
         )
@@ -165,6 +183,7 @@ class Calls(ABC):
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
+        optional: bool = False,
     ) -> None:
         """Delays the next `count` matching requests by `ms`, and with them the later requests of their connections.
 
@@ -172,7 +191,14 @@ class Calls(ABC):
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
         self._post(
-            "delay_requests", **match, group=group, transactional_id=transactional_id, count=count, ms=ms, when=when
+            "delay_requests",
+            **match,
+            group=group,
+            transactional_id=transactional_id,
+            count=count,
+            optional=optional,
+            ms=ms,
+            when=when,
         )
 
     def disconnect_requests(
@@ -187,6 +213,7 @@ class Calls(ABC):
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
+        optional: bool = False,
     ) -> None:
         """Closes the connection of the next `count` matching requests, without a response.
 
@@ -194,7 +221,13 @@ class Calls(ABC):
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
         self._post(
-            "disconnect_requests", **match, group=group, transactional_id=transactional_id, count=count, when=when
+            "disconnect_requests",
+            **match,
+            group=group,
+            transactional_id=transactional_id,
+            count=count,
+            optional=optional,
+            when=when,
         )
 
     def wait_for_request_faults(self) -> None:
@@ -204,6 +237,66 @@ class Calls(ABC):
     def clear_request_faults(self) -> None:
         """Withdraws the request faults that are left, and lets the requests go on that are being delayed."""
         self._post("clear_request_faults")
+
+    def check_request_faults(self) -> None:
+        """Reports the request faults that have met no request and are not optional, also withdrawn ones, each once.
+
+        Strict mode raises CallError, and otherwise it is a warning. The end of a test, `reset` and `close` do this too.
+        """
+        self._post("check_request_faults")
+
+    # Records. These calls meet no fault of requests or links, and need no right.
+
+    def produce(
+        self,
+        topic: str,
+        value: str | bytes | None = None,
+        *,
+        key: str | bytes | None = None,
+        headers: Mapping[str, str | bytes | None] | Iterable[tuple[str, str | bytes | None]] | None = None,
+        partition: int | None = None,
+        timestamp: int | None = None,
+    ) -> Position:
+        """Writes one record with acks=all. A text is written as UTF-8, and `timestamp` is in milliseconds since 1970.
+
+        Without a partition, the record goes to that of its key as with Java's producer, or without a key to 0.
+        """
+        pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
+        answer = self._post(
+            "produce",
+            topic=topic,
+            value=as_payload(value),
+            key=as_payload(key),
+            headers=[[name, as_payload(data)] for name, data in pairs],
+            partition=partition,
+            timestamp=timestamp,
+        )
+        return Position(answer["partition"], answer["offset"])
+
+    def records(self, topic: str, *, partition: int | None = None, uncommitted: bool = False) -> list[Record]:
+        """What a consumer would read now, by partition and offset.
+
+        With `uncommitted`, also the records of open and aborted transactions.
+        """
+        answer = self._post("records", topic=topic, partition=partition, uncommitted=uncommitted)
+        return [
+            Record(
+                partition=record["partition"],
+                offset=record["offset"],
+                timestamp=record["timestamp"],
+                key=from_payload(record["key"]),
+                value=from_payload(record["value"]),
+                headers=[(name, from_payload(data)) for name, data in record["headers"]],
+            )
+            for record in answer["records"]
+        ]
+
+    def wait_for_committed(self, group: str, *, topic: str | None = None, partition: int | None = None) -> None:
+        """Returns when a group has committed every record that the topic has now.
+
+        Without a topic, that is each one in which the group has an offset or a partition, once there is one.
+        """
+        self._post("wait_for_committed", group=group, topic=topic, partition=partition)
 
     # Upkeep
 
@@ -249,6 +342,6 @@ class Calls(ABC):
     def reset(self) -> None:
         """Makes the cluster what it was at its start, on the same ports: no records, groups, faults or later topics.
 
-        Topic ids and epochs begin anew, so clients are best made anew too.
+        Topic ids and epochs begin anew, so clients are best made anew too. It ends as `check_request_faults` does.
         """
         self._post("reset")

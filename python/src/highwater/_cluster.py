@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import http.client
 import json
+import sys
+import traceback
+import warnings
 import weakref
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import closing
 from pathlib import Path
 from typing import Any, TypeVar
@@ -13,7 +16,7 @@ from urllib.parse import urlsplit
 
 from ._binary import find_binary
 from ._calls import Calls
-from ._errors import CallError, HighwaterError
+from ._errors import CallError, HighwaterError, HighwaterWarning
 from ._process import Process
 from ._types import Settings, as_text
 
@@ -21,6 +24,24 @@ from ._types import Settings, as_text
 _CALL_TIMEOUT_S = 90.0
 
 _Self = TypeVar("_Self", bound="Cluster")
+
+
+def _warn(text: str) -> None:
+    """Warns at the line of the test, which is the first one outside this package."""
+    folders = (Path(frame.f_code.co_filename).parent for frame, _ in traceback.walk_stack(sys._getframe()))
+    level = next((at for at, folder in enumerate(folders, 1) if folder != Path(__file__).parent), 1)
+    warnings.warn(text, HighwaterWarning, stacklevel=level)
+
+
+def _topic_specs(topics: Iterable[str] | Mapping[str, int | str | None]) -> list[str]:
+    if isinstance(topics, str):
+        raise TypeError(f"topics takes a list, such as [{topics!r}]")
+    if not isinstance(topics, Mapping):
+        return list(topics)
+    for name, shape in topics.items():
+        if shape is not None and (isinstance(shape, bool) or not isinstance(shape, (int, str))):
+            raise TypeError(f"topics[{name!r}] takes a number of partitions, or a text such as '3:1:compact'")
+    return [name if shape is None else f"{name}:{shape}" for name, shape in topics.items()]
 
 
 class Cluster(Calls):
@@ -31,12 +52,22 @@ class Cluster(Calls):
 
     Args:
         brokers: How many, from 1 to 5. Their ids count from 1.
-        topics: Topics to create, as `name[:partitions[:replicas]][:cleanup.policy][:key=value]...`.
+        topics: Topics to create, as `name[:partitions[:replicas]][:cleanup.policy][:key=value]...`. A mapping
+            has the names as keys, and as values the partitions or all that follows the name.
         settings: Broker settings, such as `{"auto.create.topics.enable": False}`.
         log_filter: What `log` gets, such as `warn` or `debug`.
+        strict: An unused request fault, a misspelt setting and an error code that Kafka lacks raise, where they would
+            be a HighwaterWarning. HIGHWATER_STRICT=true does the same for every cluster.
+        tls: The brokers serve TLS, with certificates of their own.
+        sasl: Only these users are let in, with these passwords. With an authorizer, the first is a super user.
+        console: Each broker serves the web console.
 
     Attributes:
         bootstrap_servers: The value of `bootstrap.servers` for clients.
+        client_settings: All that a client of librdkafka needs to connect, as the first user if there are any.
+        java_client_settings: The same for Java's clients and Kafka's tools.
+        admin_settings: As `client_settings`, for a client that is a super user and meets no request fault.
+        console_urls: The console of each broker, with `console`.
         control_url: The address of the control API.
         cluster_id: The id that clients are told.
         data_dir: The temporary folder.
@@ -50,14 +81,18 @@ class Cluster(Calls):
         self,
         brokers: int = 1,
         *,
-        topics: Iterable[str] = (),
+        topics: Iterable[str] | Mapping[str, int | str | None] = (),
         settings: Settings | None = None,
         log_filter: str = "info",
+        strict: bool = False,
+        tls: bool = False,
+        sasl: Mapping[str, str] | None = None,
+        console: bool = False,
     ) -> None:
-        if isinstance(topics, str):
-            raise TypeError(f"topics takes a list, such as [{topics!r}]")
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
-        arguments += [f"--topic={topic}" for topic in topics]
+        arguments += [flag for flag, is_on in (("--strict", strict), ("--tls", tls), ("--console", console)) if is_on]
+        arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
+        arguments += [f"--topic={topic}" for topic in _topic_specs(topics)]
         arguments += [f"--override={key}={value}" for key, value in as_text(settings or {}).items()]
         self._process = Process(find_binary(), arguments)
         self._stop = weakref.finalize(self, self._process.stop)
@@ -67,12 +102,25 @@ class Cluster(Calls):
         self.cluster_id: str = ready.cluster_id
         self.data_dir: Path = Path(ready.data_dir)
         self.pid: int = self._process.pid
+        security, servers = ready.others.get("client_settings", {}), {"bootstrap.servers": ready.bootstrap_servers}
+        self.client_settings: dict[str, str] = {**servers, **security.get("librdkafka", {})}
+        self.java_client_settings: dict[str, str] = {**servers, **security.get("java", {})}
+        admin_servers = ready.others.get("admin_servers", ready.bootstrap_servers)
+        self.admin_settings: dict[str, str] = {**self.client_settings, "bootstrap.servers": admin_servers}
+        self.console_urls: list[str] = ready.others.get("console_urls", [])
+        self._has_faults = False
+        if "warning" in ready.others:
+            try:
+                _warn(ready.others["warning"])
+            except HighwaterWarning:
+                self._stop()
+                raise
 
     def __enter__(self: _Self) -> _Self:
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self.close()
+        self._close(has_failed=any(part is not None for part in exception))
 
     def __repr__(self) -> str:
         return f"<highwater.Cluster {self.bootstrap_servers}>"
@@ -81,9 +129,28 @@ class Cluster(Calls):
         """Ends the cluster and removes its folder. Does nothing the second time, or in a forked child.
 
         Raises:
+            CallError: In strict mode, a request fault has met no request.
             HighwaterError: The cluster had crashed, or had to be killed.
         """
-        self._stop()
+        self._close(has_failed=False)
+
+    def _close(self, has_failed: bool) -> None:
+        try:
+            self._end_test(has_failed)
+        finally:
+            self._stop()
+
+    def _end_test(self, has_failed: bool) -> None:
+        """Reports the unused faults. If the test has failed or was skipped, they must not take the place of that."""
+        if not (self._has_faults and self._stop.alive and self._process.is_ours_to_end()):
+            return
+        self._has_faults = False
+        try:
+            self.check_request_faults()
+        except CallError as error:
+            if not has_failed:
+                raise
+            _warn(error.message)
 
     def log(self) -> str:
         """What the brokers and the controller have logged so far. It can still be read after `close`."""
@@ -92,6 +159,7 @@ class Cluster(Calls):
     def _request(self, method: str, call: str, body: dict[str, object] | None) -> Any:
         if not self._stop.alive:
             raise HighwaterError(f"{call}: the cluster is closed")
+        self._has_faults |= call in ("fail_requests", "delay_requests", "disconnect_requests")
         url = urlsplit(self.control_url)
         content = None if body is None else json.dumps(body).encode()
         try:
@@ -104,4 +172,6 @@ class Cluster(Calls):
             raise HighwaterError(self._process.explain(f"{call}: no answer from the cluster: {error}")) from error
         if status != http.client.OK:
             raise CallError(call, status, answer["error"], answer["field"])
+        if "warning" in answer:
+            _warn(answer["warning"])
         return answer

@@ -1,10 +1,14 @@
-"""The exceptions of the package."""
+"""The exceptions and the warning of the package."""
 
 from __future__ import annotations
 
 
 class HighwaterError(Exception):
     """The base of the package's exceptions. Raised itself when a cluster is closed, has crashed or does not answer."""
+
+
+class HighwaterWarning(UserWarning):
+    """A mistake of a test that strict mode would have refused, such as a fault that no request met."""
 
 
 class StartError(HighwaterError):

@@ -11,6 +11,7 @@ import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from ._errors import HighwaterError, StartError
 
@@ -29,6 +30,8 @@ class Ready:
     control_url: str
     cluster_id: str
     data_dir: str
+    # The fields that the line need not have.
+    others: dict[str, Any]
 
 
 class Process:
@@ -63,6 +66,10 @@ class Process:
     def pid(self) -> int:
         return self._child.pid
 
+    def is_ours_to_end(self) -> bool:
+        """Whether it runs, and this is not a fork of the process that started it."""
+        return os.getpid() == self._owner_pid and self._child.poll() is None
+
     def log(self) -> str:
         """All that the process has written to its standard error."""
         if self._log_file.closed:
@@ -89,7 +96,9 @@ class Process:
         line = self._read_line()
         try:
             fields = json.loads(line)
-            return Ready(fields["bootstrap_servers"], fields["control_url"], fields["cluster_id"], fields["data_dir"])
+            return Ready(
+                fields["bootstrap_servers"], fields["control_url"], fields["cluster_id"], fields["data_dir"], fields
+            )
         except (ValueError, KeyError, TypeError) as error:
             raise StartError(self.explain(f"the cluster printed {line!r} in place of its addresses")) from error
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal, Union
+from typing import Literal, NamedTuple, Union
 
 Peer = Union[Literal["clients", "brokers", "controller"], int]
 """The other end of a link: all clients, all other brokers, the controller, or the broker with this id."""
@@ -19,6 +20,36 @@ Settings = Mapping[str, Union[str, int, float, bool]]
 def as_text(settings: Settings) -> dict[str, str]:
     """Writes the values as a properties file would have them."""
     return {key: str(value).lower() if isinstance(value, bool) else str(value) for key, value in settings.items()}
+
+
+def as_payload(data: str | bytes | None) -> object:
+    """Writes a key, a value or a header for the control API."""
+    return {"base64": base64.b64encode(data).decode()} if isinstance(data, (bytes, bytearray)) else data
+
+
+def from_payload(payload: str | dict[str, str] | None) -> bytes | None:
+    if isinstance(payload, dict):
+        return base64.b64decode(payload["base64"])
+    return None if payload is None else payload.encode()
+
+
+class Position(NamedTuple):
+    """Where a record was written."""
+
+    partition: int
+    offset: int
+
+
+@dataclass(frozen=True)
+class Record:
+    """A record. Its `timestamp` is in milliseconds since 1970, and a `value` of None is a tombstone."""
+
+    partition: int
+    offset: int
+    timestamp: int
+    key: bytes | None
+    value: bytes | None
+    headers: list[tuple[str, bytes | None]]
 
 
 @dataclass(frozen=True)

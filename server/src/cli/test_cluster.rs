@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use highwater_config::{Origin, Sources};
+use highwater_config::{BrokerConfig, Origin, Sources};
 use highwater_test_cluster::Cluster;
 use highwater_test_cluster::api::{ControlApi, PREFIX};
 use highwater_test_cluster::folder::{self, TemporaryFolder};
-use highwater_test_cluster::plan::{MAX_BROKERS, Plan, Settings};
+use highwater_test_cluster::plan::{MAX_BROKERS, Options, Plan, Settings};
 use highwater_web::WebServer;
 use rustix::process::{Pid, getppid};
 use serde_json::json;
 use tokio::net::TcpListener;
 
+use super::secure::{Secured, SecurityArguments};
 use super::shortcuts::{Topics, topic_variables};
 use super::signals::StopSignals;
 use super::{LogFormat, logging, print};
@@ -41,6 +42,22 @@ pub(super) struct TestClusterArguments {
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 
+    /// Refuse misspelt settings and error codes, and exit with 1 if a request fault met no request [env: HIGHWATER_STRICT=true]
+    #[arg(long)]
+    strict: bool,
+
+    /// Serve TLS, with certificates that are made in the cluster's folder
+    #[arg(long)]
+    tls: bool,
+
+    /// Let in only this user, by PLAIN or SCRAM; may be repeated. With an authorizer, the first is a super user
+    #[arg(long, value_name = "USER:PASSWORD")]
+    sasl: Vec<String>,
+
+    /// Give each broker a console, on free ports or from this one on
+    #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(..=65_400))]
+    console: Option<Option<u16>>,
+
     /// What is logged on stderr, as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: warn]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
@@ -55,6 +72,25 @@ impl TestClusterArguments {
         let mut sources = Sources::read(Origin::Process, None, topic_variables(), &self.overrides)?;
         self.topics.apply(&mut sources);
         Ok(sources.written())
+    }
+
+    /// Adds the settings and the files that `--tls` and `--sasl` stand for. Their variables are meant for other commands.
+    fn secure(&self, plan: &mut Plan) -> anyhow::Result<Option<Secured>> {
+        let flags = SecurityArguments {
+            tls: self.tls,
+            sasl: self.sasl.clone(),
+        };
+        let Some(mut wanted) = flags.wanted([])? else {
+            return Ok(None);
+        };
+        // ACLs must bind the other users, or a test of them would pass whatever they say.
+        wanted.super_users = 1;
+        let (mut secured, given) = (Secured::new(wanted, &plan.data_dir)?, plan.sample_config()?);
+        let added = secured.add_node(given.entries(), &BrokerConfig::from_static(&given)?)?;
+        plan.settings
+            .extend(added.into_iter().filter(|(key, _)| key != "listeners"));
+        secured.write_files()?;
+        Ok(Some(secured))
     }
 }
 
@@ -95,28 +131,31 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     let temporary = std::env::temp_dir();
     let folder = TemporaryFolder::make(&temporary)
         .with_context(|| format!("cannot make a folder in {}", temporary.display()))?;
-    let data_dir = folder.path().to_owned();
-    let cluster = Arc::new(Cluster::new(Plan {
+    let mut plan = Plan {
         brokers: arguments.brokers,
-        data_dir,
+        data_dir: folder.path().to_owned(),
         first_port: None,
         settings,
-    })?);
+    };
+    let secured = arguments.secure(&mut plan)?;
+    let mut options = Options::new(arguments.strict)?;
+    options.first_console_port = arguments.console.map(Option::unwrap_or_default);
+    let cluster = Arc::new(Cluster::with_options(plan, options)?);
     let served = tokio::select! {
-        failed = serve(&cluster) => failed,
+        failed = serve(&cluster, secured.as_ref()) => failed,
         _ = signals.next() => Ok(()),
         () = end_of(parent) => Ok(()),
     };
     cluster.close().await;
-    served.and(
-        folder
-            .remove()
-            .context("cannot remove the cluster's folder"),
-    )
+    let removed = folder
+        .remove()
+        .context("cannot remove the cluster's folder");
+    served.and(removed)?;
+    Ok(cluster.check_request_faults().map(drop)?)
 }
 
 /// Ends only by an error.
-async fn serve(cluster: &Arc<Cluster>) -> anyhow::Result<()> {
+async fn serve(cluster: &Arc<Cluster>, secured: Option<&Secured>) -> anyhow::Result<()> {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
     let address = socket.local_addr()?;
     cluster.start().await?;
@@ -125,12 +164,22 @@ async fn serve(cluster: &Arc<Cluster>) -> anyhow::Result<()> {
         port: address.port(),
     };
     let _web = WebServer::on_socket(socket, Arc::new(api))?;
-    let ready = json!({
+    let mut ready = json!({
         "bootstrap_servers": cluster.bootstrap_servers(),
         "control_url": format!("http://{address}{PREFIX}"),
         "cluster_id": cluster.cluster_id,
         "data_dir": cluster.plan.data_dir,
+        "admin_servers": cluster.admin_servers(),
     });
+    if let Some(secured) = secured {
+        ready["client_settings"] = secured.client_json();
+    }
+    if let urls @ [_, ..] = &cluster.console_urls()[..] {
+        ready["console_urls"] = urls.into();
+    }
+    if let Some(warning) = &cluster.warning {
+        ready["warning"] = json!(warning);
+    }
     print(&format!("{ready}\n"));
     tokio::task::spawn_blocking(|| folder::sweep(&std::env::temp_dir()));
     anyhow::bail!(cluster.until_failed().await)

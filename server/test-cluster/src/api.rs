@@ -15,7 +15,7 @@ use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use crate::calls::Upkeep;
+use crate::calls::{NewRecord, Upkeep};
 use crate::error::{CallError, Result};
 use crate::requests::Fault;
 use crate::{Cluster, Coordinated, Peer, Requests, When};
@@ -24,7 +24,10 @@ use crate::{Cluster, Coordinated, Peer, Requests, When};
 pub const PREFIX: &str = "/api";
 const DESCRIPTION: &str = include_str!("../openapi.json");
 const JSON: &str = "application/json";
-const MAX_BODY_BYTES: usize = 128 * 1024;
+/// Enough for a record of 10 MiB in Base64.
+const MAX_BODY_BYTES: usize = 16 << 20;
+/// Of a call's arguments.
+const MAX_LOGGED_CHARS: usize = 1000;
 
 /// Serves the control API of a cluster.
 #[derive(Clone)]
@@ -120,13 +123,13 @@ impl ControlApi {
                 CallError::invalid("body", format!("a JSON object is expected: {error}"))
             })?,
         };
-        tracing::info!(arguments = %json!(fields), "{name}");
+        tracing::info!(arguments = %format_args!("{:.MAX_LOGGED_CHARS$}", json!(fields).to_string()), "{name}");
         // A task of its own, so that a caller who hangs up leaves no call half done.
         let called = tokio::spawn(async move {
             let (cluster, fields) = (&self.cluster, Fields(fields));
             if name == "reset" {
                 fields.end()?;
-                return cluster.reset().await.map(|()| json!({}));
+                return cluster.reset().await.map(done);
             }
             cluster.between_resets(call(cluster, &name, fields)).await
         });
@@ -141,6 +144,11 @@ pub fn refusal(status: StatusCode, error: &str, field: Option<&str>) -> Response
         JSON,
         json!({ "error": error, "field": field }).to_string() + "\n",
     )
+}
+
+/// The answer to a call that has no result.
+fn done(warning: Option<String>) -> Value {
+    warning.map_or(json!({}), |warning| json!({ "warning": warning }))
 }
 
 /// The arguments of a call that are not taken yet.
@@ -191,6 +199,7 @@ impl Fields {
             client_id: self.take("client_id")?,
             broker: self.take("broker")?,
             count: self.take::<Option<_>>("count")?.unwrap_or(1),
+            is_optional: self.take::<Option<_>>("optional")?.unwrap_or(false),
         };
         let fault = match name {
             "fail_requests" => match self.take("error")? {
@@ -274,7 +283,41 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
         }
         "fail_requests" | "delay_requests" | "disconnect_requests" => {
             let (requests, fault) = fields.request_fault(name)?;
-            cluster.add_request_fault(requests, fault)?;
+            return cluster.add_request_fault(requests, fault).map(done);
+        }
+        "check_request_faults" => {
+            return fields
+                .end()
+                .and_then(|()| cluster.check_request_faults())
+                .map(done);
+        }
+        "produce" => {
+            let record = NewRecord {
+                partition: fields.take("partition")?,
+                timestamp: fields.take("timestamp")?,
+                key: fields.take("key")?,
+                value: fields.take("value")?,
+                headers: fields.take::<Option<_>>("headers")?.unwrap_or_default(),
+            };
+            let (partition, offset) = cluster
+                .produce(&fields.last::<String>("topic")?, record)
+                .await?;
+            return Ok(json!({ "partition": partition, "offset": offset }));
+        }
+        "records" => {
+            let (topic, partition): (String, _) =
+                (fields.take("topic")?, fields.take("partition")?);
+            let is_uncommitted = fields.last::<Option<_>>("uncommitted")?.unwrap_or(false);
+            return Ok(
+                json!({ "records": cluster.records(&topic, partition, is_uncommitted).await? }),
+            );
+        }
+        "wait_for_committed" => {
+            let (group, topic): (String, Option<String>) =
+                (fields.take("group")?, fields.take("topic")?);
+            cluster
+                .wait_for_committed(&group, topic.as_deref(), fields.last("partition")?)
+                .await?;
         }
         "wait_for_request_faults" => {
             fields

@@ -1,7 +1,7 @@
 //! The nodes of a cluster, its start and its end, and waiting until it has settled.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -22,9 +22,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::error::{CallError, Result};
 use crate::machine::Machine;
-use crate::network::{Links, Network};
+use crate::network::{BROWSERS, CLIENTS, Links, Network};
 use crate::node::{Node, Serving};
-use crate::plan::{CONTROLLER, MAX_BROKERS, Plan, Settings, node_name};
+use crate::plan::{CONTROLLER, MAX_BROKERS, Options, Plan, Settings, node_name};
 use crate::port::Port;
 use crate::requests::Faults;
 use crate::state::{BrokerInfo, BrokerState, ClusterState, PartitionInfo};
@@ -42,16 +42,22 @@ pub struct Cluster {
     pub network: Network,
     /// It stays through a reset.
     pub cluster_id: String,
+    /// What is wrong with the settings, if the cluster has started all the same.
+    pub warning: Option<String>,
+    pub(crate) options: Options,
     pub(crate) faults: Arc<Faults>,
-    /// In the order of [`Plan::first_port`].
+    /// In the order of [`Plan::first_port`], and then those of any consoles.
     ports: Vec<Arc<Port>>,
     topics: Vec<InitialTopic>,
     nodes: Mutex<Nodes>,
+    observer: OnceLock<Arc<Observer>>,
     /// Calls share it, and a reset has it alone.
     resetting: RwLock<()>,
     /// Tells the calls in progress that a reset waits for them.
     resets: watch::Sender<()>,
 }
+
+type Observer = dyn Fn(&ClusterImage, &ClusterImage) + Send + Sync;
 
 #[derive(Default)]
 struct Nodes {
@@ -67,7 +73,15 @@ impl Cluster {
     ///
     /// # Errors
     /// When a port is in use, or a setting is invalid.
-    pub fn new(mut plan: Plan) -> anyhow::Result<Self> {
+    pub fn new(plan: Plan) -> anyhow::Result<Self> {
+        Self::with_options(plan, Options::default())
+    }
+
+    /// As [`new`](Self::new).
+    ///
+    /// # Errors
+    /// Also when a strict cluster is given a setting that does not exist.
+    pub fn with_options(mut plan: Plan, options: Options) -> anyhow::Result<Self> {
         ensure!(
             (1..=MAX_BROKERS).contains(&plan.brokers),
             "a test cluster has 1 to {MAX_BROKERS} brokers"
@@ -75,32 +89,50 @@ impl Cluster {
         if let Err(error) = highwater_host::system::raise_open_file_limit() {
             tracing::warn!(%error, "the limit of open files stays as it is");
         }
-        let owners = (1..=plan.brokers)
-            .chain(1..=plan.brokers)
-            .chain([CONTROLLER]);
-        let ports = (0..).zip(owners).map(|(index, node)| {
-            let number = plan.first_port.map_or(0, |first| first + index);
-            let port = Port::reserve(node, number).map(Arc::new);
-            port.with_context(|| format!("port {number} of {} cannot be used", node_name(node)))
-        });
-        let ports: Vec<_> = ports.collect::<anyhow::Result<_>>()?;
+        let brokers = 1..=plan.brokers;
+        let mut ports = Vec::new();
+        let mut reserve = |callers, first: u16, owners: Vec<i32>| {
+            for (index, node) in (0..).zip(owners) {
+                let number = if first == 0 { 0 } else { first + index };
+                let port = Port::reserve((callers, node), number);
+                ports.push(Arc::new(port.with_context(|| {
+                    format!("port {number} of {} cannot be used", node_name(node))
+                })?));
+            }
+            anyhow::Ok(())
+        };
+        let listeners = brokers.clone().chain(brokers.clone()).chain([CONTROLLER]);
+        reserve(CLIENTS, plan.first_port.unwrap_or(0), listeners.collect())?;
+        if let Some(first) = options.first_console_port {
+            reserve(BROWSERS, first, brokers.collect())?;
+        }
         let config = plan.config(1, &numbers(&ports), &Settings::new())?;
+        let mut unknown = Vec::new();
         for notice in config.static_config().notices() {
             match notice {
+                ConfigNotice::Unknown { .. } => unknown.push(notice.to_string()),
                 ConfigNotice::NoCounterpart { .. } => tracing::info!("{notice}"),
                 _ => tracing::warn!("{notice}"),
             }
         }
+        let warning = if unknown.is_empty() {
+            None
+        } else {
+            options.on_mistake(anyhow::anyhow!(unknown.join("; ")))?
+        };
         // The cluster creates them once all brokers are there. A broker would also bring them back at each restart.
         plan.settings.retain(|(key, _)| key != "create.topics");
         Ok(Cluster {
             plan,
             network: Network::new(Handle::current()),
             cluster_id: log_dirs::new_cluster_id(),
+            warning,
+            options,
             faults: Arc::default(),
             ports,
             topics: config.static_config().initial_topics()?,
             nodes: Mutex::default(),
+            observer: OnceLock::new(),
             resetting: RwLock::default(),
             resets: watch::Sender::default(),
         })
@@ -118,6 +150,16 @@ impl Cluster {
     async fn start_from(&self, next_producer_id: i64) -> Result {
         // A broker that found no controller would back off.
         self.launch(CONTROLLER)?.until_serving().await?;
+        if let Some(observer) = self.observer.get().cloned() {
+            let decided = Arc::clone(self.controller()?.broker.controller.committed());
+            let first = decided.image();
+            let last = Mutex::new(Arc::clone(&first));
+            let subscriber = move |image: &Arc<ClusterImage>, _: &_| {
+                let before = std::mem::replace(&mut *last.lock(), Arc::clone(image));
+                observer(&before, image);
+            };
+            decided.join(&first, vec![Box::new(subscriber)]);
+        }
         if next_producer_id > 0 {
             let record = ProducerIdsRecord {
                 broker_id: -1,
@@ -196,7 +238,8 @@ impl Cluster {
         }
     }
 
-    pub(crate) async fn reset(&self) -> Result {
+    /// A reset ends a test, so it returns as [`check_request_faults`](Self::check_request_faults) does.
+    pub(crate) async fn reset(&self) -> Result<Option<String>> {
         self.resets.send_replace(());
         let _alone = self.resetting.write().await;
         // The brokers go first, so that no further producer id is given out.
@@ -219,7 +262,8 @@ impl Cluster {
                 _ => {}
             }
         }
-        self.start_from(next_producer_id).await
+        self.start_from(next_producer_id).await?;
+        self.check_request_faults()
     }
 
     /// Waits until the controller fails, without which the cluster is of no use, and says why.
@@ -238,6 +282,12 @@ impl Cluster {
                 return format!("the controller has ended: {cause}");
             }
         }
+    }
+
+    /// Has `observer` called with the metadata before and after each change that the controller commits, on the
+    /// controller's thread. It must be given before the start, and only the first one counts.
+    pub fn observe_decisions(&self, observer: Arc<Observer>) {
+        self.observer.get_or_init(|| observer);
     }
 
     /// Gives a broker settings of its own from its next start on.
@@ -301,7 +351,10 @@ impl Cluster {
     }
 
     /// The controller's metadata.
-    pub(crate) fn image(&self) -> Result<Arc<ClusterImage>> {
+    ///
+    /// # Errors
+    /// When the controller does not run.
+    pub fn image(&self) -> Result<Arc<ClusterImage>> {
         Ok(self.controller()?.broker.controller.committed().image())
     }
 
@@ -379,6 +432,25 @@ impl Cluster {
     /// The value for a client's `bootstrap.servers`.
     pub fn bootstrap_servers(&self) -> String {
         Vec::from_iter(self.brokers().map(|broker| broker.address)).join(",")
+    }
+
+    /// The same for the listener between brokers, whose clients are super users and meet no request fault.
+    pub fn admin_servers(&self) -> String {
+        let count = self.plan.brokers as usize;
+        Vec::from_iter(
+            self.ports[count..2 * count]
+                .iter()
+                .map(|port| port.address.to_string()),
+        )
+        .join(",")
+    }
+
+    /// The address of each broker's console, if they have any.
+    pub fn console_urls(&self) -> Vec<String> {
+        let ports = self.ports.iter().skip(2 * self.plan.brokers as usize + 1);
+        ports
+            .map(|port| format!("http://{}/", port.address))
+            .collect()
     }
 
     fn brokers(&self) -> impl Iterator<Item = BrokerInfo> {

@@ -8,7 +8,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::calls::Upkeep;
 use crate::folder::TemporaryFolder;
-use crate::plan::{Plan, Settings};
+use crate::plan::{Options, Plan, Settings};
 use crate::requests::Fault;
 use crate::{CallError, Cluster, ClusterState, Coordinated, LoggedRequest, Peer, Requests, When};
 
@@ -47,6 +47,20 @@ impl EmbeddedCluster {
     /// # Errors
     /// Also when a setting is invalid.
     pub fn start_with(brokers: i32, settings: &[(&str, &str)]) -> anyhow::Result<Self> {
+        Self::launch(brokers, settings, Options::new(false)?)
+    }
+
+    /// As [`start_with`](Self::start_with), in strict mode: an error code that Kafka lacks is refused, and dropping the
+    /// cluster panics if a request fault that is not [optional](Requests::optional) has met no request.
+    /// `HIGHWATER_STRICT=true` makes every cluster strict.
+    ///
+    /// # Errors
+    /// Also when a setting does not exist.
+    pub fn start_strict(brokers: i32, settings: &[(&str, &str)]) -> anyhow::Result<Self> {
+        Self::launch(brokers, settings, Options::new(true)?)
+    }
+
+    fn launch(brokers: i32, settings: &[(&str, &str)], options: Options) -> anyhow::Result<Self> {
         let folder = TemporaryFolder::make(&std::env::temp_dir())
             .context("cannot make a temporary folder")?;
         let plan = Plan {
@@ -62,7 +76,7 @@ impl EmbeddedCluster {
             .build()?;
         let cluster = {
             let _entered = runtime.enter();
-            Cluster::new(plan)
+            Cluster::with_options(plan, options)
         };
         let this = match cluster {
             Ok(cluster) => Self {
@@ -189,6 +203,7 @@ impl EmbeddedCluster {
     ) -> Result<(), CallError> {
         self.cluster
             .add_request_fault(requests, Fault::fail(error, when)?)
+            .map(drop)
     }
 
     /// Delays requests, and with them the later requests of their connections.
@@ -200,12 +215,14 @@ impl EmbeddedCluster {
     ) -> Result<(), CallError> {
         self.cluster
             .add_request_fault(requests, Fault::Delay(delay, when))
+            .map(drop)
     }
 
     /// Closes the connections of requests without a response.
     pub fn disconnect_requests(&self, requests: Requests, when: When) -> Result<(), CallError> {
         self.cluster
             .add_request_fault(requests, Fault::Disconnect(when))
+            .map(drop)
     }
 
     /// Waits until every request fault has met as many requests as it was meant for.
@@ -275,9 +292,10 @@ impl EmbeddedCluster {
         self.cluster.faults.clear_log();
     }
 
-    /// Makes the cluster what it was at its start, on the same ports.
+    /// Makes the cluster what it was at its start, on the same ports. In strict mode it then fails if a request fault
+    /// was unused.
     pub fn reset(&self) -> Result<(), CallError> {
-        self.wait(self.cluster.reset())
+        self.wait(self.cluster.reset()).map(drop)
     }
 }
 
@@ -286,6 +304,9 @@ impl Drop for EmbeddedCluster {
         self.wait(self.cluster.close());
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
+        }
+        if let Err(unused) = self.cluster.check_request_faults() {
+            assert!(std::thread::panicking(), "{unused}");
         }
     }
 }

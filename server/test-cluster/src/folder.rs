@@ -3,9 +3,9 @@
 //! A cluster holds the lock of a file in its folder as long as it runs; the operating system lets go of it however the
 //! process ends. Nodes hold locks in their data directories, so that the folder of nodes that still stop is left alone.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use highwater_storage::log_manager::is_in_use;
@@ -29,7 +29,10 @@ impl TemporaryFolder {
     /// # Errors
     /// Those of the file system.
     pub fn make(parent: &Path) -> io::Result<Self> {
-        let folder = tempfile::Builder::new().prefix(PREFIX).tempdir_in(parent)?;
+        let folder = tempfile::Builder::new()
+            .prefix(PREFIX)
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(parent)?;
         let before = folder.path().join("cluster.lock.new");
         let lock = File::create(&before)?;
         lock.try_lock()?;

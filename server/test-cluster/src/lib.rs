@@ -17,6 +17,7 @@ mod machine;
 #[doc(hidden)]
 pub mod network;
 mod node;
+mod payload;
 #[doc(hidden)]
 pub mod plan;
 mod port;

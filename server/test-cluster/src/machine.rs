@@ -47,7 +47,7 @@ impl Pause {
 pub(crate) struct Machine {
     node: i32,
     name: String,
-    network: Network,
+    pub(crate) network: Network,
     ports: Vec<Arc<Port>>,
     pause: Arc<Pause>,
     is_killed: AtomicBool,

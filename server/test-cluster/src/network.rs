@@ -15,8 +15,12 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::plan::node_name;
+
 /// Stands for all clients at one end of a link.
 pub const CLIENTS: i32 = 0;
+/// Stands for those who look at a console. Their links are never cut, so that they can see that those of clients are.
+pub(crate) const BROWSERS: i32 = -1;
 
 /// Bytes that are passed on at once.
 const PIECE_BYTES: usize = 64 * 1024;
@@ -86,6 +90,48 @@ impl Links {
 
     pub(crate) fn set_delay(&mut self, direction: Direction, delay: Duration) {
         self.delays.insert(direction, delay);
+    }
+
+    /// A sentence for each kind of fault that is on.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let name = |node| {
+            if node == CLIENTS {
+                "clients".to_owned()
+            } else {
+                node_name(node).replace('-', " ")
+            }
+        };
+        let link = |&(from, to): &Direction, is_both_ways: bool| match is_both_ways {
+            true if from > to => None,
+            true => Some(format!("{} ↔ {}", name(from), name(to))),
+            false => Some(format!("{} → {}", name(from), name(to))),
+        };
+        let cut = self
+            .cut
+            .iter()
+            .filter_map(|way| link(way, self.is_cut((way.1, way.0))));
+        let slow = self
+            .slow
+            .keys()
+            .filter_map(|way| link(way, self.is_slow((way.1, way.0))));
+        let delayed = self
+            .delays
+            .iter()
+            .filter(|(_, delay)| !delay.is_zero())
+            .filter_map(|(way, delay)| {
+                let link = link(way, self.delay((way.1, way.0)) == *delay)?;
+                Some(format!("{link} by {} ms", delay.as_millis()))
+            });
+        let paused = self.paused.difference(&self.killed).map(|node| name(*node));
+        let kinds: [(_, Vec<_>); 4] = [
+            ("paused", paused.collect()),
+            ("cut", cut.collect()),
+            ("slowed", slow.collect()),
+            ("delayed", delayed.collect()),
+        ];
+        let on = kinds.into_iter().filter(|(_, all)| !all.is_empty());
+        on.map(|(verb, all)| format!("The test cluster has {verb}: {}.", all.join(", ")))
+            .collect()
     }
 
     /// Makes all links whole and quick.

@@ -2,9 +2,11 @@
 
 use std::sync::{Arc, Weak};
 
+use anyhow::Context as _;
 use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroker};
 use highwater_broker::log_dirs;
 use highwater_config::DynamicConfig;
+use highwater_console::Console;
 use highwater_host::task;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 use tokio::runtime::{Builder, Handle};
@@ -24,7 +26,7 @@ const MAX_BLOCKING_THREADS: usize = 32;
 enum Phase {
     Starting,
     /// Weak, so that the end of the node closes its files.
-    Serving(Weak<Broker>, Handle),
+    Serving(Weak<Broker>, Handle, Console),
     /// With the cause, unless it was asked to end.
     Ended(Option<String>),
 }
@@ -41,6 +43,8 @@ pub(crate) struct Node {
 pub(crate) struct Serving {
     pub(crate) id: i32,
     pub(crate) broker: Arc<Broker>,
+    /// Its requests go past the interceptor, so they meet no fault.
+    pub(crate) console: Console,
     runtime: Handle,
 }
 
@@ -54,6 +58,7 @@ impl Serving {
             id,
             broker,
             runtime,
+            ..
         } = self;
         let done = runtime.spawn(work(broker)).await;
         done.map_err(|_| CallError::conflict(format!("{} has ended meanwhile", node_name(id))))
@@ -101,7 +106,7 @@ impl Node {
 
     /// `None` unless it serves, is not paused, and is not about to end.
     pub(crate) fn serving(&self) -> Option<Serving> {
-        let Phase::Serving(broker, runtime) = self.phase.borrow().clone() else {
+        let Phase::Serving(broker, runtime, console) = self.phase.borrow().clone() else {
             return None;
         };
         let broker = broker
@@ -110,6 +115,7 @@ impl Node {
         Some(Serving {
             id: self.id,
             broker,
+            console,
             runtime,
         })
     }
@@ -210,10 +216,24 @@ impl Run {
             RunningBroker::start_unless(listeners, dirs, config, self.until_asked_to_end()).await?;
         let pages = BrokerPages::new(Arc::clone(running.broker()));
         let served = async {
+            let console = pages
+                .node_console()
+                .context("the node has no console")?
+                .clone();
+            let (network, faults) = (self.machine.network.clone(), Arc::clone(&self.faults));
+            let controller = running.broker().controller.clone();
+            console.show_faults(Box::new(move || {
+                [
+                    network.links().describe(),
+                    faults.describe(&controller.image()),
+                ]
+                .concat()
+            }));
             let web = WebServer::start_secured(web, BrokerSite::new(Arc::new(pages)), security)?;
             self.tell.send_replace(Phase::Serving(
                 Arc::downgrade(running.broker()),
                 Handle::current(),
+                console,
             ));
             let outcome = tokio::select! {
                 () = self.until_asked_to_end() => Ok(()),

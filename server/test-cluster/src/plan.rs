@@ -1,5 +1,6 @@
 //! What a cluster consists of, and the settings of each node.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
 use anyhow::ensure;
@@ -12,6 +13,12 @@ pub const MAX_BROKERS: i32 = 5;
 /// The listeners of a broker.
 pub(crate) const FOR_CLIENTS: &str = "CLIENTS";
 pub(crate) const FOR_BROKERS: &str = "BROKERS";
+
+/// Who a client of the other listeners is if it has not logged in: a node, or a test's administrator. With an authorizer
+/// it is a super user, which the anonymous clients under test must not be.
+pub(crate) const NODE_PRINCIPAL: &str = "User:highwater-node";
+/// Turns on strict mode for every test cluster.
+const STRICT_VARIABLE: &str = "HIGHWATER_STRICT";
 
 /// Where these differ from a broker's defaults, docs/test-cluster.md says so.
 const DEFAULTS: [(&str, &str); 8] = [
@@ -56,19 +63,77 @@ pub struct Plan {
     pub settings: Settings,
 }
 
+/// How a cluster treats its test, and what it serves beside Kafka's protocol.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// A mistake of the test is an error, and not a warning.
+    pub is_strict: bool,
+    /// Each broker has a console, from this port on, or with 0 on free ones.
+    pub first_console_port: Option<u16>,
+}
+
+impl Options {
+    /// Strict if that is asked for, here or by the environment.
+    ///
+    /// # Errors
+    /// When the variable is neither true nor false: a test must not be lenient by a typing error.
+    pub fn new(is_strict: bool) -> anyhow::Result<Self> {
+        let value = std::env::var_os(STRICT_VARIABLE).unwrap_or_default();
+        let is_strict = match value.to_string_lossy().trim().to_ascii_lowercase().as_str() {
+            "true" | "yes" | "1" => true,
+            "false" | "no" | "0" | "" => is_strict,
+            _ => anyhow::bail!("{STRICT_VARIABLE}: true or false is expected"),
+        };
+        Ok(Options {
+            is_strict,
+            first_console_port: None,
+        })
+    }
+
+    /// Fails in strict mode, and otherwise logs and returns a warning.
+    pub(crate) fn on_mistake<E: Display>(self, mistake: E) -> Result<Option<String>, E> {
+        if self.is_strict {
+            return Err(mistake);
+        }
+        tracing::warn!("{mistake}");
+        Ok(Some(mistake.to_string()))
+    }
+}
+
 impl Plan {
+    /// The configuration of a broker before it has its ports.
+    ///
+    /// # Errors
+    /// When a setting is invalid.
+    pub fn sample_config(&self) -> anyhow::Result<StaticConfig> {
+        let ports = Vec::from_iter((1..).take(2 * self.brokers as usize + 1));
+        Ok(StaticConfig::from_entries(self.entries(
+            1,
+            &ports,
+            &Settings::new(),
+        )?)?)
+    }
+
     /// The folder of a node's data.
     pub fn log_dir(&self, node: i32) -> PathBuf {
         self.data_dir.join(node_name(node))
     }
 
-    /// The configuration of a node. `ports` are those of all listeners, and `own` its settings beyond the plan's.
+    /// The configuration of a node. `ports` are those of all listeners and then of any consoles, and `own` its settings beyond the plan's.
     pub(crate) fn config(
         &self,
         node: i32,
         ports: &[u16],
         own: &Settings,
     ) -> anyhow::Result<DynamicConfig> {
+        let config =
+            DynamicConfig::new(StaticConfig::from_entries(self.entries(node, ports, own)?)?)?;
+        config.static_config().check_protection(&config.current())?;
+        Ok(config)
+    }
+
+    fn entries(&self, node: i32, ports: &[u16], own: &Settings) -> anyhow::Result<Settings> {
         let address = |index: i32| format!("127.0.0.1:{}", ports[index as usize]);
         let controller = address(2 * self.brokers);
         let (role, listeners) = match node {
@@ -89,7 +154,7 @@ impl Plan {
                 self.data_dir.display()
             );
         };
-        let fixed = [
+        let mut fixed = vec![
             ("process.roles", role.to_owned()),
             ("node.id", node.to_string()),
             ("listeners", listeners),
@@ -103,6 +168,8 @@ impl Plan {
             // In a session, a Fetch leaves out the partitions that have not changed, and no fault could find them.
             ("max.incremental.fetch.session.cache.slots", "0".to_owned()),
         ];
+        let console = ports.get((2 * self.brokers + node) as usize);
+        fixed.extend(console.map(|port| ("http.listeners", format!("127.0.0.1:{port}"))));
         for (key, _) in &self.settings {
             let is_fixed = RIVALS.contains(&&**key) || fixed.iter().any(|(it, _)| it == key);
             ensure!(
@@ -115,14 +182,31 @@ impl Plan {
             .map(|prefix| (format!("{prefix}.replication.factor"), replicas.clone()));
         let mut entries = Settings::from(DEFAULTS.map(|(key, value)| (key.into(), value.into())));
         entries.extend(factors);
+        let given = |key: &str| {
+            let last = self.settings.iter().rfind(|(it, _)| it == key);
+            last.map_or("", |(_, value)| value.trim())
+        };
+        if console.is_some() {
+            entries.push(("http.console.access".into(), "write".into()));
+        }
+        if !given("authorizer.class.name").is_empty() {
+            entries
+                .extend(console.map(|_| ("http.console.principal".into(), NODE_PRINCIPAL.into())));
+            fixed.push((
+                "super.users",
+                format!("{NODE_PRINCIPAL};{}", given("super.users")),
+            ));
+        }
         entries.extend(self.settings.iter().chain(own).cloned());
-        entries.extend(fixed.map(|(key, value)| (key.to_owned(), value)));
+        entries.extend(
+            fixed
+                .into_iter()
+                .map(|(key, value)| (key.to_owned(), value)),
+        );
         if node == CONTROLLER {
             entries.retain(|(key, _)| !key.starts_with("http."));
         }
-        let config = DynamicConfig::new(StaticConfig::from_entries(entries)?)?;
-        config.static_config().check_protection(&config.current())?;
-        Ok(config)
+        Ok(entries)
     }
 }
 

@@ -11,12 +11,14 @@ use socket2::{Domain, Socket, Type};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use crate::network::{CLIENTS, Network};
+use crate::network::{Direction, Network};
 
 /// A port of 127.0.0.1.
 #[derive(Debug)]
 pub(crate) struct Port {
     pub(crate) node: i32,
+    /// Who connects from outside the cluster, as the links know them.
+    callers: i32,
     pub(crate) address: SocketAddr,
     /// Never listens, so connections are refused unless the node does. It keeps the system from giving the port away.
     _reservation: Socket,
@@ -26,7 +28,7 @@ pub(crate) struct Port {
 
 impl Port {
     /// Takes port `number`, or with 0 a free one.
-    pub(crate) fn reserve(node: i32, number: u16) -> io::Result<Self> {
+    pub(crate) fn reserve((callers, node): Direction, number: u16) -> io::Result<Self> {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
         socket.set_reuse_address(number != 0)?;
         socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, number)).into())?;
@@ -35,6 +37,7 @@ impl Port {
         let address = socket.local_addr()?.as_socket();
         Ok(Port {
             node,
+            callers,
             address: address.ok_or(io::ErrorKind::AddrNotAvailable)?,
             _reservation: socket,
             inbox: Mutex::default(),
@@ -101,7 +104,7 @@ impl ListeningSocket for Listening {
         let (client, peer) = ready!(self.of_clients.poll_accept(cx))?;
         let stream = self
             .network
-            .attach(client.into_std()?, (CLIENTS, self.port.node))?;
+            .attach(client.into_std()?, (self.port.callers, self.port.node))?;
         Poll::Ready(Ok((stream, peer)))
     }
 }

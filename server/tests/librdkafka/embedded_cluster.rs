@@ -313,3 +313,24 @@ fn a_delayed_request_goes_on_when_its_fault_is_cleared() {
         .filter(|it| it.api == "Produce");
     assert_eq!(produces.count(), 1);
 }
+
+#[test]
+#[should_panic(expected = r#"no request met disconnect_requests(Produce, topic="ordres"); if"#)]
+fn a_strict_cluster_fails_the_test_whose_fault_met_no_request() {
+    assert!(EmbeddedCluster::start_strict(1, &[("num.partition", "2")]).is_err());
+    let cluster = EmbeddedCluster::start_strict(1, &[("create.topics", "orders")]).unwrap();
+    let produce = || Requests::of("Produce");
+    assert!(
+        cluster
+            .fail_requests(produce(), "-185", When::Before)
+            .is_err()
+    );
+    for requests in [
+        produce().topic("ordres"),
+        produce().topic("other").optional(),
+        produce(),
+    ] {
+        cluster.disconnect_requests(requests, When::Before).unwrap();
+    }
+    assert_eq!(write(&cluster, "orders"), 0);
+}

@@ -102,6 +102,7 @@ pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<S
         );
     }
     let wanted = Wanted {
+        super_users: 0,
         tls: true,
         users: Vec::new(),
     };

@@ -49,7 +49,7 @@ impl Clients<'_> {
     }
 
     /// The settings for Java and for librdkafka.
-    fn entries(&self, with_password: bool) -> (Entries, Entries) {
+    pub(super) fn entries(&self, with_password: bool) -> (Entries, Entries) {
         let mut java = vec![("security.protocol", self.wanted.protocol().to_string())];
         let mut librdkafka = java.clone();
         if self.wanted.tls {

@@ -90,6 +90,12 @@ impl Secured {
         self.clients().settings()
     }
 
+    /// The same for a program, with the password.
+    pub(in crate::cli) fn client_json(&self) -> serde_json::Value {
+        let (java, librdkafka) = self.clients().entries(true);
+        serde_json::json!({"java": BTreeMap::from_iter(java), "librdkafka": BTreeMap::from_iter(librdkafka)})
+    }
+
     /// What Kafka's tools and what kcat need on their command lines, each with a blank before it.
     pub(in crate::cli) fn client_arguments(&self) -> [String; 2] {
         self.clients().arguments()

@@ -2,6 +2,7 @@
 
 mod brokers;
 mod partitions;
+mod records;
 mod upkeep;
 
 use std::sync::Arc;
@@ -10,6 +11,7 @@ pub use brokers::Peer;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
 use highwater_storage::{BrokerId, TopicPartition};
 pub use partitions::Coordinated;
+pub(crate) use records::NewRecord;
 pub(crate) use upkeep::Upkeep;
 
 use self::partitions::leader_of;

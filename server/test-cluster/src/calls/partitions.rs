@@ -8,7 +8,7 @@ use highwater_replication::cluster::shrink_isr::without_follower;
 use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
-use highwater_wire::kafka_names::error_text;
+use highwater_wire::kafka_names::error_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -372,16 +372,19 @@ pub(super) fn leader_of(partition: &PartitionImage, topic: &str, index: i32) -> 
     partition.leader.map(|id| id.0).ok_or_else(offline)
 }
 
-fn topic_name(name: &str) -> TopicName {
+pub(super) fn topic_name(name: &str) -> TopicName {
     TopicName(name.to_owned().into())
 }
 
 fn reason(code: i16, message: Option<StrBytes>) -> String {
     let message = message.filter(|message| !message.is_empty());
-    message.map_or_else(|| error_text(code), |message| message.to_string())
+    let text = message
+        .map(|message| message.to_string())
+        .or_else(|| error_name(code));
+    text.unwrap_or_else(|| format!("error {code}"))
 }
 
-fn check(code: i16, message: Option<StrBytes>) -> Result {
+pub(super) fn check(code: i16, message: Option<StrBytes>) -> Result {
     match code {
         0 => Ok(()),
         _ => Err(CallError::Conflict(reason(code, message))),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_broker::broker::Broker;
-use highwater_network::{RequestContext, RequestHandler};
+use highwater_network::{ANONYMOUS, Proof, RequestContext, RequestHandler, Session};
 use highwater_replication::cluster::ClusterImage;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
@@ -17,7 +17,7 @@ use super::refusal::{Target, merge};
 use super::request::{Exchange, Failure, Request, shortened};
 use super::schema::Role;
 use super::{Fault, Faults, LoggedRequest, Requests, When};
-use crate::plan::{FOR_BROKERS, FOR_CLIENTS};
+use crate::plan::{FOR_BROKERS, FOR_CLIENTS, NODE_PRINCIPAL};
 
 /// Closes a connection as the broker does when that is the only way to tell a client of a failure.
 const DISCONNECT: Reply = Reply::Close(CloseReason::FailedWithoutResponse);
@@ -83,8 +83,9 @@ impl Interceptor {
                 })
             }
             Some(Met::Delay(delay, When::Before)) => {
-                let mut ctx = ctx.clone();
+                let (mut ctx, counted) = (ctx.clone(), Arc::clone(&self.faults.delayed));
                 running(async move {
+                    let _counted = counted;
                     match broker
                         .until_stopping(timeout(delay, cleared.changed()))
                         .await
@@ -95,8 +96,10 @@ impl Interceptor {
                 })
             }
             Some(Met::Delay(delay, When::After)) => {
-                let dispatched = broker.handle(ctx, frame);
+                let (dispatched, counted) =
+                    (broker.handle(ctx, frame), Arc::clone(&self.faults.delayed));
                 running(async move {
+                    let _counted = counted;
                     let reply = completed(dispatched).await;
                     broker
                         .until_stopping(timeout(delay, cleared.changed()))
@@ -144,12 +147,13 @@ impl Interceptor {
             }
         };
         let mut rules = self.faults.rules.lock();
-        let met = rules.iter_mut().find_map(|(_, wanted, fault)| {
-            let met = meet(wanted, *fault)?;
-            wanted.count -= 1;
-            Some((*fault, met))
+        let met = rules.iter_mut().find_map(|rule| {
+            let met = meet(&rule.requests, rule.fault)?;
+            rule.requests.count -= 1;
+            rule.must_fire = false;
+            Some((rule.fault, met))
         });
-        rules.retain(|(_, wanted, _)| wanted.count > 0);
+        rules.retain(|rule| rule.requests.count > 0);
         met
     }
 
@@ -226,6 +230,9 @@ impl Interceptor {
 
 impl RequestHandler for Interceptor {
     fn handle(self: &Arc<Self>, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
+        if ctx.listener.name != FOR_CLIENTS && ctx.session.principal() == ANONYMOUS {
+            ctx.session = Arc::new(Session::new(NODE_PRINCIPAL, Proof::None));
+        }
         if ctx.listener.name == FOR_BROKERS {
             return self.of_broker(ctx, frame);
         }

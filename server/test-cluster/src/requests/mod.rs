@@ -9,11 +9,13 @@ mod schema;
 mod tests;
 
 use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use highwater_broker::api::apis;
 use highwater_network::ListenerKind;
+use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 use highwater_wire::kafka_names::error_name;
 pub(crate) use interceptor::Interceptor;
@@ -28,6 +30,8 @@ use crate::state::RequestFaultInfo;
 
 const MAX_LOGGED: usize = 10_000;
 const MAX_FAULTS: usize = 1000;
+/// Faults that one message names.
+const MAX_NAMED: usize = 10;
 const MAX_DELAY: Duration = Duration::from_secs(3600);
 
 /// Which requests of clients a fault affects: the next one of an API, unless more is said.
@@ -43,6 +47,7 @@ pub struct Requests {
     pub(crate) client_id: Option<String>,
     pub(crate) broker: Option<i32>,
     pub(crate) count: u32,
+    pub(crate) is_optional: bool,
 }
 
 impl Requests {
@@ -57,6 +62,7 @@ impl Requests {
             client_id: None,
             broker: None,
             count: 1,
+            is_optional: false,
         }
     }
 
@@ -99,6 +105,12 @@ impl Requests {
     /// So many of them.
     pub fn count(mut self, count: u32) -> Self {
         self.count = count;
+        self
+    }
+
+    /// It is no mistake if no such request comes.
+    pub fn optional(mut self) -> Self {
+        self.is_optional = true;
         self
     }
 }
@@ -175,14 +187,81 @@ pub struct LoggedRequest {
     pub fault: Option<FaultKind>,
 }
 
+/// A request fault that is not used up.
+struct Rule {
+    api: &'static str,
+    /// Its count is what is left of it.
+    requests: Requests,
+    fault: Fault,
+    /// It has met no request, is not optional, and has not been reported as unused.
+    must_fire: bool,
+}
+
+/// As the call that made it, without what it left at the default.
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (api, wanted) = (self.api, &self.requests);
+        match self.fault {
+            Fault::Fail(code, _) => write!(f, "fail_requests({api}, {}", name_of_error(code)),
+            Fault::Delay(delay, _) => write!(f, "delay_requests({api}, {} ms", delay.as_millis()),
+            Fault::Disconnect(_) => write!(f, "disconnect_requests({api}"),
+        }?;
+        let texts = [
+            ("topic", &wanted.topic),
+            ("group", &wanted.group),
+            ("transactional_id", &wanted.transactional_id),
+            ("client_id", &wanted.client_id),
+        ];
+        for (name, text) in texts {
+            text.iter().try_for_each(|text| {
+                write!(f, ", {name}={:?}", request::shortened(text.as_bytes()))
+            })?;
+        }
+        for (name, number) in [("partition", wanted.partition), ("broker", wanted.broker)] {
+            number
+                .iter()
+                .try_for_each(|number| write!(f, ", {name}={number}"))?;
+        }
+        if wanted.count > 1 {
+            write!(f, ", count={}", wanted.count)?;
+        }
+        f.write_str(")")
+    }
+}
+
+fn name_of_error(code: i16) -> String {
+    error_name(code).unwrap_or_else(|| code.to_string())
+}
+
+/// The first of some faults, and how many more there are.
+fn list<T: fmt::Display>(faults: impl IntoIterator<Item = T>) -> Option<String> {
+    let mut faults = faults.into_iter();
+    let mut named = Vec::from_iter(
+        faults
+            .by_ref()
+            .take(MAX_NAMED)
+            .map(|fault| fault.to_string()),
+    );
+    named.extend(
+        Some(faults.count())
+            .filter(|more| *more > 0)
+            .map(|more| format!("and {more} more")),
+    );
+    (!named.is_empty()).then(|| named.join(", "))
+}
+
 /// A follower that may not fetch a partition: topic, partition, broker.
 pub(crate) type Hold = (TopicId, i32, i32);
 
 /// What the interceptors of all brokers share.
 #[derive(Default)]
 pub(crate) struct Faults {
-    /// The first one that matches is used. Each count is what is left of it.
-    rules: Mutex<Vec<(&'static str, Requests, Fault)>>,
+    /// The first one that matches is used.
+    rules: Mutex<Vec<Rule>>,
+    /// Those that were withdrawn before they had met a request, and have not been reported.
+    withdrawn_unused: Mutex<Vec<Rule>>,
+    /// Each request that is being delayed holds a clone.
+    delayed: Arc<()>,
     /// Ends the delays that have begun.
     cleared: watch::Sender<()>,
     holds: RwLock<BTreeSet<Hold>>,
@@ -193,17 +272,59 @@ pub(crate) struct Faults {
 impl Faults {
     pub(crate) fn remaining(&self) -> Vec<RequestFaultInfo> {
         let rules = self.rules.lock();
-        let infos = rules.iter().map(|(api, requests, fault)| RequestFaultInfo {
-            api,
-            kind: fault.kind(),
-            remaining: requests.count,
+        let infos = rules.iter().map(|rule| RequestFaultInfo {
+            api: rule.api,
+            kind: rule.fault.kind(),
+            remaining: rule.requests.count,
         });
         infos.collect()
     }
 
     pub(crate) fn clear_rules(&self) {
-        self.rules.lock().clear();
+        let withdrawn = std::mem::take(&mut *self.rules.lock());
+        let mut unused = self.withdrawn_unused.lock();
+        unused.extend(withdrawn.into_iter().filter(|rule| rule.must_fire));
+        unused.truncate(MAX_FAULTS);
         self.cleared.send_replace(());
+    }
+
+    /// Names the faults that have met no request although they should have, each of them only once.
+    fn take_unused(&self) -> Option<String> {
+        let (withdrawn, mut rules) = (
+            std::mem::take(&mut *self.withdrawn_unused.lock()),
+            self.rules.lock(),
+        );
+        let named = list(
+            withdrawn
+                .iter()
+                .chain(rules.iter().filter(|rule| rule.must_fire)),
+        );
+        rules.iter_mut().for_each(|rule| rule.must_fire = false);
+        named
+    }
+
+    /// A sentence for each kind of fault that is on.
+    pub(crate) fn describe(&self, image: &ClusterImage) -> Vec<String> {
+        let holds =
+            self.holds
+                .read()
+                .clone()
+                .into_iter()
+                .filter_map(|(topic, partition, broker)| {
+                    Some(format!(
+                        "broker {broker} in {}-{partition}",
+                        image.topic_by_id(topic)?.name
+                    ))
+                });
+        let delayed = Some(Arc::strong_count(&self.delayed) - 1).filter(|count| *count > 0);
+        let kinds = [
+            ("holds followers back", list(holds)),
+            ("has request faults waiting", list(self.rules.lock().iter())),
+            ("is delaying requests", list(delayed)),
+        ];
+        let sentence =
+            |(what, all): (_, Option<_>)| Some(format!("The test cluster {what}: {}.", all?));
+        kinds.into_iter().filter_map(sentence).collect()
     }
 
     /// Returns whether that is a change. Fetches that are being handled end first.
@@ -233,11 +354,10 @@ impl Faults {
     }
 
     pub(crate) fn logged(&self) -> Vec<LoggedRequest> {
-        let name = |code: &i16| error_name(*code).unwrap_or_else(|| code.to_string());
         let log = self.log.lock();
         log.iter()
             .map(|(request, error)| LoggedRequest {
-                error: error.get().map(name),
+                error: error.get().copied().map(name_of_error),
                 ..request.clone()
             })
             .collect()
@@ -266,13 +386,34 @@ pub(crate) fn check_delay(delay: Duration) -> Result {
 
 impl Cluster {
     pub(crate) async fn wait_for_request_faults(&self) -> Result {
-        until("a request fault is not used up", || {
+        let waited = until("request faults are left", || {
             self.faults.rules.lock().is_empty()
         })
-        .await
+        .await;
+        match (waited, list(self.faults.rules.lock().iter())) {
+            (Err(late), Some(left)) => Err(CallError::TimedOut(format!("{late}: {left}"))),
+            _ => Ok(()),
+        }
     }
 
-    pub(crate) fn add_request_fault(&self, requests: Requests, fault: Fault) -> Result {
+    /// Ends a test: a request fault that has met no request is a mistake, since the test did not test what it meant to.
+    ///
+    /// # Errors
+    /// In strict mode, when there is such a fault. Otherwise the result is a warning.
+    pub fn check_request_faults(&self) -> Result<Option<String>> {
+        let Some(unused) = self.faults.take_unused() else {
+            return Ok(None);
+        };
+        let text = format!("no request met {unused}; if that is fine, declare the fault optional");
+        self.options.on_mistake(CallError::Conflict(text))
+    }
+
+    /// Returns a warning, if there is one.
+    pub(crate) fn add_request_fault(
+        &self,
+        requests: Requests,
+        fault: Fault,
+    ) -> Result<Option<String>> {
         let mut served = apis(ListenerKind::Broker);
         let found = served
             .find(|api| api.name == requests.api)
@@ -332,13 +473,27 @@ impl Cluster {
         if let Fault::Delay(delay, _) = fault {
             check_delay(delay)?;
         }
+        let warning = match fault {
+            Fault::Fail(code, _) if error_name(code).is_none() => {
+                let reason = format!("no broker of Kafka answers with the code {code}");
+                self.options
+                    .on_mistake(CallError::invalid("error", reason))?
+            }
+            _ => None,
+        };
         let mut rules = self.faults.rules.lock();
         if rules.len() == MAX_FAULTS {
             return Err(CallError::conflict(format!(
                 "{MAX_FAULTS} request faults are waiting already"
             )));
         }
-        rules.push((api, requests, fault));
-        Ok(())
+        let must_fire = !requests.is_optional;
+        rules.push(Rule {
+            api,
+            requests,
+            fault,
+            must_fire,
+        });
+        Ok(warning)
     }
 }

@@ -32,7 +32,8 @@ class TestClusterTest {
     private static final TopicPartition REFUNDS = new TopicPartition("refunds", 0);
 
     @RegisterExtension
-    final TestCluster cluster = new TestCluster("--brokers", "3", "--topic", "orders:1:3", "--topic", "refunds:1:3");
+    final TestCluster cluster =
+            new TestCluster("--strict", "--brokers", "3", "--topic", "orders:1:3", "--topic", "refunds:1:3");
 
     @Test
     void recordsSurviveALostResponseAndTheDeathOfTheLeader() throws Exception {

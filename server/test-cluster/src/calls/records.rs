@@ -1,0 +1,362 @@
+//! Writing and reading records for a test, and waiting for a group. The leaders are asked directly, so none of this
+//! meets a fault of requests or links, needs a right, or shows among the requests of clients.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use highwater_host::clock::now_ms;
+use highwater_storage::TopicPartition;
+use highwater_storage::record_batch::{
+    AbortedTransactions, BatchFate, Batches, Field, Keep, RecordBatchBuilder, RecordReader,
+};
+use highwater_wire::java::partition_of_key;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::{FetchRequest, ProduceRequest};
+use kafka_protocol::protocol::Request;
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+
+use super::partitions::{check, leader_of, topic_name};
+use super::{Coordinated, partition_of, topic_of};
+use crate::cluster::{Cluster, PATIENCE, in_time};
+use crate::error::{CallError, Result};
+use crate::payload::Payload;
+
+/// What the records of one answer may take. Each record and each header counts [`OVERHEAD_BYTES`] beside its own bytes.
+const MAX_ANSWER_BYTES: usize = 64 << 20;
+const OVERHEAD_BYTES: usize = 64;
+const FETCH_BYTES: i32 = 1 << 20;
+/// How often a group's offsets are asked for.
+const GROUP_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A record to write.
+pub(crate) struct NewRecord {
+    pub(crate) partition: Option<i32>,
+    pub(crate) timestamp: Option<i64>,
+    pub(crate) key: Option<Payload>,
+    pub(crate) value: Option<Payload>,
+    pub(crate) headers: Vec<(String, Option<Payload>)>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Record {
+    partition: i32,
+    offset: i64,
+    timestamp: i64,
+    key: Option<Payload>,
+    value: Option<Payload>,
+    headers: Vec<(String, Option<Payload>)>,
+}
+
+impl Cluster {
+    /// Writes with `acks=all`, and returns the partition and the offset.
+    pub(crate) async fn produce(&self, topic: &str, record: NewRecord) -> Result<(i32, i64)> {
+        fn bytes(payload: &Option<Payload>) -> Option<&[u8]> {
+            payload.as_ref().map(|payload| &*payload.0)
+        }
+        // The topic may just have been created by a client.
+        self.until_known().await?;
+        let count = topic_of(&*self.image()?, topic)?.partitions.len();
+        let of_key = bytes(&record.key).map(|key| partition_of_key(key, count) as i32);
+        let partition = record.partition.or(of_key).unwrap_or(0);
+        let headers = Vec::from_iter(
+            record
+                .headers
+                .iter()
+                .map(|(name, value)| (name.as_bytes(), bytes(value))),
+        );
+        let mut batch = RecordBatchBuilder::new();
+        batch.append_with_headers(
+            record.timestamp.unwrap_or_else(now_ms),
+            bytes(&record.key),
+            bytes(&record.value),
+            &headers,
+        );
+        let batch = batch
+            .build()
+            .map_err(|error| CallError::invalid("value", error))?;
+        let data = PartitionProduceData::default()
+            .with_index(partition)
+            .with_records(Some(batch));
+        let data = TopicProduceData::default()
+            .with_name(topic_name(topic))
+            .with_partition_data(vec![data]);
+        let request = ProduceRequest::default()
+            .with_transactional_id(None)
+            .with_acks(-1)
+            .with_timeout_ms(i32::MAX)
+            .with_topic_data(vec![data]);
+        let response = self.ask_leader(topic, partition, request);
+        let response = in_time("the record is not committed", response).await??;
+        let written = only(only(response.responses)?.partition_responses)?;
+        check(written.error_code, written.error_message)?;
+        Ok((partition, written.base_offset))
+    }
+
+    /// What a consumer would read, by partition and offset.
+    pub(crate) async fn records(
+        &self,
+        topic: &str,
+        partition: Option<i32>,
+        is_uncommitted: bool,
+    ) -> Result<Vec<Record>> {
+        self.until_known().await?;
+        let (mut records, mut room) = (Vec::new(), MAX_ANSWER_BYTES);
+        for partition in self.partitions_of(topic, partition)? {
+            let name = TopicPartition::new(topic, partition);
+            let end = self.settled_end(&name).await?;
+            let mut take = |offset, timestamp, reader: &mut RecordReader<'_>| {
+                let keep = Keep {
+                    field_bytes: room,
+                    headers: room / OVERHEAD_BYTES,
+                    header_bytes: room,
+                    is_whole_or_nothing: true,
+                };
+                let mut size = 0;
+                let read = reader.read(keep, &mut |_, piece, _| size += piece.len());
+                let record = read.map_err(CallError::conflict)?;
+                room = room
+                    .checked_sub(size + (1 + record.header_count) * OVERHEAD_BYTES)
+                    .ok_or_else(|| {
+                        CallError::conflict(format!(
+                            "the records take more than {} MiB: read them with a consumer",
+                            MAX_ANSWER_BYTES >> 20
+                        ))
+                    })?;
+                // A slice would keep its whole fetch alive.
+                let payload = |field: Option<Field>| {
+                    field.map(|field| Payload(Bytes::copy_from_slice(&field.start)))
+                };
+                let headers = record.headers.into_iter().map(|[name, value]| {
+                    let name = name.map(|name| name.start).unwrap_or_default();
+                    (String::from_utf8_lossy(&name).into_owned(), payload(value))
+                });
+                let (key, value, headers) = (
+                    payload(record.key),
+                    payload(record.value),
+                    headers.collect(),
+                );
+                records.push(Record {
+                    partition,
+                    offset,
+                    timestamp,
+                    key,
+                    value,
+                    headers,
+                });
+                Ok(true)
+            };
+            self.read(&name, 0..end, is_uncommitted, &mut take).await?;
+        }
+        Ok(records)
+    }
+
+    /// Waits until a group has committed every record that its topics, or the one given, have now.
+    pub(crate) async fn wait_for_committed(
+        &self,
+        group: &str,
+        topic: Option<&str>,
+        partition: Option<i32>,
+    ) -> Result {
+        if topic.is_none() && partition.is_some() {
+            return Err(CallError::invalid(
+                "partition",
+                "it needs a topic beside it",
+            ));
+        }
+        self.until_known().await?;
+        let (deadline, mut ends) = (Instant::now() + PATIENCE, BTreeMap::new());
+        loop {
+            // A conflict passes, such as a coordinator that is moving. It is the answer only if it lasts.
+            let lacking = match self
+                .check_committed(group, topic, partition, &mut ends)
+                .await
+            {
+                Err(CallError::Conflict(lacking)) => lacking,
+                outcome => return outcome,
+            };
+            if Instant::now() >= deadline {
+                return Err(CallError::TimedOut(format!(
+                    "after {} s: {lacking}",
+                    PATIENCE.as_secs()
+                )));
+            }
+            sleep(GROUP_INTERVAL).await;
+        }
+    }
+
+    /// `ends` keeps where each partition ended when it was first looked at.
+    ///
+    /// Offsets are not compared with those ends: a consumer need not commit past the marker of a transaction, aborted
+    /// records or a gap. A partition is done when nothing is left to read between the two.
+    async fn check_committed(
+        &self,
+        group: &str,
+        topic: Option<&str>,
+        partition: Option<i32>,
+        ends: &mut BTreeMap<TopicPartition, i64>,
+    ) -> Result {
+        topic
+            .map(|topic| self.partitions_of(topic, partition))
+            .transpose()?;
+        let coordinator = self.serving(self.find_coordinator(Coordinated::Group(group))?)?;
+        let (console, id) = (coordinator.console.clone(), group.to_owned());
+        let offsets = coordinator.run(|_| async move { console.group_offsets(&id).await });
+        let offsets = in_time("the coordinator has not answered", offsets)
+            .await??
+            .map_err(CallError::Conflict)?;
+        let of_group = offsets.keys().map(|(topic, _)| &**topic);
+        let topics = topic.map_or_else(|| of_group.collect(), |topic| BTreeSet::from([topic]));
+        if topics.is_empty() {
+            return Err(CallError::conflict(format!(
+                "the group '{group}' has neither offsets nor partitions"
+            )));
+        }
+        for topic in topics {
+            for index in self.partitions_of(topic, partition)? {
+                let name = TopicPartition::new(topic, index);
+                if !ends.contains_key(&name) {
+                    ends.insert(name.clone(), self.settled_end(&name).await?);
+                }
+                let committed = offsets
+                    .get(&(Arc::clone(&name.topic), index))
+                    .copied()
+                    .flatten();
+                let mut next = None;
+                let mut note =
+                    |offset, _, _: &mut RecordReader<'_>| Ok(next.replace(offset).is_some());
+                self.read(&name, committed.unwrap_or(0)..ends[&name], false, &mut note)
+                    .await?;
+                if let Some(offset) = next {
+                    return Err(CallError::conflict(format!(
+                        "the group '{group}' has not committed the record at offset {offset} of {name}"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The one partition, or all.
+    fn partitions_of(&self, topic: &str, partition: Option<i32>) -> Result<std::ops::Range<i32>> {
+        let image = self.image()?;
+        match partition {
+            Some(index) => partition_of(&image, topic, index).map(|_| index..index + 1),
+            None => Ok(0..topic_of(&image, topic)?.partitions.len() as i32),
+        }
+    }
+
+    /// The high watermark, once it covers what was written with `acks=1`, as far as the faults allow.
+    async fn settled_end(&self, name: &TopicPartition) -> Result<i64> {
+        let image = self.image()?;
+        let partition = partition_of(&image, &name.topic, name.partition)?;
+        self.until_committed_everywhere(name, partition).await?;
+        let leader = self.serving(leader_of(partition, &name.topic, name.partition)?)?;
+        let log = leader.broker.replicas.logs().get(name);
+        let log =
+            log.ok_or_else(|| CallError::conflict(format!("the leader of {name} has no log")))?;
+        Ok(log.high_watermark())
+    }
+
+    /// Shows `visit` the offset and the timestamp of each record in `offsets` that a consumer would get, until it
+    /// returns false.
+    async fn read(
+        &self,
+        name: &TopicPartition,
+        mut offsets: std::ops::Range<i64>,
+        is_uncommitted: bool,
+        visit: &mut (dyn FnMut(i64, i64, &mut RecordReader<'_>) -> Result<bool> + Send),
+    ) -> Result {
+        while !offsets.is_empty() {
+            let asked = FetchPartition::default()
+                .with_partition(name.partition)
+                .with_fetch_offset(offsets.start)
+                .with_partition_max_bytes(FETCH_BYTES);
+            let asked = FetchTopic::default()
+                .with_topic(topic_name(&name.topic))
+                .with_partitions(vec![asked]);
+            let request = FetchRequest::default()
+                .with_replica_id((-1).into())
+                .with_isolation_level((!is_uncommitted).into())
+                // No session.
+                .with_session_epoch(-1)
+                .with_topics(vec![asked]);
+            let response = self.ask_leader(&name.topic, name.partition, request);
+            let data = only(
+                only(
+                    in_time("the leader has not answered", response)
+                        .await??
+                        .responses,
+                )?
+                .partitions,
+            )?;
+            if let Some(start) = self.log_start(name).filter(|start| *start > offsets.start) {
+                offsets.start = start;
+                continue;
+            }
+            check(data.error_code, None)?;
+            let aborted = data.aborted_transactions.unwrap_or_default().into_iter();
+            let mut aborted =
+                AbortedTransactions::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
+            let (bytes, from) = (data.records.unwrap_or_default(), offsets.start);
+            for (header, batch) in Batches::new(&bytes).map_while(std::result::Result::ok) {
+                let batch = bytes.slice_ref(batch);
+                let fate = aborted
+                    .judge(&header, &batch)
+                    .map_err(CallError::conflict)?;
+                if matches!(fate, BatchFate::Plain | BatchFate::Committed) {
+                    let mut reader = RecordReader::new(&batch).map_err(CallError::conflict)?;
+                    while let Some((offset, timestamp)) =
+                        reader.advance().map_err(CallError::conflict)?
+                    {
+                        if offsets.contains(&offset) && !visit(offset, timestamp, &mut reader)? {
+                            return Ok(());
+                        }
+                    }
+                }
+                offsets.start = header.next_offset();
+            }
+            // An open transaction holds back the rest, or compaction has left nothing.
+            if offsets.start == from {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn log_start(&self, name: &TopicPartition) -> Option<i64> {
+        let leader = self
+            .image()
+            .ok()?
+            .partition(&name.topic, name.partition)?
+            .leader?;
+        Some(
+            self.serving(leader.0)
+                .ok()?
+                .broker
+                .replicas
+                .logs()
+                .get(name)?
+                .log_start_offset(),
+        )
+    }
+
+    async fn ask_leader<R>(&self, topic: &str, index: i32, request: R) -> Result<R::Response>
+    where
+        R: Request<Response: Send> + Send + Sync + 'static,
+    {
+        let leader = leader_of(partition_of(&*self.image()?, topic, index)?, topic, index)?;
+        let leader = self.serving(leader)?;
+        let console = leader.console.clone();
+        let response = leader.run(|_| async move { console.ask(request).await });
+        response.await?.map_err(CallError::Conflict)
+    }
+}
+
+fn only<T>(entries: Vec<T>) -> Result<T> {
+    let entry = entries.into_iter().next();
+    entry.ok_or_else(|| CallError::conflict("the leader's answer is empty"))
+}

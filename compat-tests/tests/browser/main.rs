@@ -3,6 +3,7 @@
 
 mod calls;
 mod console;
+mod faults;
 mod pages;
 mod playground;
 mod streams;

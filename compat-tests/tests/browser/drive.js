@@ -1,6 +1,6 @@
 // The playground and its consoles: `node drive.js SCENARIO URL CONSOLE_URL`.
 'use strict';
-const {DESKTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, until} = require('./browser');
+const {DESKTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, shows, until} = require('./browser');
 
 const [scenario, url, consoleUrl] = process.argv.slice(2);
 
@@ -14,6 +14,15 @@ async function control(page, action) {
 
 const isrIs = isr => [...document.querySelectorAll('#summary .badge')].some(badge => badge.textContent === `ISR {${isr}}`);
 const leaderIs = broker => document.querySelector(`.lane.leader[data-broker="${broker}"]`) !== null;
+
+/** The page shows the eligible set, and the election is told as what it was. */
+async function eligibleReplicas(page, step) {
+  if (step === 2) await shows(page, '#summary', 'ISR {1}', 'eligible {2}');
+  if (step === 3) await shows(page, '#summary', 'no leader', 'eligible {1, 2}');
+  if (step === 3) await shows(page, '[data-broker="2"] .who', 'eligible');
+  if (step === 4) await shows(page, '#events', 'elects an eligible leader replica', 'ISR: {} → {2}.The election makes the winner the whole ISR');
+  if (step >= 3) await screenshot(page, `playground-eligible-${step}`);
+}
 
 const scenarios = {
   /** The console shows three brokers and a topic, live, and by default no record. */
@@ -141,6 +150,7 @@ const scenarios = {
         const failed = await page.evaluate(() => document.querySelector('#steps .failed') && document.getElementById('lesson').innerText);
         check(!failed, `${lesson} failed:\n${failed}`);
         if (lesson === 'network-partition' && step === 4) await screenshot(page, 'playground-lesson');
+        if (lesson === 'eligible-replicas') await eligibleReplicas(page, step);
       }
       await until(page, `${lesson} is done`, () => document.getElementById('lesson-detail').textContent.startsWith('✓ Done'));
       await checkAccess(page, lesson);

@@ -142,6 +142,12 @@ async fn play(
     let plan = Plan { first_port };
     let cluster = Arc::new(Cluster::new(plan.cluster(data_dir))?);
     let world = Arc::new(World::new(plan, Arc::clone(&cluster)));
+    let told = Arc::downgrade(&world);
+    cluster.observe_decisions(Arc::new(move |before, after| {
+        if let Some(world) = told.upgrade() {
+            world.on_decision(before, after);
+        }
+    }));
     let token = Uuid::new_v4().simple().to_string();
     let url = format!("http://127.0.0.1:{first_port}/?token={token}");
     page_socket.set_nonblocking(true)?;

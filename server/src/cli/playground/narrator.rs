@@ -1,6 +1,10 @@
-//! A line of text for each thing that happens, with the rule that made it happen. Pure: log lines of the nodes and views
-//! in, events out.
+//! A line of text for each thing that happens, with the rule that made it happen. Pure: the controller's decisions, log
+//! lines of the nodes and views in, events out.
 
+use std::collections::BTreeSet;
+
+use highwater_replication::cluster::{ClusterImage, PartitionImage};
+use highwater_storage::BrokerId;
 use serde_json::Value;
 
 use super::view::View;
@@ -74,91 +78,113 @@ impl Event {
     }
 }
 
-/// What became other between two looks at the cluster.
-pub(super) fn of_views(before: &View, now: &View) -> Vec<Event> {
-    let mut events = Vec::new();
-    if before.topic != now.topic {
-        return events;
+/// What one commit of the controller has changed in the topic's partition. The metadata before and after it hold the
+/// cause, which two looks at the brokers do not: any number of decisions may lie between those.
+pub(super) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &str) -> Vec<Event> {
+    match (before.partition(topic, 0), after.partition(topic, 0)) {
+        (Some(was), Some(is)) => of_change(was, is, |id| after.is_active(id)),
+        _ => Vec::new(),
     }
-    // Where no broker answered for a while, what was known last before that.
-    let (Some(was), Some(is)) = (before.last_decided(), now.decided()) else {
-        return events;
-    };
+}
+
+/// `is_active` says whether a broker is, after the change, neither fenced nor shutting down.
+fn of_change(
+    was: &PartitionImage,
+    is: &PartitionImage,
+    is_active: impl Fn(BrokerId) -> bool,
+) -> Vec<Event> {
+    let mut events = Vec::new();
+    let winner = is.leader.filter(|_| was.leader != is.leader);
     if was.leader != is.leader || was.leader_epoch != is.leader_epoch {
         let (from, to) = (who(was.leader), who(is.leader));
         let text = format!(
             "Leader: {from} → {to}. Leader epoch: {} → {}.",
-            was.leader_epoch, is.leader_epoch
+            was.leader_epoch.0, is.leader_epoch.0
         );
-        let rule = match is.leader {
-            Some(leader) if was.isr.contains(&leader) => {
-                "The controller elects from the in-sync replicas and adds one to the leader epoch."
-            }
-            Some(_) if is.leader_epoch > was.leader_epoch + 1 => {
-                "There were several elections between two looks. Each adds one to the leader epoch."
-            }
-            Some(_) => {
-                "An unclean election, and what the new leader lacks is lost; or one of an eligible leader replica, which \
-                 has everything that is committed. The new leader was not in the ISR."
+        let rule = match winner {
+            None if is.leader.is_some() => {
+                "The leader stays. A new leader epoch fences the requests that are on their way."
             }
             None => {
                 "No replica that is sure to have everything that is committed can lead, so nobody does."
             }
+            Some(winner) if was.isr.contains(&winner) => {
+                "The controller elects from the in-sync replicas and adds one to the leader epoch."
+            }
+            Some(winner) if was.eligible_leader_replicas.contains(&winner) => {
+                "No in-sync replica is left, so the controller elects an eligible leader replica. It has everything that is \
+                 committed, and nothing is lost."
+            }
+            Some(_) => {
+                "An unclean election: the new leader was neither in sync nor eligible, and what it lacks is lost."
+            }
         };
         events.push(Event::new(Kind::Leader, text, rule));
     }
-    if sorted(&was.isr) != sorted(&is.isr) {
-        let left: Vec<i32> = minus(&was.isr, &is.isr);
-        let joined: Vec<i32> = minus(&is.isr, &was.isr);
-        let text = format!("ISR: {} → {}.", set(&was.isr), set(&is.isr));
-        let rule = match (left.is_empty(), joined.is_empty()) {
-            (false, true) => {
-                "A replica leaves when its broker is fenced, or when it has not caught up for \
-                 replica.lag.time.max.ms; how many records it lacks does not matter."
-            }
-            (true, false) => {
-                "A replica joins when its fetch asks for the leader's high watermark or more, and for no less than where \
-                 the leader epoch begins."
-            }
-            _ => "The controller records each change with a new partition epoch.",
+    if let Some(text) = changed_set("ISR", &was.isr, &is.isr) {
+        let mut left = was.isr.iter().filter(|id| !is.isr.contains(id)).peekable();
+        let rule = if winner.is_some_and(|winner| !was.isr.contains(&winner)) {
+            "The election makes the winner the whole ISR. The others join when they have copied its log."
+        } else if left.peek().is_none() {
+            "A replica joins when its fetch asks for the leader's high watermark or more, and for no less than where \
+             the leader epoch begins."
+        } else if left.any(|id| !is_active(*id)) {
+            "The controller takes a broker that is fenced or shutting down out of every ISR."
+        } else {
+            "A replica of a running broker leaves when it does not keep up with the leader, which waits for \
+             replica.lag.time.max.ms; how many records it lacks does not matter."
         };
         events.push(Event::new(Kind::Isr, text, rule));
     }
-    let moved = before
-        .leader_high_watermark()
-        .zip(now.leader_high_watermark());
-    if let Some((from, to)) = moved.filter(|(from, to)| from != to && was.leader == is.leader) {
-        let text = format!("High watermark: {from} → {to}. ISR {}.", set(&is.isr));
-        events.push(Event {
-            moved_from: Some(from),
-            ..Event::new(
-                Kind::HighWatermark,
-                text,
-                "It is the smallest log end offset among the in-sync replicas, as far as their fetches have told the leader.",
-            )
-        });
+    let (was_eligible, is_eligible) = (&was.eligible_leader_replicas, &is.eligible_leader_replicas);
+    if let Some(text) = changed_set("Eligible to lead", was_eligible, is_eligible) {
+        let rule = match was_eligible.iter().find(|id| !is_eligible.contains(id)) {
+            None => {
+                "Below min.insync.replicas the high watermark stands still, so a replica that leaves the ISR then has \
+                 everything that is committed."
+            }
+            Some(id) if is.isr.contains(id) => {
+                "A replica that is back in the ISR needs no other claim to lead."
+            }
+            Some(_) if is.isr.len() > was.isr.len() => {
+                "With the new ISR, the replicas outside it may miss committed records."
+            }
+            Some(_) => {
+                "A broker that is back from a crash may have lost the end of its log. A change of min.insync.replicas also ends the claim."
+            }
+        };
+        events.push(Event::new(Kind::Isr, text, rule));
     }
     events
 }
 
-fn who(leader: Option<i32>) -> String {
+fn changed_set(name: &str, was: &[BrokerId], is: &[BrokerId]) -> Option<String> {
+    let [was, is] = [was, is].map(|ids| set(&Vec::from_iter(ids.iter().map(|id| id.0))));
+    (was != is).then(|| format!("{name}: {was} → {is}."))
+}
+
+/// How the high watermark of one leader has moved between two looks at the cluster.
+pub(super) fn of_views(before: &View, now: &View) -> Option<Event> {
+    let (from, to) = (
+        before.leader_high_watermark()?,
+        now.leader_high_watermark()?,
+    );
+    let is_same_leader = before.topic == now.topic && before.leader()?.id == now.leader()?.id;
+    let text = format!("High watermark: {from} → {to}. ISR {}.", set(now.isr()));
+    let rule = "It is the smallest log end offset among the in-sync replicas, as far as their fetches have told the leader.";
+    (is_same_leader && from != to).then(|| Event {
+        moved_from: Some(from),
+        ..Event::new(Kind::HighWatermark, text, rule)
+    })
+}
+
+fn who(leader: Option<BrokerId>) -> String {
     leader.map_or_else(|| "nobody".to_owned(), |leader| format!("broker {leader}"))
-}
-
-fn sorted(ids: &[i32]) -> Vec<i32> {
-    let mut ids = ids.to_vec();
-    ids.sort_unstable();
-    ids
-}
-
-fn minus(all: &[i32], without: &[i32]) -> Vec<i32> {
-    let left = all.iter().filter(|id| !without.contains(id));
-    left.copied().collect()
 }
 
 /// `{1, 2}`.
 pub(super) fn set(ids: &[i32]) -> String {
-    let ids: Vec<String> = sorted(ids).iter().map(i32::to_string).collect();
+    let ids = Vec::from_iter(BTreeSet::from_iter(ids).into_iter().map(i32::to_string));
     format!("{{{}}}", ids.join(", "))
 }
 
@@ -287,71 +313,90 @@ fn numbers(text: &str) -> Vec<i32> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::view::tests::{elect, healthy};
+    use highwater_storage::{LeaderEpoch, PartitionEpoch};
+
+    use super::super::view::tests::healthy;
     use super::*;
 
-    #[test]
-    fn an_election_names_both_leaders_and_both_epochs() {
-        let before = healthy([5, 5, 5], 5);
-        let mut now = before.clone();
-        elect(&mut now, 1, Some(2), 1, &[2, 3]);
-        let events = of_views(&before, &now);
-        assert_eq!(events.len(), 2);
-        assert_eq!(
-            events[0].text,
-            "Leader: broker 1 → broker 2. Leader epoch: 0 → 1."
-        );
-        assert!(events[0].rule.contains("in-sync replicas"));
-        assert_eq!(events[1].text, "ISR: {1, 2, 3} → {2, 3}.");
-        elect(&mut now, 1, None, 2, &[3]);
-        let events = of_views(&before, &now);
-        assert!(events[0].text.contains("→ nobody"), "{:?}", events[0]);
-    }
-
-    #[test]
-    fn an_unclean_election_is_called_so() {
-        let mut before = healthy([5, 5, 2], 5);
-        elect(&mut before, 1, Some(2), 1, &[2]);
-        let mut now = before.clone();
-        elect(&mut now, 1, Some(3), 2, &[3]);
-        assert!(
-            of_views(&before, &now)[0]
-                .rule
-                .starts_with("An unclean election")
-        );
-    }
-
-    #[test]
-    fn what_was_decided_while_nobody_answered_is_told_and_nothing_is_told_backwards() {
-        let mut before = healthy([5, 5, 5], 5);
-        elect(&mut before, 0, Some(1), 0, &[1]);
-        let mut silent = before.clone();
-        for broker in &mut silent.brokers {
-            broker.belief = None;
+    fn partition(leader: Option<i32>, epoch: i32, isr: &[i32], eligible: &[i32]) -> PartitionImage {
+        let ids = |ids: &[i32]| Vec::from_iter(ids.iter().copied().map(BrokerId));
+        PartitionImage {
+            replicas: ids(&[1, 2, 3]),
+            isr: ids(isr),
+            removing_replicas: Vec::new(),
+            adding_replicas: Vec::new(),
+            directories: Vec::new(),
+            eligible_leader_replicas: ids(eligible),
+            last_known_elr: Vec::new(),
+            leader: leader.map(BrokerId),
+            recovering: false,
+            leader_epoch: LeaderEpoch(epoch),
+            partition_epoch: PartitionEpoch(0),
         }
-        silent.remember(&before);
-        assert_eq!(of_views(&before, &silent), []);
-        let mut now = before.clone();
-        elect(&mut now, 0, None, 1, &[1]);
-        now.remember(&silent);
-        let events = of_views(&silent, &now);
-        assert_eq!(
-            events[0].text,
-            "Leader: broker 1 → nobody. Leader epoch: 0 → 1."
+    }
+
+    /// Broker 1 is fenced.
+    #[track_caller]
+    fn assert_told(was: &PartitionImage, is: &PartitionImage, expected: &[(&str, &str)]) {
+        let events = of_change(was, is, |id| id.0 != 1);
+        assert_eq!(events.len(), expected.len(), "{events:?}");
+        for (event, (text, words)) in events.iter().zip(expected) {
+            assert!(
+                event.text == *text && event.rule.contains(words),
+                "{event:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn each_election_is_told_with_its_own_rule_and_is_credited_to_no_fetch() {
+        let leader = "Leader: broker 1 → broker 2. Leader epoch: 0 → 1.";
+        let (whole, offline) = (
+            partition(Some(1), 0, &[1, 2, 3], &[]),
+            partition(None, 1, &[], &[1, 2]),
         );
-        // Only one that still believes in epoch 0 answers.
-        let mut old = before;
-        old.remember(&now);
-        assert_eq!(of_views(&now, &old), []);
-        // Several elections were not seen: none of them is called unclean.
-        elect(&mut now, 0, Some(1), 1, &[1]);
-        let mut later = now.clone();
-        elect(&mut later, 0, Some(3), 4, &[3]);
-        assert!(
-            of_views(&now, &later)[0]
-                .rule
-                .starts_with("There were several")
+        let elected = [
+            (leader, "from the in-sync replicas"),
+            ("ISR: {1, 2, 3} → {2, 3}.", "fenced"),
+        ];
+        assert_told(&whole, &partition(Some(2), 1, &[2, 3], &[]), &elected);
+        let eligible = [
+            (
+                "Leader: nobody → broker 2. Leader epoch: 1 → 2.",
+                "an eligible leader replica",
+            ),
+            ("ISR: {} → {2}.", "The election makes"),
+            ("Eligible to lead: {1, 2} → {1}.", "back in the ISR"),
+        ];
+        assert_told(&offline, &partition(Some(2), 2, &[2], &[1]), &eligible);
+        let unclean = [
+            (
+                "Leader: nobody → broker 3. Leader epoch: 1 → 2.",
+                "An unclean election",
+            ),
+            ("ISR: {} → {3}.", "The election makes"),
+            ("Eligible to lead: {1, 2} → {}.", "the new ISR"),
+        ];
+        assert_told(&offline, &partition(Some(3), 2, &[3], &[]), &unclean);
+    }
+
+    #[test]
+    fn a_change_of_the_isr_alone_is_told_by_who_has_made_it() {
+        let (two, one) = (
+            partition(Some(2), 0, &[2, 3], &[]),
+            partition(Some(2), 0, &[2], &[3]),
         );
+        let left = [
+            ("ISR: {2, 3} → {2}.", "does not keep up"),
+            ("Eligible to lead: {} → {3}.", "stands still"),
+        ];
+        assert_told(&two, &one, &left);
+        let joined = [
+            ("ISR: {2} → {2, 3}.", "its fetch"),
+            ("Eligible to lead: {3} → {}.", "back in the ISR"),
+        ];
+        assert_told(&one, &two, &joined);
+        assert_told(&two, &two, &[]);
     }
 
     #[test]
@@ -361,12 +406,12 @@ mod tests {
             healthy([2, 2, 2], 2),
             healthy([7, 7, 7], 7),
         );
-        let one = of_views(&first, &second).remove(0);
+        let one = of_views(&first, &second).unwrap();
         assert_eq!(one.text, "High watermark: 0 → 2. ISR {1, 2, 3}.");
-        let other = of_views(&second, &third).remove(0);
+        let other = of_views(&second, &third).unwrap();
         let merged = other.merged(&one).expect("two moves");
         assert_eq!(merged.text, "High watermark: 0 → 7. ISR {1, 2, 3}.");
-        assert_eq!(of_views(&third, &third), []);
+        assert_eq!(of_views(&third, &third), None);
     }
 
     #[test]

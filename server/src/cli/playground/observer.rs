@@ -36,21 +36,26 @@ async fn look(world: &Arc<World>) {
         return;
     }
     let brokers = join_all(BROKERS.map(|id| broker(world, id, &topic))).await;
+    let eligible = world.cluster.image().ok().and_then(|image| {
+        let eligible = &image.partition(&topic, 0)?.eligible_leader_replicas;
+        Some(eligible.iter().map(|id| id.0).collect())
+    });
     let mut now = View {
         brokers,
+        eligible: eligible.unwrap_or_default(),
         ..View::empty(&topic)
     };
-    let events = {
+    let event = {
         let mut state = world.state.lock();
         if state.topic != topic {
             return;
         }
         now.remember(&state.view);
-        let events = narrator::of_views(&state.view, &now);
+        let event = narrator::of_views(&state.view, &now);
         state.view = now;
-        events
+        event
     };
-    for event in events {
+    if let Some(event) = event {
         world.add_event(event);
     }
 }

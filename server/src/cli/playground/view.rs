@@ -96,6 +96,8 @@ impl BrokerView {
 pub(super) struct View {
     pub(super) topic: String,
     pub(super) brokers: Vec<BrokerView>,
+    /// The eligible leader replicas, as the controller has them.
+    pub(super) eligible: Vec<i32>,
     /// The latest decision that was known before: who knows of it may be dead or silent now.
     pub(super) known_before: Option<Belief>,
 }
@@ -108,6 +110,7 @@ impl View {
             brokers: BROKERS
                 .map(|id| BrokerView::unknown(id, Process::Down))
                 .into(),
+            eligible: Vec::new(),
             known_before: None,
         }
     }
@@ -148,7 +151,7 @@ impl View {
     }
 
     /// The same, or what was known last where no broker answers.
-    pub(super) fn last_decided(&self) -> Option<&Belief> {
+    fn last_decided(&self) -> Option<&Belief> {
         self.decided().or(self.known_before.as_ref())
     }
 
@@ -214,6 +217,7 @@ impl View {
                 "leader": decided.and_then(|decided| decided.leader),
                 "leader_epoch": decided.map(|decided| decided.leader_epoch),
                 "isr": decided.map(|decided| &decided.isr),
+                "eligible": self.eligible,
                 "replicas": decided.map(|decided| &decided.replicas),
                 "high_watermark": self.leader_high_watermark(),
                 "log_end_offset": self.leader_end(),
@@ -244,6 +248,7 @@ impl View {
             "process": broker.process.name(),
             "role": role,
             "in_sync": self.isr().contains(&broker.id),
+            "eligible": self.eligible.contains(&broker.id),
             "cut_off": broker.is_cut_off,
             // What it believes where that is out of date.
             "believes": is_behind.then(|| believes.map(|b| json!({"leader": b.leader, "leader_epoch": b.leader_epoch}))),

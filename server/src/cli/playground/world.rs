@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_client::Client;
+use highwater_replication::cluster::ClusterImage;
 use highwater_test_cluster::{BrokerState, Cluster};
 use highwater_web::rows::Rows;
 use parking_lot::Mutex;
@@ -166,6 +167,14 @@ impl World {
             return;
         }
         if let Some(event) = narrator::of_log(&name, line, &topic) {
+            self.add_event(event);
+        }
+    }
+
+    /// Takes in a change that the controller has committed.
+    pub(super) fn on_decision(&self, before: &ClusterImage, after: &ClusterImage) {
+        let topic = self.state.lock().topic.clone();
+        for event in narrator::of_decision(before, after, &topic) {
             self.add_event(event);
         }
     }

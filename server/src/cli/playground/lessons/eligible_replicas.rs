@@ -1,7 +1,8 @@
 //! A replica that left the ISR while the high watermark stood still has every committed record, and may lead (KIP-966).
 
 use super::super::action::Action;
-use super::{Lesson, Step, nobody_leads, only_first_is_in_sync, produce, when};
+use super::super::narrator::set;
+use super::{Lesson, Step, produce, when};
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "eligible-replicas",
@@ -31,14 +32,33 @@ pub(super) static LESSON: Lesson = Lesson {
                    fewer than min.insync.replicas, so the high watermark stands still from now on. The controller \
                    therefore lists broker 2 as an eligible leader replica.",
             acts: || vec![Action::Isolate { broker: 2 }],
-            check: only_first_is_in_sync,
+            check: |seen| {
+                when(
+                    seen.now.isr() == [1] && seen.now.eligible == [2],
+                    || "ISR {1}, eligible {2}.".to_owned(),
+                    "broker 1 alone in the ISR, and broker 2 eligible",
+                )
+            },
         },
         Step {
             title: "The last in-sync replica dies",
-            text: "Broker 1 is killed, and broker 3 is started. It lacks committed records, so the partition stays \
-                   without a leader.",
+            text: "Broker 1 is killed, which leaves the ISR empty and makes it eligible too. Broker 3 is started, but it lacks \
+                   committed records and is not eligible, so the partition stays without a leader.",
             acts: || vec![Action::Kill { broker: 1 }, Action::Start { broker: 3 }],
-            check: nobody_leads,
+            check: |seen| {
+                let is_offline = seen
+                    .now
+                    .decided()
+                    .is_some_and(|decided| decided.leader.is_none());
+                when(
+                    is_offline && set(&seen.now.eligible) == "{1, 2}",
+                    || {
+                        "Nobody leads. Eligible {1, 2}, and the controller hears neither."
+                            .to_owned()
+                    },
+                    "a partition without a leader, and brokers 1 and 2 eligible",
+                )
+            },
         },
         Step {
             title: "The eligible replica leads",

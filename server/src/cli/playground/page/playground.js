@@ -13,6 +13,7 @@ const processBadges = {
 function roleBadge(broker) {
   if (broker.role === 'none') return badge('', '', 'no replica');
   if (broker.role === 'leader') return badge('info', '★', 'leader');
+  if (broker.eligible && !broker.in_sync) return badge('info', '☆', 'eligible');
   return broker.in_sync ? badge('good', '✓', 'in sync') : badge('warn', '▲', 'out of sync');
 }
 
@@ -99,11 +100,14 @@ function drawLane(broker, links, last) {
 
 function summary(partition) {
   const fact = (kind, label, value) => h('span', {class: `badge ${kind}`}, `${label} `, h('b', null, value));
-  if (!partition.known) return [badge('warn', '▲', 'no broker answers')];
+  const set = ids => `{${[...ids].sort().join(', ')}}`;
+  const eligible = partition.eligible.length > 0 && fact('info', 'eligible', set(partition.eligible));
+  if (!partition.known) return [badge('warn', '▲', 'no broker answers'), eligible];
   return [
     partition.leader === null ? badge('bad', '✕', 'no leader') : fact('info', 'leader', `broker ${partition.leader}`),
     fact('info', 'leader epoch', numberText(partition.leader_epoch)),
-    fact(partition.isr.length < partition.replicas.length ? 'warn' : 'good', 'ISR', `{${[...partition.isr].sort().join(', ')}}`),
+    fact(partition.isr.length < partition.replicas.length ? 'warn' : 'good', 'ISR', set(partition.isr)),
+    eligible,
     fact('', 'HW', numberText(partition.high_watermark)),
   ];
 }

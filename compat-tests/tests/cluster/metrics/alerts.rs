@@ -126,6 +126,7 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         commit(cluster, &outsider(GROUP), "orders", &[0], 0);
         prometheus.wait_for("count(up == 1) == 3");
         dashboard_has_data(&prometheus);
+        prometheus.wait_for(&format!("({}) == 0", tile("Nodes down")));
         let lag = prometheus.wait_for("kafka_consumergroup_lag == 1");
         assert_eq!(lag[0]["metric"]["consumergroup"], GROUP);
         // The disk of this machine may be nearly full.
@@ -175,6 +176,11 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         cluster.wait_for_leader_and_isr("risky", 0, 3, &[3]);
         cluster.kill(3).unwrap();
         unseen.fires("NoActiveController", "");
+        prometheus.wait_for(&format!("({}) == 2", tile("Nodes down")));
+        // Without data a tile says "unknown", and is not green.
+        for title in ["Offline", "Under min ISR", "Under-replicated"] {
+            prometheus.wait_for(&format!("absent({})", tile(title)));
+        }
         cluster.start_again(2).unwrap();
         unseen.fires("OfflinePartitions", "");
         prometheus.wait_for(r#"count(kafka_topic_partition_leader{topic="risky"} == -1) == 1"#);
@@ -215,10 +221,24 @@ fn the_dashboard_has_data_and_each_alert_fires() {
     });
 }
 
+fn dashboard() -> Value {
+    serde_json::from_slice(&fs::read(shipped("dashboard.json")).unwrap()).unwrap()
+}
+
+/// The query of a tile.
+fn tile(title: &str) -> String {
+    let dashboard = dashboard();
+    let mut panels = dashboard["panels"].as_array().unwrap().iter();
+    let panel = panels.find(|panel| panel["title"] == title).unwrap();
+    panel["targets"][0]["expr"]
+        .as_str()
+        .unwrap()
+        .replace("$job", "highwater")
+}
+
 /// Evaluates the queries of the panels and of the variables, as Grafana does with all values chosen.
 fn dashboard_has_data(prometheus: &Prometheus) {
-    let dashboard: Value =
-        serde_json::from_slice(&fs::read(shipped("dashboard.json")).unwrap()).unwrap();
+    let dashboard = dashboard();
     let panels = dashboard["panels"].as_array().unwrap().iter();
     let targets = panels
         .filter_map(|panel| panel["targets"].as_array())

@@ -1,6 +1,6 @@
 //! What the console's calls cause in the brokers, where no page can show it.
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
@@ -98,5 +98,44 @@ fn only_the_first_page_from_a_time_searches_for_it() {
         // The start and the end of the log are asked for each time.
         assert_eq!(page(json!({})), (1, json!({"0": 1}), 3.0));
         assert_eq!(page(json!({"0": 1})), (0, json!({"0": 1}), 2.0));
+    });
+}
+
+#[test]
+fn a_controller_is_called_unreachable_while_it_hangs_and_not_after_its_return() {
+    let ports = [1, 2, 3].map(|id| (id, free_port().unwrap()));
+    let options = ports
+        .iter()
+        .fold(ClusterOptions::new(), |options, (id, port)| {
+            options.set_on(*id, "http.listeners", format!("127.0.0.1:{port}"))
+        });
+    for_highwater_cluster(&options, |cluster| {
+        let unreachable = |port| {
+            let mut lines = BufReader::new(send(port, "GET /events", ""))
+                .lines()
+                .map(Result::unwrap);
+            let first = lines.find(|line| line.starts_with("data:")).unwrap();
+            first.matches(r#""unreachable":true"#).count()
+        };
+        // Both followers ask the dead leader for its vote, and one of them never sends to it again.
+        let active = cluster.quorum(1).unwrap().leader;
+        cluster.kill(active).unwrap();
+        let others = Vec::from_iter(ports.iter().filter(|(id, _)| *id != active));
+        let successor = eventually(Cluster::PATIENCE, "another leader", || {
+            let leader = cluster.quorum(others[0].0).ok()?.leader;
+            others.iter().find(|(id, _)| *id == leader)
+        });
+        cluster.start_again(active).unwrap();
+        eventually(Cluster::PATIENCE, "all is well on every console", || {
+            let is_well = |port| {
+                unreachable(port) == 0
+                    && call(port, "health", &json!({})) == json!({"doubt": null, "findings": []})
+            };
+            ports.iter().all(|(_, port)| is_well(*port)).then_some(())
+        });
+        cluster.pause(active).unwrap();
+        eventually(Cluster::PATIENCE, "the one that hangs", || {
+            (unreachable(successor.1) == 1).then_some(())
+        });
     });
 }

@@ -227,10 +227,12 @@ async function realRecords(page) {
   await visit(page, {topic: 'typed', start: 'oldest'});
   const expected = [
     ['Integer-7', 'Long9007199254740993'], ['Long1767225600000', 'Double-12.5'], ['f81d4fae-7dec-11d0-a765-00a0c91e6bf6', 'UUID0f8fad5b-d9cb-469f-a165-70867728950e'],
-    ['Short300', 'Protobuf1: 150, 2: "tea", 3: {1: -1, 2: 0.25}, 4: 0xff00'], ['schema id 7Protobuf1: "rice", 2: 1.1'],
+    ['Short300', 'Protobuf1: 150, 2: "tea", 3: {1: -1, 2: 0.25}, 4: 0xff00'], ['schema id 7Protobuf1: "rice", 2: 1.1'], ['schema id 7hex'],
   ];
   for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
   await look(page, 'typed');
+  const hashes = ['AAAAAAAAAAE=', 'QFkAAAAAAAA=', 'gZIAAAAAAAI='].map(base64 => ({size: 8, base64}));
+  check(await page.evaluate(fields => commonFormat(fields), hashes) === 'integer', 'one Long among others is taken for a Double');
   await choose(page, '#format', 'integer');
   await shows(page, '#records', 'Long-4600145544382251008', 'not Integer');
   await visit(page, {topic: 'typed', partition: 0, offset: 3});

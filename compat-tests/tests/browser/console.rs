@@ -188,7 +188,7 @@ fn typed_records() -> Batch {
         &1.1_f32.to_le_bytes(),
     ]
     .concat();
-    let pairs: [(&[u8], &[u8]); 5] = [
+    let pairs: [(&[u8], &[u8]); 6] = [
         (
             &(-7_i32).to_be_bytes(),
             &9_007_199_254_740_993_i64.to_be_bytes(),
@@ -203,6 +203,8 @@ fn typed_records() -> Batch {
         ),
         (&300_i16.to_be_bytes(), &message),
         (b"", &with_schema),
+        // Avro: "order-5954", 12, 1712.
+        (b"", b"\0\0\0\0\x07\x14order-5954\x18\xe0\x1a"),
     ];
     let record = |(key, value): (&[u8], &[u8])| Record {
         key: Some(key.into()),

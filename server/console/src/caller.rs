@@ -21,7 +21,7 @@ use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::timeout;
 
 use crate::failure::{Failure, Result, check};
-use crate::health::PING_TIMEOUT;
+use crate::health::{self, PING_TIMEOUT};
 use crate::{Peers, Shared};
 
 /// Time for a broker to say how things stand.
@@ -140,14 +140,28 @@ impl<'a> Caller<'a> {
         let client = self.peers.client(&self.image, broker);
         let client = client.ok_or_else(|| failed(&"it has no address for brokers"))?;
         let versions = version(R::KEY)..=version(R::KEY);
-        match timeout(self.timeout, client.call_within(versions, |_| request)).await {
+        // Far away, TLS and the login alone take longer than a request may. A ping has that time in its own.
+        let is_ping = R::KEY == ApiKey::ApiVersions as i16;
+        let is_doubted = is_ping || health::has_failed(&self.console.pings, broker);
+        let setup = if is_doubted || client.is_connected() {
+            Duration::ZERO
+        } else {
+            PING_TIMEOUT
+        };
+        match timeout(
+            self.timeout + setup,
+            client.call_within(versions, |_| request),
+        )
+        .await
+        {
             Ok(Ok((_, response))) => Ok(response),
             Ok(Err(error)) if !error.is_retriable() => Err(failed(&error)),
             Ok(Err(error)) => {
                 tracing::debug!(%error, "the console does not reach broker {broker}");
                 Err(unreachable())
             }
-            Err(_) => Err(unreachable()),
+            Err(_) if is_doubted => Err(unreachable()),
+            Err(_) => Err(failed(&"no answer in time")),
         }
     }
 

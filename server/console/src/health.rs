@@ -37,16 +37,25 @@ type RoundTrips = BTreeMap<BrokerId, Result<Duration>>;
 /// The last pings, and when they ended.
 pub(crate) type LastPings = parking_lot::Mutex<Option<(Instant, Arc<RoundTrips>)>>;
 
+/// Whether the last ping of a broker, however long ago, has failed.
+pub(crate) fn has_failed(pings: &LastPings, broker: BrokerId) -> bool {
+    let last = pings.lock();
+    last.as_ref()
+        .is_some_and(|(_, round_trips)| matches!(round_trips.get(&broker), Some(Err(_))))
+}
+
 /// How far this node's metadata can be trusted.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     /// The active controller, unless it has fallen silent.
     pub(crate) controller: Option<i32>,
-    /// How long ago this node last heard from an active controller.
-    pub(crate) age: Duration,
+    /// How long ago this node last heard from an active controller, if it has since its start.
+    pub(crate) age: Option<Duration>,
+    /// This node has heard of changes that its metadata do not have yet.
+    pub(crate) is_behind: bool,
     pub(crate) round_trips: Arc<RoundTrips>,
-    /// Only a controller learns of these, as it sends to the others.
-    pub(crate) gone_controllers: BTreeSet<i32>,
+    /// A controller knows of these only while it sends to all: as the active one, or in search of one.
+    pub(crate) silent_controllers: BTreeSet<i32>,
 }
 
 impl Health {
@@ -81,12 +90,33 @@ impl Health {
         let limit = config.controller_quorum_fetch_timeout_ms.unsigned_abs();
         let limit = Duration::from_millis(limit.into()).max(MIN_SILENCE);
         let age = quorum.silence();
+        let controller = quorum
+            .leader_id()
+            .filter(|_| age.is_some_and(|age| age < limit));
+        let silent_controllers = if quorum.is_active() {
+            let now_ms = clock::now_ms();
+            let voters = quorum.status(now_ms).voters.into_iter();
+            let silent = voters
+                .filter(|voter| now_ms - voter.last_fetch_timestamp_ms > limit.as_millis() as i64);
+            silent.map(|voter| voter.id).collect()
+        } else if controller.is_none() {
+            quorum.gone().borrow().clone()
+        } else {
+            BTreeSet::new()
+        };
         Health {
-            controller: quorum.leader_id().filter(|_| age < limit),
+            controller,
             age,
+            is_behind: node.controller.is_overdue(),
             round_trips,
-            gone_controllers: quorum.gone().borrow().clone(),
+            silent_controllers,
         }
+    }
+
+    /// Why nothing in the metadata can be relied on.
+    fn doubt(&self) -> Option<&'static str> {
+        let behind = self.is_behind.then_some("out of date");
+        self.controller.map_or(Some("no controller"), |_| behind)
     }
 
     /// Why a broker did not answer its ping.
@@ -98,7 +128,7 @@ impl Health {
     /// Whether a partition may be worse off than the metadata say.
     pub(crate) fn doubts(&self, partition: &PartitionImage) -> bool {
         let is_silent = |id: &BrokerId| self.no_answer(*id).is_some();
-        self.controller.is_none() || partition.isr.iter().any(is_silent)
+        self.doubt().is_some() || partition.isr.iter().any(is_silent)
     }
 
     /// Each problem with its level and a sentence, the causes before their effects.
@@ -109,17 +139,24 @@ impl Health {
     ) -> Vec<(Level, String)> {
         let mut problems = Vec::new();
         if self.controller.is_none() {
+            let age = self.age.map_or("before its start".to_owned(), |age| {
+                format!("{} ago", age_text(age))
+            });
             let text = format!(
-                "This node has no controller. The brokers, leaders and replicas shown are as of {} ago.",
-                age_text(self.age)
+                "This node has no controller. The brokers, leaders and replicas shown are as of {age}."
             );
             problems.push((BAD, text));
         }
-        let gone = self
-            .gone_controllers
+        if self.is_behind {
+            let text = "This node is slow to act on changes, so the topics, leaders and replicas shown are out of date.";
+            problems.push((BAD, text.to_owned()));
+        }
+        // One that is also a broker is named once.
+        let silent = self
+            .silent_controllers
             .iter()
-            .filter(|id| image.broker(BrokerId(**id)).is_none());
-        problems.extend(gone.map(|id| (BAD, format!("Controller {id} is unreachable."))));
+            .filter(|id| self.no_answer(BrokerId(**id)).is_none());
+        problems.extend(silent.map(|id| (BAD, format!("Controller {id} is unreachable."))));
         for broker in image.brokers().values() {
             let id = broker.id;
             problems.extend(match (self.round_trips.get(&id), broker.fenced) {
@@ -214,7 +251,7 @@ pub(crate) async fn report(caller: &Caller<'_>) -> Value {
     let mut problems = health.problems(&node.controller.image(), &defaults);
     let injected = caller.console.injected_faults.get().map(|list| list());
     problems.extend(injected.into_iter().flatten().map(|text| ("info", text)));
-    json!({"controller": health.controller, "age_seconds": health.age.as_secs(), "findings": problems})
+    json!({"doubt": health.doubt(), "findings": problems})
 }
 
 #[cfg(test)]
@@ -249,8 +286,8 @@ mod tests {
         assert!(texts(&health, &image, 2)[1].starts_with("Below min.insync.replicas"));
 
         health.round_trips = Arc::new([(BrokerId(1), Err(Failure::unavailable("Gone.")))].into());
-        health.gone_controllers = [1, 3001].into();
-        (health.controller, health.age) = (None, Duration::from_secs(200));
+        health.silent_controllers = [1, 3001].into();
+        (health.controller, health.age) = (None, Some(Duration::from_secs(200)));
         assert_eq!(
             texts(&health, &image, 1),
             [
@@ -261,6 +298,19 @@ mod tests {
                 &format!("Led by an unreachable broker: {names}"),
             ]
         );
+    }
+
+    #[test]
+    fn metadata_of_an_unknown_age_or_behind_the_log_are_in_doubt() {
+        let image = image(&[]);
+        assert!(texts(&Health::default(), &image, 1)[0].ends_with("as of before its start."));
+        let behind = Health {
+            controller: Some(1),
+            is_behind: true,
+            ..Health::default()
+        };
+        assert_eq!(behind.doubt(), Some("out of date"));
+        assert!(texts(&behind, &image, 1)[0].contains("slow to act"));
     }
 
     #[test]

@@ -65,6 +65,9 @@ pub struct Node {
 /// Lists, in sentences, the faults that a test cluster is causing. No node can see all of them.
 pub type InjectedFaults = Box<dyn Fn() -> Vec<String> + Send + Sync>;
 
+/// The partitions that a group reads, with the offsets that it has committed. Those of a share group are its start offsets.
+pub type GroupOffsets = BTreeMap<(Arc<str>, i32), Option<i64>>;
+
 /// The console of one node. Clones share their state.
 #[derive(Clone)]
 pub struct Console(Arc<Shared>);
@@ -94,7 +97,7 @@ impl Console {
         let peers = |timeout| {
             let client = ClientConfig {
                 request_timeout: timeout,
-                connection_setup_timeout: timeout.min(health::PING_TIMEOUT),
+                connection_setup_timeout: health::PING_TIMEOUT,
                 ..client.clone()
             };
             Peers::new(listener_name.clone(), client)
@@ -135,19 +138,16 @@ impl Console {
         Caller::of_node(&self.0).call_here(&request).await
     }
 
-    /// The partitions that a group reads, with the offsets that it has committed. Those of a share group are its start offsets.
+    /// A group's offsets, and whether it is rebalancing.
     ///
     /// # Errors
     /// When there is no such group, or its coordinator does not answer.
-    pub async fn group_offsets(
-        &self,
-        group: &str,
-    ) -> Result<BTreeMap<(Arc<str>, i32), Option<i64>>, String> {
+    pub async fn group_offsets(&self, group: &str) -> Result<(GroupOffsets, bool), String> {
         let group = groups::named(&Caller::of_node(&self.0), group).await;
         let group = group.map_err(|failure| failure.text)?;
         let partitions = group.partitions().into_iter();
-        Ok(partitions
-            .map(|partition| (partition.clone(), group.committed.get(partition).copied()))
-            .collect())
+        let offsets = partitions
+            .map(|partition| (partition.clone(), group.committed.get(partition).copied()));
+        Ok((offsets.collect(), group.is_rebalancing()))
     }
 }

@@ -142,7 +142,7 @@ pub(crate) fn controller_rows(
 ) -> Rows {
     let row = |voter: &QuorumVoter| {
         let is_active = health.controller == Some(voter.id);
-        let is_silent = health.gone_controllers.contains(&voter.id)
+        let is_silent = health.silent_controllers.contains(&voter.id)
             || health.no_answer(BrokerId(voter.id)).is_some();
         let row = json!({
             "id": voter.id,

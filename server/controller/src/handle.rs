@@ -121,6 +121,12 @@ impl ControllerHandle {
         }
     }
 
+    /// Whether this node's broker has been acting on a change for seconds, so that [`image`](Self::image) is out of date.
+    #[doc(hidden)]
+    pub fn is_overdue(&self) -> bool {
+        *self.is_overdue.borrow()
+    }
+
     /// This node as a broker.
     pub fn broker_id(&self) -> BrokerId {
         BrokerId(self.quorum.node_id())

@@ -127,7 +127,7 @@ pub struct QuorumView {
     log: Arc<MetadataLog>,
     active: watch::Sender<Option<ControllerNode>>,
     /// When this node last heard from an active controller, or was one.
-    heard_at: Mutex<Instant>,
+    heard_at: Mutex<Option<Instant>>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
@@ -148,7 +148,7 @@ impl QuorumView {
             }),
             log,
             active: watch::Sender::new(None),
-            heard_at: Mutex::new(clock::now()),
+            heard_at: Mutex::default(),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_seated_voter: Mutex::default(),
@@ -269,20 +269,21 @@ impl QuorumView {
         self.leader_id() == Some(self.node_id)
     }
 
-    /// How long this node has not heard from an active controller, which is how old its metadata may be.
-    /// [`leader_id`](Self::leader_id) does not tell: a dead leader stays the known one until another is elected.
+    /// How long this node has not heard from an active controller, which is how old its metadata may be; `None` if it
+    /// has not since its start. [`leader_id`](Self::leader_id) does not tell: a dead leader stays the known one until
+    /// another is elected.
     #[doc(hidden)]
-    pub fn silence(&self) -> Duration {
+    pub fn silence(&self) -> Option<Duration> {
         if self.is_active() {
-            return Duration::ZERO;
+            return Some(Duration::ZERO);
         }
-        self.heard_at.lock().elapsed()
+        self.heard_at.lock().map(|at| at.elapsed())
     }
 
     /// Notes that the active controller has sent its latest records, or that it has none.
     #[doc(hidden)]
     pub fn on_leader_heard(&self) {
-        *self.heard_at.lock() = clock::now();
+        *self.heard_at.lock() = Some(clock::now());
     }
 
     /// Notes which controller is active. Word of an older epoch than the known one is ignored; `None` says that the

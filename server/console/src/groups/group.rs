@@ -243,6 +243,10 @@ impl Group {
         !self.members.is_empty()
     }
 
+    pub(crate) fn is_rebalancing(&self) -> bool {
+        self.has_members() && self.state != "Stable"
+    }
+
     /// What is committed, assigned, or a source of its topology.
     pub(crate) fn partitions(&self) -> BTreeSet<&Partition> {
         let assigned = self.members.iter().flat_map(|member| &member.assigned);

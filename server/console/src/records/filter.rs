@@ -3,6 +3,7 @@
 //! No tree is built of a record: a condition follows its path through the text, which bounds the memory, keeps large
 //! integers exact, and gives the place to mark.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Range;
@@ -16,6 +17,11 @@ use super::text::{MAX_MARKS, fold};
 const MAX_FILTER_BYTES: usize = 1024;
 /// How deep in a record a condition looks, and how deep parentheses go.
 const MAX_DEPTH: usize = 32;
+
+/// Bytes that a filter may pass over in one field, each condition and each level anew: about a fifth of a second.
+const MAX_WORK: usize = 64 << 20;
+/// What looking at one member or element counts beside its bytes.
+const WORK_PER_CHILD: usize = 32;
 
 /// Each operator before those that it begins with.
 const OPERATORS: [(&str, Test); 8] = [
@@ -61,69 +67,79 @@ impl Filter {
         parser.any(0).filter(|_| parser.rest.trim().is_empty())
     }
 
-    /// The values that make the filter hold for `json`; none if it does not hold, or if that is no JSON.
-    pub(super) fn find(&self, json: &str) -> Vec<Range<usize>> {
-        let mut marks = Vec::new();
+    /// The values that make the filter hold for `json`, which are none if it does not hold or that is no JSON. `None` if
+    /// finding out is too much work.
+    pub(super) fn find(&self, json: &str) -> Option<Vec<Range<usize>>> {
+        let mut work = 0;
+        let values = self
+            .values(json.trim(), &mut work)
+            .into_iter()
+            .map(|value| {
+                let start = value.as_ptr().addr() - json.as_ptr().addr();
+                start..start + value.len()
+            });
+        (work <= MAX_WORK).then(|| values.collect())
+    }
+
+    fn values<'a>(&self, json: &'a str, work: &mut usize) -> Vec<&'a str> {
+        let mut values = Vec::new();
         match self {
             Filter::Any(filters) => {
-                marks.extend(filters.iter().flat_map(|filter| filter.find(json)))
+                values.extend(filters.iter().flat_map(|filter| filter.values(json, work)))
             }
             Filter::All(filters) => {
                 for filter in filters {
-                    let found = filter.find(json);
+                    let found = filter.values(json, work);
                     if found.is_empty() {
                         return found;
                     }
-                    marks.extend(found);
+                    values.extend(found);
                 }
             }
             Filter::One(condition) => {
-                condition.visit(json.trim(), &condition.path, 0, &mut |value| {
-                    let start = value.as_ptr().addr() - json.as_ptr().addr();
-                    if marks.len() < MAX_MARKS {
-                        marks.push(start..start + value.len());
-                    }
-                })
+                condition.visit(json, (&condition.path, 0), work, &mut values)
             }
         }
-        marks
+        values
     }
 }
 
 impl Condition {
-    /// Reports each value at `path` in `json` that passes the test. An array stands for each of its elements, unless the
-    /// path goes on with an index.
-    fn visit<'a>(&self, json: &'a str, path: &str, depth: usize, report: &mut dyn FnMut(&'a str)) {
-        if !json.starts_with(['{', '[']) {
-            if path.is_empty() && self.holds_for(json) {
-                report(json);
-            }
+    /// Adds each value at `path` in `json` that passes the test. An array stands for each of its elements, unless the path
+    /// goes on with an index. For `contains`, an object stands for each of its members.
+    fn visit<'a>(
+        &self,
+        json: &'a str,
+        (path, depth): (&str, usize),
+        work: &mut usize,
+        values: &mut Vec<&'a str>,
+    ) {
+        *work += json.len();
+        if *work > MAX_WORK || depth > MAX_DEPTH || values.len() == MAX_MARKS {
             return;
         }
-        if depth == MAX_DEPTH {
-            return;
+        let (is_array, is_object) = (json.starts_with('['), json.starts_with('{'));
+        let is_opened =
+            is_array || is_object && (!path.is_empty() || matches!(self.test, Test::Contains));
+        if !is_opened {
+            return values.extend((path.is_empty() && self.holds_for(json)).then_some(json));
         }
-        let is_array = json.starts_with('[');
-        let has_index = path
-            .split('.')
-            .next()
-            .is_some_and(|name| name.parse::<usize>().is_ok());
-        let on_child = |name: &str, child: &'a RawValue| {
-            // A name may have dots itself, as `http.status` has.
-            let rest = path.strip_prefix(&*folded(name, self.ignores_case));
-            let rest = rest.and_then(|rest| {
-                if rest.is_empty() {
-                    Some(rest)
-                } else {
-                    rest.strip_prefix('.')
-                }
-            });
-            if let Some(rest) = if is_array && !has_index {
-                Some(path)
-            } else {
-                rest
-            } {
-                self.visit(child.get(), rest, depth + 1, report);
+        let (first, after_first) = path.split_once('.').unwrap_or((path, ""));
+        let (wanted_index, mut index) = (first.parse().ok(), 0_usize);
+        let on_child = |name: Option<&str>, child: &'a RawValue| {
+            let rest = match name {
+                Some(_) if path.is_empty() => Some(path),
+                // A name may have dots itself, as `http.status` has.
+                Some(name) => path
+                    .strip_prefix(&*folded(name, self.ignores_case))
+                    .and_then(|rest| rest.strip_prefix('.').or(rest.is_empty().then_some(rest))),
+                None => wanted_index.map_or(Some(path), |wanted: usize| {
+                    (wanted == index).then_some(after_first)
+                }),
+            };
+            (index, *work) = (index + 1, *work + WORK_PER_CHILD);
+            if let Some(rest) = rest {
+                self.visit(child.get(), (rest, depth + 1), work, values);
             }
         };
         // Where the JSON is cut short or broken, the fields before that place still count.
@@ -131,27 +147,33 @@ impl Condition {
     }
 
     fn holds_for(&self, json: &str) -> bool {
-        let unquoted = serde_json::from_str::<String>(json).ok();
-        let value = unquoted.as_deref().unwrap_or(json);
-        match self.test {
-            Test::Contains => folded(value, self.ignores_case).contains(&self.operand),
-            Test::Order(is_wanted) if self.is_number => match compare_numbers(value, &self.operand)
-            {
-                Some(order) => is_wanted(order),
-                // What is no number is neither less nor greater than one, but it differs.
-                None => is_wanted(Ordering::Less) && is_wanted(Ordering::Greater),
-            },
-            Test::Order(is_wanted) => {
-                is_wanted(folded(value, self.ignores_case).cmp(&self.operand))
-            }
-        }
+        let unquoted = json
+            .starts_with('"')
+            .then(|| serde_json::from_str::<String>(json).ok())
+            .flatten();
+        let value = folded(unquoted.as_deref().unwrap_or(json), self.ignores_case);
+        let is_wanted = match self.test {
+            Test::Contains => return value.contains(&self.operand),
+            Test::Order(is_wanted) => is_wanted,
+        };
+        let order = match json {
+            _ if self.is_number => compare_numbers(&value, &self.operand),
+            "null" | "true" | "false" => (value == self.operand).then_some(Ordering::Equal),
+            _ => (!json.starts_with('{')).then(|| value.as_ref().cmp(&self.operand)),
+        };
+        // Things of different kinds are neither less nor greater than each other, but they differ.
+        order.map_or(
+            is_wanted(Ordering::Less) && is_wanted(Ordering::Greater),
+            is_wanted,
+        )
     }
 }
 
-fn folded(text: &str, ignores_case: bool) -> String {
+fn folded(text: &str, ignores_case: bool) -> Cow<'_, str> {
+    let is_folded = |byte: u8| byte.is_ascii() && !byte.is_ascii_uppercase();
     match text {
-        _ if !ignores_case => text.to_owned(),
-        _ if text.is_ascii() => text.to_ascii_lowercase(),
+        _ if !ignores_case || text.bytes().all(is_folded) => text.into(),
+        _ if text.is_ascii() => text.to_ascii_lowercase().into(),
         _ => text.chars().flat_map(fold).collect(),
     }
 }
@@ -165,10 +187,10 @@ fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
     double(one)?.partial_cmp(&double(other)?)
 }
 
-/// Hands on each member of an object with its name, and each element of an array with its index.
+/// Hands on each member of an object with its name, and each element of an array.
 struct Children<F>(F);
 
-impl<'a, F: FnMut(&str, &'a RawValue)> Visitor<'a> for Children<F> {
+impl<'a, F: FnMut(Option<&str>, &'a RawValue)> Visitor<'a> for Children<F> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -177,17 +199,14 @@ impl<'a, F: FnMut(&str, &'a RawValue)> Visitor<'a> for Children<F> {
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut members: A) -> Result<(), A::Error> {
         while let Some((name, value)) = members.next_entry::<String, _>()? {
-            (self.0)(&name, value);
+            (self.0)(Some(&name), value);
         }
         Ok(())
     }
 
     fn visit_seq<A: SeqAccess<'a>>(mut self, mut elements: A) -> Result<(), A::Error> {
-        for index in 0_usize.. {
-            let Some(value) = elements.next_element()? else {
-                break;
-            };
-            (self.0)(&index.to_string(), value);
+        while let Some(value) = elements.next_element()? {
+            (self.0)(None, value);
         }
         Ok(())
     }
@@ -229,10 +248,10 @@ impl Parser<'_> {
         let (_, test) = OPERATORS.into_iter().find(|(name, _)| self.takes(name))?;
         let (operand, is_quoted) = self.word()?;
         Some(Filter::One(Condition {
-            path: folded(path, self.ignores_case),
+            path: folded(path, self.ignores_case).into(),
             test,
             is_number: !is_quoted && compare_numbers(&operand, "0").is_some(),
-            operand: folded(&operand, self.ignores_case),
+            operand: folded(&operand, self.ignores_case).into(),
             ignores_case: self.ignores_case,
         }))
     }
@@ -279,7 +298,14 @@ mod tests {
     fn marked(filter: &str, ignores_case: bool) -> String {
         let parsed =
             Filter::parse(filter, ignores_case).unwrap_or_else(|| panic!("{filter} is no filter"));
-        Vec::from_iter(parsed.find(ORDER).into_iter().map(|mark| &ORDER[mark])).join(" ")
+        Vec::from_iter(
+            parsed
+                .find(ORDER)
+                .unwrap()
+                .into_iter()
+                .map(|mark| &ORDER[mark]),
+        )
+        .join(" ")
     }
 
     #[test]
@@ -298,6 +324,13 @@ mod tests {
             ("status != 0", r#""FAILED""#),
             ("absent != 1", ""),
             ("note = null", "null"),
+            ("note > 2026-01-01 or note != null", ""),
+            (
+                "customer != null",
+                r#"{"name": "Zo\u00eb O'Neil", "vip": true}"#,
+            ),
+            ("customer > a or customer = null", ""),
+            ("customer contains zoë", r#""Zo\u00eb O'Neil""#),
             (r#"customer.name = "zoë o'neil""#, r#""Zo\u00eb O'Neil""#),
             ("customer.name contains ZOË", r#""Zo\u00eb O'Neil""#),
             ("name contains Zoë", ""),
@@ -335,11 +368,25 @@ mod tests {
     }
 
     #[test]
+    fn the_work_on_one_record_is_bounded_and_suffices_for_a_large_one() {
+        let filter = |count| Filter::parse(&vec!["a.b=1"; count].join(" or "), true).unwrap();
+        let order = format!(
+            r#"{{"a":[{}]}}"#,
+            vec![r#"{"b":0,"text":"a line of a large order"}"#; 25_000].join(",")
+        );
+        assert_eq!(filter(10).find(&order), Some(Vec::new()));
+        assert_eq!(
+            filter(100).find(&format!("[{}0]", "0,".repeat(450_000))),
+            None
+        );
+    }
+
+    #[test]
     fn json_that_is_nested_without_end_is_left_alone() {
         let filter = Filter::parse("a = 1", true).unwrap();
         let nested = |depth| format!(r#"{}{{"a":1}}{}"#, "[".repeat(depth), "]".repeat(depth));
         assert_eq!(
-            [20, 100_000].map(|depth| filter.find(&nested(depth)).len()),
+            [20, 100_000].map(|depth| filter.find(&nested(depth)).unwrap().len()),
             [1, 0]
         );
     }

@@ -1,12 +1,14 @@
 //! Whether a record matches a search, and where.
 //!
 //! A search has no modes. A field matches if it contains the text, if it is JSON for which the text holds as a filter, or
-//! if it is the number that the text names.
+//! if it is the number or the UUID that the text names.
 
 use std::ops::Range;
+use std::str::FromStr;
 
 use highwater_storage::record_batch::FieldKind;
 use serde::Deserialize;
+use uuid::Uuid;
 
 use super::filter::Filter;
 use super::text::{MAX_MARKS, Text};
@@ -35,7 +37,7 @@ pub(super) enum Place {
 pub(super) struct Search {
     text: Text,
     filter: Option<Filter>,
-    /// The text as Kafka's serializers write it, if it is a number.
+    /// The text in binary, if it is a number or a UUID.
     numbers: Vec<Vec<u8>>,
     /// Bytes that one window shares with the next.
     overlap: usize,
@@ -45,19 +47,19 @@ pub(super) struct Search {
 impl Search {
     pub(super) fn new(text: &[u8], ignores_case: bool, place: Place) -> Self {
         let words = str::from_utf8(text).unwrap_or_default();
+        fn bytes<T: FromStr, const N: usize>(
+            words: &str,
+            write: fn(T) -> [u8; N],
+        ) -> Option<Vec<u8>> {
+            words.parse().ok().map(|parsed| write(parsed).into())
+        }
         let numbers = [
-            words
-                .parse::<i32>()
-                .ok()
-                .map(|number| number.to_be_bytes().into()),
-            words
-                .parse::<i64>()
-                .ok()
-                .map(|number| number.to_be_bytes().into()),
-            words
-                .parse::<f64>()
-                .ok()
-                .map(|number| number.to_be_bytes().into()),
+            bytes(words, i16::to_be_bytes),
+            bytes(words, i32::to_be_bytes),
+            bytes(words, i64::to_be_bytes),
+            bytes(words, f32::to_be_bytes),
+            bytes(words, f64::to_be_bytes),
+            bytes(words, Uuid::into_bytes),
         ];
         Search {
             text: Text::new(text, ignores_case),
@@ -162,13 +164,11 @@ impl<'a> Searcher<'a> {
             return;
         }
         if let Some(filter) = search.filter.as_ref().filter(|_| is_json && is_first) {
-            self.matches.is_too_large |= !is_last;
-            let json = str::from_utf8(body).ok().filter(|_| is_last);
-            *found = excerpt(
-                body,
-                json.map_or_else(Vec::new, |json| filter.find(json)),
-                (false, false),
-            );
+            let marks = is_last
+                .then(|| filter.find(str::from_utf8(body).unwrap_or_default()))
+                .flatten();
+            self.matches.is_too_large |= marks.is_none();
+            *found = excerpt(body, marks.unwrap_or_default(), (false, false));
         }
         for start in (0..bytes.len()).step_by(WINDOW_BYTES) {
             if !found.is_empty() {
@@ -309,5 +309,7 @@ mod tests {
         ] {
             assert!(search("42", bytes, 99).is_some() && search("43", bytes, 99).is_none());
         }
+        let id = Uuid::from_u128(u128::MAX / 7);
+        assert!(search(&id.to_string(), id.as_bytes(), 99).is_some());
     }
 }

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use memchr::memchr;
 use memchr::memmem::Finder;
 
 /// Matches in one field that are marked.
@@ -14,58 +15,75 @@ pub(super) const MAX_MARKS: usize = 8;
 #[derive(Debug, Clone, Copy)]
 struct Form {
     ignores_case: bool,
-    /// Escapes are undone, and blanks beside JSON's punctuation are dropped.
-    is_json: bool,
+    undoes_escapes: bool,
+    /// Those beside JSON's punctuation.
+    drops_blanks: bool,
 }
 
 impl Form {
-    /// Hands on the normal form piece by piece, each with the bytes of `raw` that it stands for.
+    /// Hands on the normal form piece by piece, each with the bytes of `raw` that it stands for. ASCII keeps its case
+    /// here, so that a run of it is one piece.
     fn walk(self, raw: &[u8], mut emit: impl FnMut(Range<usize>, &[u8])) {
         let mut at = 0;
-        while let Some(&byte) = raw.get(at) {
+        while at < raw.len() {
             let rest = &raw[at..];
-            let (letter, length) = match byte {
-                b'\\' if self.is_json => unescape(rest).unwrap_or(('\\', 1)),
-                _ if self.is_json && byte.is_ascii_whitespace() => {
-                    let end = raw.len() - rest.trim_ascii_start().len();
-                    let neighbours = [raw[..at].last(), raw.get(end)];
-                    if !neighbours.into_iter().flatten().any(is_punctuation) {
-                        (at..end).for_each(|at| emit(at..at + 1, &raw[at..=at]));
-                    }
-                    at = end;
-                    continue;
+            let (letter, length) = match self.plain_bytes(rest) {
+                0 if rest[0] == b'\\' => {
+                    unescape(rest).map_or((None, 1), |(letter, length)| (Some(letter), length))
                 }
-                ..0x80 => (char::from(byte), 1),
-                _ => {
-                    let chunk = rest[..rest.len().min(4)].utf8_chunks().next();
-                    let Some(letter) = chunk.and_then(|chunk| chunk.valid().chars().next()) else {
-                        emit(at..at + 1, &[byte]);
-                        at += 1;
+                0 if rest[0].is_ascii_whitespace() => {
+                    let length = rest.len() - rest.trim_ascii_start().len();
+                    if [raw[..at].last(), rest.get(length)]
+                        .into_iter()
+                        .flatten()
+                        .any(is_punctuation)
+                    {
+                        at += length;
                         continue;
-                    };
-                    (letter, letter.len_utf8())
+                    }
+                    (None, length)
                 }
+                0 => {
+                    let chunk = rest[..rest.len().min(4)].utf8_chunks().next();
+                    let letter = chunk.and_then(|chunk| chunk.valid().chars().next());
+                    (letter, letter.map_or(1, char::len_utf8))
+                }
+                length => (None, length),
             };
-            let mut emit =
+            let mut emit_letter =
                 |letter: char| emit(at..at + length, letter.encode_utf8(&mut [0; 4]).as_bytes());
             match letter {
-                _ if !self.ignores_case => emit(letter),
-                '\0'..='\x7f' => emit(letter.to_ascii_lowercase()),
-                _ => fold(letter).for_each(emit),
+                Some(letter) if self.ignores_case => fold(letter).for_each(emit_letter),
+                Some(letter) => emit_letter(letter),
+                None => emit(at..at + length, &rest[..length]),
             }
             at += length;
         }
     }
 
+    /// How many bytes from the start on need no look of their own. A search spends most of its time here.
+    fn plain_bytes(self, raw: &[u8]) -> usize {
+        const CHUNK: usize = 16;
+        let is_special = |byte: &u8| {
+            (self.ignores_case & !byte.is_ascii())
+                | (self.undoes_escapes & (*byte == b'\\'))
+                | (self.drops_blanks & byte.is_ascii_whitespace())
+        };
+        // Without a branch for each byte, a chunk is tested at once.
+        let is_plain =
+            |chunk: &&[u8]| !chunk.iter().fold(false, |any, byte| any | is_special(byte));
+        let skipped = CHUNK * raw.chunks_exact(CHUNK).take_while(is_plain).count();
+        raw[skipped..]
+            .iter()
+            .position(is_special)
+            .map_or(raw.len(), |more| skipped + more)
+    }
+
     fn write(self, raw: &[u8], normal: &mut Vec<u8>) {
         normal.clear();
-        if !self.is_json && (!self.ignores_case || raw.is_ascii()) {
-            normal.extend_from_slice(raw);
-            if self.ignores_case {
-                normal.make_ascii_lowercase();
-            }
-        } else {
-            self.walk(raw, |_, piece| normal.extend_from_slice(piece));
+        self.walk(raw, |_, piece| normal.extend_from_slice(piece));
+        if self.ignores_case {
+            normal.make_ascii_lowercase();
         }
     }
 }
@@ -97,33 +115,81 @@ fn unescape(raw: &[u8]) -> Option<(char, usize)> {
     Some((b"\"\\/\x08\x0c\n\r\t"[place].into(), 2))
 }
 
-/// A text to find.
+/// A text in one normal form.
+struct Needle(Form, Finder<'static>);
+
+impl Needle {
+    fn new(form: Form, text: &[u8]) -> Self {
+        let mut normal = Vec::new();
+        form.write(text, &mut normal);
+        Needle(form, Finder::new(&normal).into_owned())
+    }
+
+    /// Leaves the normal form of `raw` in `normal`.
+    fn find(&self, raw: &[u8], normal: &mut Vec<u8>) -> Vec<Range<usize>> {
+        let Needle(form, finder) = self;
+        form.write(raw, normal);
+        let starts = Vec::from_iter(finder.find_iter(normal).take(MAX_MARKS));
+        if starts.is_empty() {
+            return Vec::new();
+        }
+        // The walk is repeated to learn which bytes the matches stand for.
+        let (mut marks, mut at) = (vec![0..0; starts.len()], 0);
+        form.walk(raw, |of_raw, piece| {
+            let (is_copy, place) = (*piece == raw[of_raw.clone()], at..at + piece.len());
+            for (mark, start) in marks.iter_mut().zip(&starts) {
+                let last = start + finder.needle().len() - 1;
+                if place.contains(start) {
+                    mark.start = of_raw.start + if is_copy { start - at } else { 0 };
+                }
+                if place.contains(&last) {
+                    mark.end = if is_copy {
+                        of_raw.start + last - at + 1
+                    } else {
+                        of_raw.end
+                    };
+                }
+            }
+            at = place.end;
+        });
+        marks
+    }
+}
+
+/// A text to find, which is not empty. Its forms are tried from the cheapest on, each only if it can find more.
 pub(super) struct Text {
-    /// Its normal form for any bytes, and that for JSON.
-    needles: [(Form, Finder<'static>); 2],
-    /// Whether blanks or punctuation can make the second find more than the first.
-    has_layout: bool,
+    plain: Needle,
+    unescaped: Needle,
+    /// If the text has punctuation: it without blanks, and its longest word, without which there is no match.
+    compact: Option<(Needle, Finder<'static>)>,
 }
 
 impl Text {
     pub(super) fn new(text: &[u8], ignores_case: bool) -> Self {
-        let needles = [false, true].map(|is_json| {
-            let (form, mut normal) = (
+        let needle = |undoes_escapes, drops_blanks| {
+            Needle::new(
                 Form {
                     ignores_case,
-                    is_json,
+                    undoes_escapes,
+                    drops_blanks,
                 },
-                Vec::new(),
-            );
-            form.write(text, &mut normal);
-            (form, Finder::new(&normal).into_owned())
-        });
-        let has_layout = text
-            .iter()
-            .any(|byte| is_punctuation(byte) || *byte == b'\\');
+                text,
+            )
+        };
+        let unescaped = needle(true, false);
+        let words = unescaped
+            .1
+            .needle()
+            .split(|byte| is_punctuation(byte) || byte.is_ascii_whitespace());
+        let word =
+            Finder::new(words.max_by_key(|word| word.len()).unwrap_or_default()).into_owned();
         Text {
-            needles,
-            has_layout,
+            plain: needle(false, false),
+            compact: text
+                .iter()
+                .any(is_punctuation)
+                .then(|| (needle(true, true), word)),
+            unescaped,
         }
     }
 
@@ -134,33 +200,18 @@ impl Text {
         is_json: bool,
         normal: &mut Vec<u8>,
     ) -> Vec<Range<usize>> {
-        for (form, finder) in &self.needles {
-            if form.is_json && !(is_json && (self.has_layout || raw.contains(&b'\\'))) {
-                break;
-            }
-            form.write(raw, normal);
-            let starts = Vec::from_iter(finder.find_iter(normal).take(MAX_MARKS));
-            if starts.is_empty() {
-                continue;
-            }
-            // The walk is repeated to learn which bytes the matches stand for.
-            let (mut marks, mut at) = (Vec::<Range<usize>>::new(), 0);
-            form.walk(raw, |of_raw, piece| {
-                let piece = at..at + piece.len();
-                at = piece.end;
-                let begun = marks.len();
-                if let Some(last) = marks.last_mut()
-                    && piece.start < starts[begun - 1] + finder.needle().len()
-                {
-                    last.end = of_raw.end;
-                }
-                if starts.get(begun).is_some_and(|start| *start < piece.end) {
-                    marks.push(of_raw);
-                }
-            });
-            return marks;
+        let mut marks = self.plain.find(raw, normal);
+        let has_escapes =
+            || memchr(b'\\', raw).is_some() || self.plain.1.needle() != self.unescaped.1.needle();
+        if marks.is_empty() && is_json && has_escapes() {
+            marks = self.unescaped.find(raw, normal);
         }
-        Vec::new()
+        match &self.compact {
+            Some((needle, word)) if marks.is_empty() && is_json && word.find(normal).is_some() => {
+                needle.find(raw, normal)
+            }
+            _ => marks,
+        }
     }
 }
 

@@ -17,12 +17,12 @@ pub(in crate::cli) const VARIABLES: [&str; 2] = [TLS_VARIABLE, SASL_VARIABLE];
 pub(in crate::cli) struct SecurityArguments {
     /// Serve TLS, with certificates that are made in the data folder [env: HIGHWATER_TLS=true]
     #[arg(long)]
-    pub(in crate::cli) tls: bool,
+    tls: bool,
 
     /// Let in only this user, by PLAIN or SCRAM; may be repeated [env: HIGHWATER_SASL, with blanks between users]
     // Not checked by clap, whose errors show the value.
     #[arg(long, value_name = "USER:PASSWORD")]
-    pub(in crate::cli) sasl: Vec<String>,
+    sasl: Vec<String>,
 }
 
 impl fmt::Debug for SecurityArguments {
@@ -41,8 +41,6 @@ pub(in crate::cli) struct Wanted {
     pub(super) tls: bool,
     /// The nodes log in as the first.
     pub(super) users: Vec<User>,
-    /// How many of them, from the first on, are super users if there is an authorizer.
-    pub(in crate::cli) super_users: usize,
 }
 
 impl SecurityArguments {
@@ -98,11 +96,7 @@ impl SecurityArguments {
                 None => {}
             }
         }
-        Ok((tls || !users.is_empty()).then_some(Wanted {
-            tls,
-            users,
-            super_users: usize::MAX,
-        }))
+        Ok((tls || !users.is_empty()).then_some(Wanted { tls, users }))
     }
 }
 

@@ -102,7 +102,6 @@ pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<S
         );
     }
     let wanted = Wanted {
-        super_users: 0,
         tls: true,
         users: Vec::new(),
     };

@@ -34,7 +34,6 @@ pub(super) fn settings(
     let mut principals: Vec<String> = wanted
         .users
         .iter()
-        .take(wanted.super_users)
         .map(|user| format!("User:{}", user.name))
         .collect();
     if wanted.tls {
@@ -232,7 +231,6 @@ mod tests {
         let wanted = Wanted {
             tls,
             users: users.iter().map(user).collect(),
-            super_users: usize::MAX,
         };
         let given = given
             .split_whitespace()

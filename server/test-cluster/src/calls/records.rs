@@ -1,6 +1,7 @@
 //! Writing and reading records for a test, and waiting for a group. The leaders are asked directly, so none of this
 //! meets a fault of requests or links, needs a right, or shows among the requests of clients.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,22 +13,28 @@ use highwater_storage::record_batch::{
     AbortedTransactions, BatchFate, Batches, Field, Keep, RecordBatchBuilder, RecordReader,
 };
 use highwater_wire::java::partition_of_key;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{FetchRequest, ProduceRequest};
+use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
 use kafka_protocol::protocol::Request;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::partitions::{check, leader_of, topic_name};
+use super::upkeep::is_being_ended;
 use super::{Coordinated, partition_of, topic_of};
-use crate::cluster::{Cluster, PATIENCE, in_time};
+use crate::cluster::{Cluster, PATIENCE, in_time, until};
 use crate::error::{CallError, Result};
+use crate::node::Serving;
 use crate::payload::Payload;
 
 /// What the records of one answer may take. Each record and each header counts [`OVERHEAD_BYTES`] beside its own bytes.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 64;
+/// In place of a time in ListOffsets.
+const LATEST: i64 = -1;
 const FETCH_BYTES: i32 = 1 << 20;
 /// How often a group's offsets are asked for.
 const GROUP_INTERVAL: Duration = Duration::from_millis(10);
@@ -89,8 +96,7 @@ impl Cluster {
             .with_acks(-1)
             .with_timeout_ms(i32::MAX)
             .with_topic_data(vec![data]);
-        let response = self.ask_leader(topic, partition, request);
-        let response = in_time("the record is not committed", response).await??;
+        let response = self.ask_leader(topic, partition, request).await?;
         let written = only(only(response.responses)?.partition_responses)?;
         check(written.error_code, written.error_message)?;
         Ok((partition, written.base_offset))
@@ -205,36 +211,42 @@ impl Cluster {
         let coordinator = self.serving(self.find_coordinator(Coordinated::Group(group))?)?;
         let (console, id) = (coordinator.console.clone(), group.to_owned());
         let offsets = coordinator.run(|_| async move { console.group_offsets(&id).await });
-        let offsets = in_time("the coordinator has not answered", offsets)
-            .await??
-            .map_err(CallError::Conflict)?;
+        let offsets = in_time("the coordinator has not answered", offsets).await??;
+        let (offsets, is_rebalancing) = offsets.map_err(CallError::Conflict)?;
         let of_group = offsets.keys().map(|(topic, _)| &**topic);
         let topics = topic.map_or_else(|| of_group.collect(), |topic| BTreeSet::from([topic]));
+        let lacking = |what: &str| Err(CallError::conflict(format!("the group '{group}' {what}")));
+        if topic.is_none() && is_rebalancing {
+            return lacking("is rebalancing, so its topics are not known");
+        }
         if topics.is_empty() {
-            return Err(CallError::conflict(format!(
-                "the group '{group}' has neither offsets nor partitions"
-            )));
+            return lacking("has neither offsets nor partitions");
         }
         for topic in topics {
             for index in self.partitions_of(topic, partition)? {
-                let name = TopicPartition::new(topic, index);
-                if !ends.contains_key(&name) {
-                    ends.insert(name.clone(), self.settled_end(&name).await?);
+                if let Entry::Vacant(entry) = ends.entry(TopicPartition::new(topic, index)) {
+                    let end = self.settled_end(entry.key()).await?;
+                    entry.insert(end);
                 }
-                let committed = offsets
-                    .get(&(Arc::clone(&name.topic), index))
-                    .copied()
-                    .flatten();
-                let mut next = None;
-                let mut note =
-                    |offset, _, _: &mut RecordReader<'_>| Ok(next.replace(offset).is_some());
-                self.read(&name, committed.unwrap_or(0)..ends[&name], false, &mut note)
-                    .await?;
-                if let Some(offset) = next {
-                    return Err(CallError::conflict(format!(
-                        "the group '{group}' has not committed the record at offset {offset} of {name}"
-                    )));
-                }
+            }
+        }
+        for (name, &end) in &*ends {
+            let committed = offsets.get(&(Arc::clone(&name.topic), name.partition));
+            let (committed, mut next) = (committed.copied().flatten().unwrap_or(0), None);
+            let mut note = |offset, _, _: &mut RecordReader<'_>| {
+                next = Some(offset);
+                Ok(false)
+            };
+            let stable_end = self.read(name, committed..end, false, &mut note).await?;
+            if let Some(offset) = next {
+                return lacking(&format!(
+                    "has not committed the record at offset {offset} of {name}"
+                ));
+            }
+            if stable_end < end {
+                return lacking(&format!(
+                    "is held back by an open transaction at offset {stable_end} of {name}"
+                ));
             }
         }
         Ok(())
@@ -249,27 +261,58 @@ impl Cluster {
         }
     }
 
-    /// The high watermark, once it covers what was written with `acks=1`, as far as the faults allow.
+    /// The high watermark, once it covers all that was acknowledged: the markers of transactions that have been ended, and
+    /// as far as the faults allow, what was written with `acks=1`.
     async fn settled_end(&self, name: &TopicPartition) -> Result<i64> {
+        let has_all_markers = |node: Serving| {
+            let mut lacks_marker = false;
+            let looked = node.broker.transactions.for_each(&mut |_, transaction| {
+                lacks_marker |=
+                    is_being_ended(transaction.state) && transaction.partitions.contains(name);
+            });
+            looked.is_ok() && !lacks_marker
+        };
+        let nodes = || self.broker_ids().filter_map(|id| self.serving(id).ok());
+        until("a transaction's markers are not all written", || {
+            nodes().all(has_all_markers)
+        })
+        .await?;
         let image = self.image()?;
-        let partition = partition_of(&image, &name.topic, name.partition)?;
-        self.until_committed_everywhere(name, partition).await?;
-        let leader = self.serving(leader_of(partition, &name.topic, name.partition)?)?;
-        let log = leader.broker.replicas.logs().get(name);
-        let log =
-            log.ok_or_else(|| CallError::conflict(format!("the leader of {name} has no log")))?;
-        Ok(log.high_watermark())
+        self.until_committed_everywhere(name, partition_of(&image, &name.topic, name.partition)?)
+            .await?;
+        let asked = ListOffsetsPartition::default()
+            .with_partition_index(name.partition)
+            .with_timestamp(LATEST);
+        let asked = ListOffsetsTopic::default()
+            .with_name(topic_name(&name.topic))
+            .with_partitions(vec![asked]);
+        let request = ListOffsetsRequest::default()
+            .with_replica_id((-1).into())
+            .with_topics(vec![asked]);
+        let response = self
+            .ask_leader(&name.topic, name.partition, request)
+            .await?;
+        let end = only(only(response.topics)?.partitions)?;
+        // A new leader begins with the high watermark that it had as a follower (KIP-207).
+        if end.error_code == ResponseError::OffsetNotAvailable.code() {
+            let reason = format!(
+                "the new leader of {name} cannot tell what is committed until enough replicas are in sync"
+            );
+            return Err(CallError::Conflict(reason));
+        }
+        check(end.error_code, None).map(|()| end.offset)
     }
 
     /// Shows `visit` the offset and the timestamp of each record in `offsets` that a consumer would get, until it
-    /// returns false.
+    /// returns false. Returns the last stable offset, or the end of `offsets` if nothing had to be fetched.
     async fn read(
         &self,
         name: &TopicPartition,
         mut offsets: std::ops::Range<i64>,
         is_uncommitted: bool,
         visit: &mut (dyn FnMut(i64, i64, &mut RecordReader<'_>) -> Result<bool> + Send),
-    ) -> Result {
+    ) -> Result<i64> {
+        let mut stable_end = offsets.end;
         while !offsets.is_empty() {
             let asked = FetchPartition::default()
                 .with_partition(name.partition)
@@ -284,20 +327,16 @@ impl Cluster {
                 // No session.
                 .with_session_epoch(-1)
                 .with_topics(vec![asked]);
-            let response = self.ask_leader(&name.topic, name.partition, request);
-            let data = only(
-                only(
-                    in_time("the leader has not answered", response)
-                        .await??
-                        .responses,
-                )?
-                .partitions,
-            )?;
+            let response = self
+                .ask_leader(&name.topic, name.partition, request)
+                .await?;
+            let data = only(only(response.responses)?.partitions)?;
             if let Some(start) = self.log_start(name).filter(|start| *start > offsets.start) {
                 offsets.start = start;
                 continue;
             }
             check(data.error_code, None)?;
+            stable_end = data.last_stable_offset;
             let aborted = data.aborted_transactions.unwrap_or_default().into_iter();
             let mut aborted =
                 AbortedTransactions::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
@@ -313,7 +352,7 @@ impl Cluster {
                         reader.advance().map_err(CallError::conflict)?
                     {
                         if offsets.contains(&offset) && !visit(offset, timestamp, &mut reader)? {
-                            return Ok(());
+                            return Ok(stable_end);
                         }
                     }
                 }
@@ -324,7 +363,7 @@ impl Cluster {
                 break;
             }
         }
-        Ok(())
+        Ok(stable_end)
     }
 
     fn log_start(&self, name: &TopicPartition) -> Option<i64> {
@@ -352,7 +391,8 @@ impl Cluster {
         let leader = self.serving(leader)?;
         let console = leader.console.clone();
         let response = leader.run(|_| async move { console.ask(request).await });
-        response.await?.map_err(CallError::Conflict)
+        let response = in_time("the leader still waits, as for a follower,", response).await??;
+        response.map_err(CallError::Conflict)
     }
 }
 

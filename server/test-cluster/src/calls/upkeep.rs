@@ -49,6 +49,13 @@ impl Upkeep {
     }
 }
 
+pub(super) fn is_being_ended(state: TransactionState) -> bool {
+    matches!(
+        state,
+        TransactionState::PrepareAbort | TransactionState::PrepareCommit
+    )
+}
+
 impl Cluster {
     pub(crate) async fn run_upkeep(
         &self,
@@ -129,12 +136,6 @@ impl Cluster {
         in_time("the coordinator has not answered", begun)
             .await??
             .map_err(CallError::conflict)?;
-        let is_being_ended = |state| {
-            matches!(
-                state,
-                TransactionState::PrepareAbort | TransactionState::PrepareCommit
-            )
-        };
         let has_ended = || {
             let node = self
                 .find_coordinator(coordinated)

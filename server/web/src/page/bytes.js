@@ -98,6 +98,17 @@ function likelyFormats(bytes) {
   return [...message, 'integer', ...isUuid ? ['uuid'] : [], 'protobuf'];
 }
 
+/**
+ * The format of numbers that most of these fields seem to be in, if they all have one size; otherwise 'auto'. Looked at
+ * alone, some Longs pass for Doubles, and some Integers for text.
+ */
+function commonFormat(fields) {
+  const given = fields.filter(Boolean);
+  if (![2, 4, 8].includes(given[0]?.size) || given.some(field => field.size !== given[0].size)) return 'auto';
+  const guesses = given.map(field => fromBase64(field.base64)).map(bytes => textOf(bytes) === null && likelyFormats(bytes)[0]);
+  return ['integer', 'double'].find(format => 2 * guesses.filter(guess => guess === format).length > given.length) || 'auto';
+}
+
 /** Every second part is a match of the search. */
 const markedParts = parts => parts.map((part, at) => at % 2 ? h('mark', null, part) : part);
 
@@ -111,7 +122,7 @@ function bytesView(given, format, isWhole, found = []) {
   const bytes = schema && format !== 'hex' ? all.subarray(5) : all;
   let length = all.length;
   const text = format === 'hex' ? null : textOf(bytes, length < shown.size);
-  const how = {hasSchema: Boolean(schema), isCut: length < shown.size, isGuess: format === 'auto', isWhole};
+  const how = {hasSchema: Boolean(schema), missing: shown.size - length, isGuess: format === 'auto', isWhole};
   const candidates = format in DECODERS ? [format] : how.isGuess && text === null ? likelyFormats(all) : [];
   const [kind, decoded] = candidates.reduce((first, each) => first || DECODERS[each](all, how), null) || [];
   const json = text !== null && (format === 'json' || (format === 'auto' && isWhole)) ? indented(text) : null;

@@ -17,9 +17,9 @@ async function watchHealth() {
   let answered = Date.now();
   for (;;) {
     try {
-      const {controller, findings} = await call('health', {}, AbortSignal.timeout(HEALTH_TIMEOUT_MS));
+      const {doubt, findings} = await call('health', {}, AbortSignal.timeout(HEALTH_TIMEOUT_MS));
       answered = Date.now();
-      showHealth(findings, controller === null && 'no controller');
+      showHealth(findings, doubt);
     } catch (error) {
       const cause = error.status ? `: ${error.message}` : '.';
       showHealth([['bad', `Node ${about.node_id}, which serves this page, does not answer${cause} What is shown is as of ${ageText(answered)} ago.`]], 'connection lost');

@@ -1,14 +1,14 @@
 // Protobuf without its schema: fields by their numbers, as `protoc --decode_raw` shows them.
 
 const MAX_PROTOBUF_DEPTH = 20;
-/** Bytes that have a larger field number are more likely something else, unless the user says that they are Protobuf. */
-const MAX_LIKELY_FIELD = 2000n;
+/** Unless the user says that bytes are Protobuf, they must look like it: fields in the order of their numbers, from a small one on. */
+const [MAX_LIKELY_FIRST_FIELD, MAX_LIKELY_FIELD] = [15n, 2000n];
 
 /** A reader of varints and runs of bytes. It throws a RangeError at the end. */
 function wireReader(bytes) {
   let at = 0;
-  const take = (length, mayBeCut) => {
-    if (at + length > bytes.length && !mayBeCut) throw new RangeError();
+  const take = length => {
+    if (at + length > bytes.length) throw new RangeError();
     return bytes.subarray(at, at += length);
   };
   const varint = () => {
@@ -23,8 +23,8 @@ function wireReader(bytes) {
   return {take, varint, rest: () => bytes.subarray(at)};
 }
 
-/** The fields as [number, text or fields], or null if the bytes are no message. Cut bytes may end within a field. */
-function protobufFields(bytes, isCut, isGuess, depth = 0) {
+/** The fields as [number, text or fields], or null if the bytes are no message. `missing` more bytes were cut off. */
+function protobufFields(bytes, missing, isGuess, depth = 0) {
   const [reader, fields] = [wireReader(bytes), []];
   const fixed = length => {
     const view = viewOf(reader.take(length));
@@ -34,22 +34,27 @@ function protobufFields(bytes, isCut, isGuess, depth = 0) {
   // The wire does not say whether this is a string, a message or bytes.
   const delimited = () => {
     const length = Number(reader.varint());
-    const inner = reader.take(length, isCut);
-    const isInnerCut = inner.length < length;
-    const text = textOf(inner, isInnerCut);
+    const cut = Math.max(0, length - reader.rest().length);
+    if (cut > missing) throw new SyntaxError();
+    const inner = reader.take(length - cut);
+    const text = textOf(inner, cut > 0);
     const mayBeMessage = depth < MAX_PROTOBUF_DEPTH && (text === null || text.startsWith('\n'));
-    return (mayBeMessage && protobufFields(inner, isInnerCut, true, depth + 1)) || (text === null ? `0x${hex(inner).replaceAll(' ', '')}` : JSON.stringify(text));
+    const read = (mayBeMessage && protobufFields(inner, cut, false, depth + 1)) || (text !== null && JSON.stringify(text));
+    // Any bytes can pass for the beginning of one long field.
+    if (!read && isGuess && cut && cut < missing) throw new SyntaxError();
+    return read || `0x${hex(inner).replaceAll(' ', '')}`;
   };
   const readers = {0: () => String(BigInt.asIntN(64, reader.varint())), 1: () => fixed(8), 2: delimited, 5: () => fixed(4)};
   try {
     while (reader.rest().length) {
       const tag = reader.varint();
-      const [number, read] = [tag >> 3n, readers[tag & 7n]];
-      if (!read || number === 0n || number > (isGuess ? MAX_LIKELY_FIELD : 2n ** 29n)) return null;
+      const [number, read, last] = [tag >> 3n, readers[tag & 7n], fields.at(-1)?.[0]];
+      const [least, most] = !isGuess ? [1n, depth ? MAX_LIKELY_FIELD : 2n ** 29n] : last ? [last, MAX_LIKELY_FIELD] : [1n, MAX_LIKELY_FIRST_FIELD];
+      if (!read || number < least || number > most) return null;
       fields.push([number, read()]);
     }
   } catch (error) {
-    if (!(isCut && error instanceof RangeError)) return null;
+    if (!(missing && error instanceof RangeError)) return null;
   }
   return fields.length ? fields : null;
 }
@@ -62,13 +67,10 @@ function fieldsText(fields, indent) {
 }
 
 /** The text of a message, or null. After a schema id, Confluent's serializer first says which of the schema's messages it is. */
-function protobufText(bytes, {hasSchema, isCut, isGuess, isWhole}) {
-  const reader = wireReader(bytes);
-  try {
-    for (let indexes = hasSchema ? reader.varint() >> 1n : 0n; indexes > 0n; indexes--) reader.varint();
-  } catch {
-    return null;
-  }
-  const fields = protobufFields(reader.rest(), isCut, isGuess);
+function protobufText(bytes, {hasSchema, missing, isGuess, isWhole}) {
+  // A count and so many indexes, each doubled. Avro begins with a length and letters here, which are not so small.
+  const prefix = bytes.subarray(0, hasSchema ? 1 + (bytes[0] >> 1) : 0);
+  if (isGuess && (prefix.length > 4 || prefix.some(byte => byte % 2 || byte >= 32))) return null;
+  const fields = protobufFields(bytes.subarray(prefix.length), missing, isGuess);
   return fields && fieldsText(fields, isWhole ? '' : null);
 }

@@ -79,16 +79,20 @@ function recordsCard(topic, query) {
   const step = button('step', 'Stop', () => running ? running.abort() : read());
   const more = button('more', 'More', () => running || read());
   const holder = h('div');
-  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, hasHeaders, running = null;
+  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, drawnLayout, running = null;
 
   const offerFields = () => { offer(offset, start.value === 'offset'); offer(time, start.value === 'time'); };
-  const anyHeader = () => records.some(record => record.header_count);
-  const draw = () => anyHeader() === hasHeaders ? rows.show(records, record => `${record.partition}/${record.offset}`) : makeTable();
+  /** What the columns depend on. */
+  const layout = () => [
+    ...[[keyFormat, 'key'], [format, 'value']].map(([chosen, name]) => chosen.value === 'auto' ? commonFormat(records.map(record => record[name])) : chosen.value),
+    records.some(record => record.header_count),
+  ];
+  const draw = () => String(layout()) === String(drawnLayout) ? rows.show(records, record => `${record.partition}/${record.offset}`) : makeTable();
   const makeTable = () => {
-    hasHeaders = anyHeader();
+    drawnLayout = layout();
     // A record has one line, unless that would hide a match or the layout of JSON.
     holder.className = wrap.control.checked || asked.search || format.value === 'json' ? '' : 'lines';
-    holder.replaceChildren(rows = table('records', recordColumns(topic, keyFormat.value, format.value, hasHeaders), 'No record here.'));
+    holder.replaceChildren(rows = table('records', recordColumns(topic, ...drawnLayout), 'No record here.'));
     if (records.length) draw();
   };
   const tell = state => {

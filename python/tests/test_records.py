@@ -1,5 +1,6 @@
 """Writing and reading records, and waiting for a group."""
 
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
 from concurrent.futures import TimeoutError as FutureTimeout
 
@@ -88,7 +89,35 @@ def test_transactions_are_read_and_waited_for_as_a_consumer_sees_them(cluster, c
     assert values(cluster, uncommitted=True) == [b"kept", b"aborted", b"open"]
     # librdkafka commits the offset after the record, which is before the markers.
     commit(clients.consumer(), 1)
-    cluster.wait_for_committed("g")
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(cluster.wait_for_committed, "g")
+        with pytest.raises(FutureTimeout):
+            waiting.result(GLANCE_S)
+        producer.abort_transaction(PATIENCE_S)
+        waiting.result(PATIENCE_S)
+
+
+@pytest.mark.highwater(brokers=3, topics=["t:1:3"])
+def test_a_committed_transaction_is_there_although_its_markers_are_on_their_way(cluster, clients):
+    producer = clients.producer(transactional_id="x")
+    producer.init_transactions(PATIENCE_S)
+    cluster.delay_link(cluster.state().partition("t", 0).leader, "brokers", 100)
+    producer.begin_transaction()
+    send(producer, "kept")
+    producer.commit_transaction(PATIENCE_S)
+    assert values(cluster) == [b"kept"]
+
+
+@pytest.mark.highwater(brokers=2, topics=["t:1:2:min.insync.replicas=2"])
+def test_a_new_leader_that_cannot_tell_what_is_committed_hides_no_record(cluster):
+    leader = cluster.state().partition("t", 0).leader
+    cluster.produce("t", "acknowledged")
+    cluster.kill_broker(leader)
+    # Whether the follower has learned the high watermark before the kill is a race.
+    with contextlib.suppress(CallError):
+        assert values(cluster) == [b"acknowledged"]
+    cluster.start_broker(leader)
+    assert values(cluster) == [b"acknowledged"]
 
 
 def test_the_wait_ends_only_when_the_group_has_committed_all_of_its_topics(cluster, clients):

@@ -17,7 +17,7 @@ from confluent_kafka.admin import (
 from clients import GLANCE_S, PATIENCE_S, send, try_send, until
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-USERS = {"admin": "s3:cret", "alice": "wonder land"}
+USERS = {"alice": "wonder: land", "bob": "secret"}
 
 pytestmark = pytest.mark.highwater(brokers=3, topics=["t:1:3"], strict=True)
 
@@ -37,20 +37,24 @@ def console(cluster, broker, call, **body):
 
 
 @pytest.mark.parametrize(
-    ("principal", "login"),
+    "principal",
     [
-        pytest.param("User:ANONYMOUS", {}, marks=pytest.mark.highwater(settings=AUTHORIZER)),
-        pytest.param(
-            "User:alice",
-            {"sasl_username": "alice", "sasl_password": USERS["alice"]},
-            marks=pytest.mark.highwater(settings=AUTHORIZER, sasl=USERS),
-        ),
+        pytest.param(principal, marks=pytest.mark.highwater(**{"settings": AUTHORIZER, **arguments}))
+        for principal, arguments in [
+            ("User:ANONYMOUS", {}),
+            ("User:alice", {"sasl": USERS}),
+            ("User:CN=client", {"tls": True}),
+            (
+                "User:client",
+                {"tls": True, "settings": {**AUTHORIZER, "ssl.principal.mapping.rules": "RULE:^CN=(.*)$/$1/"}},
+            ),
+        ]
     ],
 )
-def test_acls_bind_the_clients_and_not_the_nodes(cluster, clients, principal, login):
-    assert try_send(clients.producer(**login), "refused") == KafkaError.TOPIC_AUTHORIZATION_FAILED
+def test_acls_bind_the_clients_and_not_the_nodes(cluster, clients, principal):
+    assert try_send(clients.producer(), "refused") == KafkaError.TOPIC_AUTHORIZATION_FAILED
     allow_writes(cluster, principal)
-    until(lambda: try_send(clients.producer(**login), "allowed") == KafkaError.NO_ERROR)
+    until(lambda: try_send(clients.producer(), "allowed") == KafkaError.NO_ERROR)
     leader = cluster.state().partition("t", 0).leader
     cluster.kill_broker(leader)
     cluster.start_broker(leader)
@@ -64,8 +68,7 @@ def test_acls_bind_the_clients_and_not_the_nodes(cluster, clients, principal, lo
         for protocol, arguments in [
             ("SSL", {"tls": True}),
             ("SASL_PLAINTEXT", {"sasl": USERS}),
-            ("SSL", {"tls": True, "settings": AUTHORIZER}),
-            ("SASL_SSL", {"tls": True, "sasl": USERS, "settings": AUTHORIZER}),
+            ("SASL_SSL", {"tls": True, "sasl": USERS, "settings": {**AUTHORIZER, "super.users": "User:alice"}}),
         ]
     ],
 )
@@ -86,3 +89,12 @@ def test_clients_faults_and_consoles_work_behind_tls_and_logins(cluster, clients
         stranger.list_topics(timeout=GLANCE_S)
     cluster.reset()
     send(clients.producer(), "after a reset")
+
+
+@pytest.mark.highwater(tls=True, sasl=USERS, console=True)
+def test_the_console_reaches_brokers_on_another_continent(cluster):
+    """The login alone takes six round trips."""
+    cluster.move_leader("t", 0, broker=2)
+    cluster.produce("t", "far")
+    cluster.delay_link(1, "brokers", 150)
+    until(lambda: console(cluster, 1, "topics")["rows"][0]["records"] == 1)

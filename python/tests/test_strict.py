@@ -46,6 +46,32 @@ def test_an_unused_fault_fails_its_test_or_is_a_warning(pytester, monkeypatch, m
     result.stdout.re_match_lines([".*test_unused", f".*{UNUSED}"])
 
 
+def test_a_shared_cluster_fails_only_the_test_that_left_the_fault(pytester):
+    pytester.makepyfile("""
+        import highwater, pytest
+
+        pytestmark = [pytest.mark.highwater(strict=True), pytest.mark.filterwarnings("error")]
+
+        @pytest.fixture(scope="module")
+        def shared():
+            with highwater.Cluster() as cluster:
+                yield cluster
+
+        def test_skipped(shared):
+            shared.disconnect_requests("Fetch")
+            pytest.skip()
+
+        def test_innocent(shared):
+            pass
+
+        def test_unused(shared):
+            shared.disconnect_requests("Produce")
+    """)
+    result = pytester.runpytest_subprocess(timeout=2 * PATIENCE_S)
+    result.assert_outcomes(passed=1, failed=1, skipped=1, warnings=1)
+    result.stdout.fnmatch_lines(["FAILED *test_unused*"])
+
+
 @pytest.mark.parametrize("end", ["close", "reset", "check_request_faults"])
 def test_a_fault_that_was_withdrawn_unused_is_reported_once(end):
     with Cluster(strict=True) as cluster:
@@ -80,6 +106,8 @@ def test_the_command_exits_with_1_and_names_the_fault():
 def test_a_misspelt_setting_is_refused_or_a_warning_at_the_tests_line():
     with pytest.raises(StartError, match=r"auto\.create\.topics\.enable"):
         Cluster(settings=MISSPELT, strict=True)
+    with pytest.raises(StartError, match="the listeners are CLIENTS"):
+        Cluster(settings={"listener.name.client.max.connections": 1}, strict=True)
     with pytest.warns(HighwaterWarning, match=r"auto\.create\.topic\.enable") as warned:
         Cluster(settings=MISSPELT).close()
     assert warned[0].filename == __file__

@@ -28,9 +28,13 @@ _Self = TypeVar("_Self", bound="Cluster")
 
 def _warn(text: str) -> None:
     """Warns at the line of the test, which is the first one outside this package."""
-    folders = (Path(frame.f_code.co_filename).parent for frame, _ in traceback.walk_stack(sys._getframe()))
-    level = next((at for at, folder in enumerate(folders, 1) if folder != Path(__file__).parent), 1)
-    warnings.warn(text, HighwaterWarning, stacklevel=level)
+    places = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_stack(sys._getframe())]
+    at = next((at for at, (file, _) in enumerate(places) if Path(file).parent != Path(__file__).parent), 0)
+    try:
+        warnings.warn(text, HighwaterWarning, stacklevel=at + 1)
+    except HighwaterWarning as warning:
+        # Only strict mode makes a mistake fail a test, also where all warnings are errors.
+        warnings.showwarning(warning, HighwaterWarning, *places[at])
 
 
 def _topic_specs(topics: Iterable[str] | Mapping[str, int | str | None]) -> list[str]:
@@ -59,8 +63,8 @@ class Cluster(Calls):
         strict: An unused request fault, a misspelt setting and an error code that Kafka lacks raise, where they would
             be a HighwaterWarning. HIGHWATER_STRICT=true does the same for every cluster.
         tls: The brokers serve TLS, with certificates of their own.
-        sasl: Only these users are let in, with these passwords. With an authorizer, the first is a super user.
-        console: Each broker serves the web console.
+        sasl: Only these users are let in, with these passwords.
+        console: Each broker serves the web console, on free ports or from this one on.
 
     Attributes:
         bootstrap_servers: The value of `bootstrap.servers` for clients.
@@ -87,10 +91,14 @@ class Cluster(Calls):
         strict: bool = False,
         tls: bool = False,
         sasl: Mapping[str, str] | None = None,
-        console: bool = False,
+        console: bool | int = False,
     ) -> None:
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
-        arguments += [flag for flag, is_on in (("--strict", strict), ("--tls", tls), ("--console", console)) if is_on]
+        arguments += [flag for flag, is_on in (("--strict", strict), ("--tls", tls)) if is_on]
+        if console:
+            arguments.append("--console" if console is True else f"--console={console}")
+        if any(":" in user for user in sasl or {}):
+            raise ValueError("sasl: a user's name may have no colon")
         arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
         arguments += [f"--topic={topic}" for topic in _topic_specs(topics)]
         arguments += [f"--override={key}={value}" for key, value in as_text(settings or {}).items()]
@@ -110,11 +118,7 @@ class Cluster(Calls):
         self.console_urls: list[str] = ready.others.get("console_urls", [])
         self._has_faults = False
         if "warning" in ready.others:
-            try:
-                _warn(ready.others["warning"])
-            except HighwaterWarning:
-                self._stop()
-                raise
+            _warn(ready.others["warning"])
 
     def __enter__(self: _Self) -> _Self:
         return self
@@ -140,13 +144,13 @@ class Cluster(Calls):
         finally:
             self._stop()
 
-    def _end_test(self, has_failed: bool) -> None:
+    def _end_test(self, has_failed: bool, is_strict: bool = False) -> None:
         """Reports the unused faults. If the test has failed or was skipped, they must not take the place of that."""
         if not (self._has_faults and self._stop.alive and self._process.is_ours_to_end()):
             return
         self._has_faults = False
         try:
-            self.check_request_faults()
+            self._request("POST", "check_request_faults", {}, is_strict)
         except CallError as error:
             if not has_failed:
                 raise
@@ -156,12 +160,12 @@ class Cluster(Calls):
         """What the brokers and the controller have logged so far. It can still be read after `close`."""
         return self._process.log()
 
-    def _request(self, method: str, call: str, body: dict[str, object] | None) -> Any:
+    def _request(self, method: str, call: str, body: dict[str, object] | None, is_strict: bool = False) -> Any:
         if not self._stop.alive:
             raise HighwaterError(f"{call}: the cluster is closed")
         self._has_faults |= call in ("fail_requests", "delay_requests", "disconnect_requests")
         url = urlsplit(self.control_url)
-        content = None if body is None else json.dumps(body).encode()
+        content = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="surrogatepass")
         try:
             # Unlike urllib, http.client ignores the variables that name a proxy.
             with closing(http.client.HTTPConnection(url.netloc, timeout=_CALL_TIMEOUT_S)) as connection:
@@ -173,5 +177,7 @@ class Cluster(Calls):
         if status != http.client.OK:
             raise CallError(call, status, answer["error"], answer["field"])
         if "warning" in answer:
+            if is_strict:
+                raise CallError(call, http.client.CONFLICT, answer["warning"], None)
             _warn(answer["warning"])
         return answer

@@ -14,7 +14,6 @@ from ._errors import CallError
 # The clusters of this plugin's fixtures, by the fixture's name. pytest lists a fixture in `funcargs` too late for the
 # case that another fixture, which uses it, fails.
 _CLUSTERS = pytest.StashKey[dict[str, Cluster]]()
-_ALL_ARE_ERRORS = ("error", "error::Warning", "error::UserWarning")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -23,10 +22,6 @@ def pytest_configure(config: pytest.Config) -> None:
         "highwater(brokers=, topics=, settings=, log_filter=, strict=, tls=, sasl=, console=): "
         "the arguments of highwater.Cluster for the fixtures highwater_broker and highwater_cluster",
     )
-    # Only strict mode makes a mistake fail a test, also where all warnings are errors. A later filter still wins.
-    for filters in (config.getini("filterwarnings"), config.known_args_namespace.pythonwarnings or []):
-        for at in reversed([at for at, text in enumerate(filters) if text in _ALL_ARE_ERRORS]):
-            filters.insert(at + 1, "always::highwater.HighwaterWarning")
 
 
 @pytest.fixture
@@ -52,7 +47,6 @@ def _serve(request: pytest.FixtureRequest, brokers: int) -> Iterator[Cluster]:
     cluster = Cluster(**arguments)
     request.node.stash.setdefault(_CLUSTERS, {})[request.fixturename] = cluster
     yield cluster
-    # A test that has passed has had its faults checked already.
     cluster._close(has_failed=True)
 
 
@@ -66,11 +60,23 @@ def _clusters_of(item: pytest.Item) -> dict[Cluster, str]:
 @pytest.hookimpl(trylast=True)
 def pytest_runtest_call(item: pytest.Item) -> None:
     """Runs only after a test that has passed. An unused fault then fails the test itself, and not its teardown."""
+    # The marker also counts for a cluster of the user's own fixture.
+    markers = (marker.kwargs for marker in item.iter_markers("highwater"))
+    is_strict = next((arguments["strict"] for arguments in markers if "strict" in arguments), False)
     for cluster in _clusters_of(item):
         try:
-            cluster._end_test(has_failed=False)
+            cluster._end_test(has_failed=False, is_strict=is_strict)
         except CallError as error:
             raise pytest.fail.Exception(error.message, pytrace=False) from None
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Iterator[None]:
+    """What a test that has not passed leaves unused in a shared cluster must not fail the next test."""
+    clusters = _clusters_of(item)
+    yield
+    for cluster in clusters:
+        cluster._end_test(has_failed=True)
 
 
 @pytest.hookimpl(hookwrapper=True)

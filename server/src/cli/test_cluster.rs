@@ -50,7 +50,7 @@ pub(super) struct TestClusterArguments {
     #[arg(long)]
     tls: bool,
 
-    /// Let in only this user, by PLAIN or SCRAM; may be repeated. With an authorizer, the first is a super user
+    /// Let in only this user, by PLAIN or SCRAM; may be repeated
     #[arg(long, value_name = "USER:PASSWORD")]
     sasl: Vec<String>,
 
@@ -80,15 +80,17 @@ impl TestClusterArguments {
             tls: self.tls,
             sasl: self.sasl.clone(),
         };
-        let Some(mut wanted) = flags.wanted([])? else {
+        let Some(wanted) = flags.wanted([])? else {
             return Ok(None);
         };
-        // ACLs must bind the other users, or a test of them would pass whatever they say.
-        wanted.super_users = 1;
         let (mut secured, given) = (Secured::new(wanted, &plan.data_dir)?, plan.sample_config()?);
         let added = secured.add_node(given.entries(), &BrokerConfig::from_static(&given)?)?;
-        plan.settings
-            .extend(added.into_iter().filter(|(key, _)| key != "listeners"));
+        // The clients are no super users here, or a test of ACLs would pass whatever they say.
+        plan.settings.extend(
+            added
+                .into_iter()
+                .filter(|(key, _)| key != "listeners" && key != "super.users"),
+        );
         secured.write_files()?;
         Ok(Some(secured))
     }

@@ -107,7 +107,7 @@ impl Cluster {
             reserve(BROWSERS, first, brokers.collect())?;
         }
         let config = plan.config(1, &numbers(&ports), &Settings::new())?;
-        let mut unknown = Vec::new();
+        let mut unknown = plan.keys_of_unknown_listeners();
         for notice in config.static_config().notices() {
             match notice {
                 ConfigNotice::Unknown { .. } => unknown.push(notice.to_string()),

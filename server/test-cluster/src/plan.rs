@@ -14,8 +14,8 @@ pub const MAX_BROKERS: i32 = 5;
 pub(crate) const FOR_CLIENTS: &str = "CLIENTS";
 pub(crate) const FOR_BROKERS: &str = "BROKERS";
 
-/// Who a client of the other listeners is if it has not logged in: a node, or a test's administrator. With an authorizer
-/// it is a super user, which the anonymous clients under test must not be.
+/// Who every client of the other listeners is, however it has logged in: a node, or a test's administrator. With an
+/// authorizer it is a super user, which the clients under test must not be.
 pub(crate) const NODE_PRINCIPAL: &str = "User:highwater-node";
 /// Turns on strict mode for every test cluster.
 const STRICT_VARIABLE: &str = "HIGHWATER_STRICT";
@@ -102,6 +102,22 @@ impl Options {
 }
 
 impl Plan {
+    /// A sentence for each setting of a listener that the cluster does not have.
+    pub(crate) fn keys_of_unknown_listeners(&self) -> Vec<String> {
+        let names = [FOR_CLIENTS, FOR_BROKERS, "CONTROLLER"];
+        let complaint = |(key, _): &(String, String)| {
+            let (name, _) = key.strip_prefix("listener.name.")?.split_once('.')?;
+            let is_known = names.iter().any(|known| known.eq_ignore_ascii_case(name));
+            (!is_known).then(|| {
+                format!(
+                    "{key} has no effect: the listeners are {}",
+                    names.join(", ")
+                )
+            })
+        };
+        self.settings.iter().filter_map(complaint).collect()
+    }
+
     /// The configuration of a broker before it has its ports.
     ///
     /// # Errors

@@ -17,12 +17,12 @@ pub(in crate::cli) const VARIABLES: [&str; 2] = [TLS_VARIABLE, SASL_VARIABLE];
 pub(in crate::cli) struct SecurityArguments {
     /// Serve TLS, with certificates that are made in the data folder [env: HIGHWATER_TLS=true]
     #[arg(long)]
-    tls: bool,
+    pub(in crate::cli) tls: bool,
 
     /// Let in only this user, by PLAIN or SCRAM; may be repeated [env: HIGHWATER_SASL, with blanks between users]
     // Not checked by clap, whose errors show the value.
     #[arg(long, value_name = "USER:PASSWORD")]
-    sasl: Vec<String>,
+    pub(in crate::cli) sasl: Vec<String>,
 }
 
 impl fmt::Debug for SecurityArguments {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_broker::broker::Broker;
-use highwater_network::{ANONYMOUS, Proof, RequestContext, RequestHandler, Session};
+use highwater_network::{RequestContext, RequestHandler, Session};
 use highwater_replication::cluster::ClusterImage;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
@@ -230,8 +230,8 @@ impl Interceptor {
 
 impl RequestHandler for Interceptor {
     fn handle(self: &Arc<Self>, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
-        if ctx.listener.name != FOR_CLIENTS && ctx.session.principal() == ANONYMOUS {
-            ctx.session = Arc::new(Session::new(NODE_PRINCIPAL, Proof::None));
+        if ctx.listener.name != FOR_CLIENTS && ctx.session.principal() != NODE_PRINCIPAL {
+            ctx.session = Arc::new(Session::new(NODE_PRINCIPAL, ctx.session.proof()));
         }
         if ctx.listener.name == FOR_BROKERS {
             return self.of_broker(ctx, frame);

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use highwater_replication::cluster::topic_rules::{ReplicationDefaults, TopicRules};
 use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use serde_json::Value;
@@ -81,18 +82,51 @@ impl Event {
 /// What one commit of the controller has changed in the topic's partition. The metadata before and after it hold the
 /// cause, which two looks at the brokers do not: any number of decisions may lie between those.
 pub(super) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &str) -> Vec<Event> {
-    match (before.partition(topic, 0), after.partition(topic, 0)) {
-        (Some(was), Some(is)) => of_change(was, is, |id| after.is_active(id)),
-        _ => Vec::new(),
-    }
+    let (Some(was), Some(is)) = (before.partition(topic, 0), after.partition(topic, 0)) else {
+        return Vec::new();
+    };
+    let brokers = |is_so: &dyn Fn(BrokerId) -> bool| {
+        was.replicas
+            .iter()
+            .copied()
+            .filter(|id| is_so(*id))
+            .collect()
+    };
+    let run = |image: &ClusterImage, id| image.broker(id).map(|broker| broker.epoch);
+    let rules = after
+        .topic(topic)
+        .map(|topic| TopicRules::of(after, topic, &ReplicationDefaults::default()));
+    let circumstances = Circumstances {
+        inactive: brokers(&|id| !after.is_active(id)),
+        restarted: brokers(&|id| run(before, id) != run(after, id)),
+        allows_unclean: rules.is_some_and(|rules| rules.unclean_leader_election),
+    };
+    of_change(was, is, &circumstances)
 }
 
-/// `is_active` says whether a broker is, after the change, neither fenced nor shutting down.
+/// What the metadata say beside the partition.
+struct Circumstances {
+    /// The brokers that are fenced or shutting down after the change.
+    inactive: Vec<BrokerId>,
+    /// Those that have registered anew with it.
+    restarted: Vec<BrokerId>,
+    allows_unclean: bool,
+}
+
 fn of_change(
     was: &PartitionImage,
     is: &PartitionImage,
-    is_active: impl Fn(BrokerId) -> bool,
+    circumstances: &Circumstances,
 ) -> Vec<Event> {
+    let Circumstances {
+        inactive,
+        restarted,
+        allows_unclean,
+    } = circumstances;
+    let is_last_leader_back = was
+        .last_known_elr
+        .first()
+        .is_some_and(|id| !inactive.contains(id));
     let mut events = Vec::new();
     let winner = is.leader.filter(|_| was.leader != is.leader);
     if was.leader != is.leader || was.leader_epoch != is.leader_epoch {
@@ -115,6 +149,14 @@ fn of_change(
                 "No in-sync replica is left, so the controller elects an eligible leader replica. It has everything that is \
                  committed, and nothing is lost."
             }
+            Some(_)
+                if !allows_unclean
+                    && was.eligible_leader_replicas.is_empty()
+                    && is_last_leader_back =>
+            {
+                "All in-sync and eligible replicas have crashed, and the last leader is back. The controller compares the logs and \
+                 elects the most complete one. Only what no disk has kept is lost."
+            }
             Some(_) => {
                 "An unclean election: the new leader was neither in sync nor eligible, and what it lacks is lost."
             }
@@ -122,13 +164,15 @@ fn of_change(
         events.push(Event::new(Kind::Leader, text, rule));
     }
     if let Some(text) = changed_set("ISR", &was.isr, &is.isr) {
-        let mut left = was.isr.iter().filter(|id| !is.isr.contains(id)).peekable();
+        let left = Vec::from_iter(was.isr.iter().filter(|id| !is.isr.contains(id)));
         let rule = if winner.is_some_and(|winner| !was.isr.contains(&winner)) {
             "The election makes the winner the whole ISR. The others join when they have copied its log."
-        } else if left.peek().is_none() {
+        } else if left.is_empty() {
             "A replica joins when its fetch asks for the leader's high watermark or more, and for no less than where \
              the leader epoch begins."
-        } else if left.any(|id| !is_active(*id)) {
+        } else if left.iter().any(|id| !is.replicas.contains(id)) {
+            "A reassignment has taken the replica off its broker."
+        } else if left.iter().any(|id| inactive.contains(id)) {
             "The controller takes a broker that is fenced or shutting down out of every ISR."
         } else {
             "A replica of a running broker leaves when it does not keep up with the leader, which waits for \
@@ -149,8 +193,14 @@ fn of_change(
             Some(_) if is.isr.len() > was.isr.len() => {
                 "With the new ISR, the replicas outside it may miss committed records."
             }
+            Some(id) if restarted.contains(id) => {
+                "A broker that is back from a crash may have lost the end of its log."
+            }
+            Some(id) if !is.replicas.contains(id) => {
+                "A reassignment has taken the replica off its broker."
+            }
             Some(_) => {
-                "A broker that is back from a crash may have lost the end of its log. A change of min.insync.replicas also ends the claim."
+                "With another min.insync.replicas the high watermark may move on, so the controller forgets who was eligible."
             }
         };
         events.push(Event::new(Kind::Isr, text, rule));
@@ -335,10 +385,15 @@ mod tests {
         }
     }
 
-    /// Broker 1 is fenced.
+    /// Broker 1 is fenced, and broker 2 has just restarted.
     #[track_caller]
     fn assert_told(was: &PartitionImage, is: &PartitionImage, expected: &[(&str, &str)]) {
-        let events = of_change(was, is, |id| id.0 != 1);
+        let circumstances = Circumstances {
+            inactive: vec![BrokerId(1)],
+            restarted: vec![BrokerId(2)],
+            allows_unclean: false,
+        };
+        let events = of_change(was, is, &circumstances);
         assert_eq!(events.len(), expected.len(), "{events:?}");
         for (event, (text, words)) in events.iter().zip(expected) {
             assert!(
@@ -397,6 +452,33 @@ mod tests {
         ];
         assert_told(&one, &two, &joined);
         assert_told(&two, &two, &[]);
+        let mut reassigned = partition(Some(2), 0, &[2], &[]);
+        reassigned.replicas.pop();
+        assert_told(&two, &reassigned, &[("ISR: {2, 3} → {2}.", "reassignment")]);
+    }
+
+    #[test]
+    fn the_end_of_a_claim_to_lead_and_the_recovery_from_crashes_are_told_apart() {
+        let eligible = |ids| partition(None, 1, &[], ids);
+        assert_told(
+            &eligible(&[2, 3]),
+            &eligible(&[3]),
+            &[("Eligible to lead: {2, 3} → {3}.", "crash")],
+        );
+        assert_told(
+            &eligible(&[3]),
+            &eligible(&[]),
+            &[("Eligible to lead: {3} → {}.", "min.insync.replicas")],
+        );
+        for (last_leader, words) in [(2, "the last leader is back"), (1, "An unclean election")] {
+            let mut crashed = eligible(&[]);
+            crashed.last_known_elr.push(BrokerId(last_leader));
+            let told = [
+                ("Leader: nobody → broker 3. Leader epoch: 1 → 2.", words),
+                ("ISR: {} → {3}.", "The election"),
+            ];
+            assert_told(&crashed, &partition(Some(3), 2, &[3], &[]), &told);
+        }
     }
 
     #[test]

@@ -4,10 +4,13 @@
 //! refused by name: look-around, back references, atomic groups, and possessive quantifiers that change the result.
 //!
 //! Two anchors differ from Java's: `$` does not match before a final line break, and `\b` knows only ASCII letters.
+//!
+//! [`text`] finds a plain text, as the console's search does.
 
 mod classes;
 #[cfg(test)]
 mod tests;
+pub mod text;
 mod translator;
 
 use regex::{Error, Regex};

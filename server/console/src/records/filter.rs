@@ -8,10 +8,9 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Range;
 
+use highwater_pattern::text::{MAX_MARKS, fold};
 use serde::de::{Deserializer as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
-
-use super::text::{MAX_MARKS, fold};
 
 /// A longer search is only a text. This bounds the passes over each record.
 const MAX_FILTER_BYTES: usize = 1024;

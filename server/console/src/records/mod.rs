@@ -8,7 +8,6 @@ mod filter;
 mod merge;
 mod scan;
 mod search;
-mod text;
 mod view;
 
 use std::collections::BTreeMap;

@@ -6,12 +6,12 @@
 use std::ops::Range;
 use std::str::FromStr;
 
+use highwater_pattern::text::{MAX_MARKS, Text};
 use highwater_storage::record_batch::FieldKind;
 use serde::Deserialize;
 use uuid::Uuid;
 
 use super::filter::Filter;
-use super::text::{MAX_MARKS, Text};
 
 /// Bytes of a compressed field that are held at once. A filter needs its field whole, so it reads none that is larger.
 const WINDOW_BYTES: usize = 2 << 20;

@@ -9,7 +9,7 @@ use memchr::memchr;
 use memchr::memmem::Finder;
 
 /// Matches in one field that are marked.
-pub(super) const MAX_MARKS: usize = 8;
+pub const MAX_MARKS: usize = 8;
 
 /// Which differences the normal form removes.
 #[derive(Debug, Clone, Copy)]
@@ -88,8 +88,8 @@ impl Form {
     }
 }
 
-/// The way through the upper case also joins ß with ss, and ς with σ.
-pub(super) fn fold(letter: char) -> impl Iterator<Item = char> {
+/// A letter without its case. The way through the upper case also joins ß with ss, and ς with σ.
+pub fn fold(letter: char) -> impl Iterator<Item = char> {
     letter.to_uppercase().flat_map(char::to_lowercase)
 }
 
@@ -116,6 +116,7 @@ fn unescape(raw: &[u8]) -> Option<(char, usize)> {
 }
 
 /// A text in one normal form.
+#[derive(Debug)]
 struct Needle(Form, Finder<'static>);
 
 impl Needle {
@@ -157,7 +158,8 @@ impl Needle {
 }
 
 /// A text to find, which is not empty. Its forms are tried from the cheapest on, each only if it can find more.
-pub(super) struct Text {
+#[derive(Debug)]
+pub struct Text {
     plain: Needle,
     unescaped: Needle,
     /// If the text has punctuation: it without blanks, and its longest word, without which there is no match.
@@ -165,7 +167,8 @@ pub(super) struct Text {
 }
 
 impl Text {
-    pub(super) fn new(text: &[u8], ignores_case: bool) -> Self {
+    /// The text is UTF-8, or else bytes that are looked for as they are.
+    pub fn new(text: &[u8], ignores_case: bool) -> Self {
         let needle = |undoes_escapes, drops_blanks| {
             Needle::new(
                 Form {
@@ -194,12 +197,7 @@ impl Text {
     }
 
     /// Where the text is in `raw`. `normal` is a buffer that is kept from one call to the next.
-    pub(super) fn find(
-        &self,
-        raw: &[u8],
-        is_json: bool,
-        normal: &mut Vec<u8>,
-    ) -> Vec<Range<usize>> {
+    pub fn find(&self, raw: &[u8], is_json: bool, normal: &mut Vec<u8>) -> Vec<Range<usize>> {
         let mut marks = self.plain.find(raw, normal);
         let has_escapes =
             || memchr(b'\\', raw).is_some() || self.plain.1.needle() != self.unescaped.1.needle();

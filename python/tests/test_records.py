@@ -107,6 +107,14 @@ def test_a_committed_transaction_is_there_although_its_markers_are_on_their_way(
     producer.commit_transaction(PATIENCE_S)
     assert values(cluster) == [b"kept"]
 
+    producer.begin_transaction()
+    send(producer, "open")
+    leader = cluster.state().partition("t", 0).leader
+    cluster.pause_broker(cluster.move_coordinator(transactional_id="x", broker=leader % 3 + 1))
+    with pytest.raises(CallError, match="may have been committed"):
+        values(cluster)
+    assert values(cluster, uncommitted=True) == [b"kept", b"open"]
+
 
 @pytest.mark.highwater(brokers=2, topics=["t:1:2:min.insync.replicas=2"])
 def test_a_new_leader_that_cannot_tell_what_is_committed_hides_no_record(cluster):

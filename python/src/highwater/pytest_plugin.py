@@ -72,7 +72,7 @@ def pytest_runtest_call(item: pytest.Item) -> None:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_teardown(item: pytest.Item) -> Iterator[None]:
-    """What a test that has not passed leaves unused in a shared cluster must not fail the next test."""
+    """What a test that has not passed leaves unused in a shared cluster is reported now, and not blamed on the next."""
     clusters = _clusters_of(item)
     yield
     for cluster in clusters:

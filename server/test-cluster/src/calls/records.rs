@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_host::clock::now_ms;
+use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;
 use highwater_storage::record_batch::{
     AbortedTransactions, BatchFate, Batches, Field, Keep, RecordBatchBuilder, RecordReader,
@@ -113,6 +114,9 @@ impl Cluster {
         let (mut records, mut room) = (Vec::new(), MAX_ANSWER_BYTES);
         for partition in self.partitions_of(topic, partition)? {
             let name = TopicPartition::new(topic, partition);
+            if !is_uncommitted {
+                self.until_marked(&name).await?;
+            }
             let end = self.settled_end(&name).await?;
             let mut take = |offset, timestamp, reader: &mut RecordReader<'_>| {
                 let keep = Keep {
@@ -155,7 +159,14 @@ impl Cluster {
                 });
                 Ok(true)
             };
-            self.read(&name, 0..end, is_uncommitted, &mut take).await?;
+            let stable_end = self.read(&name, 0..end, is_uncommitted, &mut take).await?;
+            if stable_end < end && !is_uncommitted {
+                self.check_transaction_coordinators().map_err(|cause| {
+                    CallError::conflict(format!(
+                        "a transaction in {name} may have been committed, but {cause}"
+                    ))
+                })?;
+            }
         }
         Ok(records)
     }
@@ -217,7 +228,7 @@ impl Cluster {
         let topics = topic.map_or_else(|| of_group.collect(), |topic| BTreeSet::from([topic]));
         let lacking = |what: &str| Err(CallError::conflict(format!("the group '{group}' {what}")));
         if topic.is_none() && is_rebalancing {
-            return lacking("is rebalancing, so its topics are not known");
+            return lacking("is rebalancing, so its topics are not known: name the topic");
         }
         if topics.is_empty() {
             return lacking("has neither offsets nor partitions");
@@ -261,9 +272,8 @@ impl Cluster {
         }
     }
 
-    /// The high watermark, once it covers all that was acknowledged: the markers of transactions that have been ended, and
-    /// as far as the faults allow, what was written with `acks=1`.
-    async fn settled_end(&self, name: &TopicPartition) -> Result<i64> {
+    /// A commit is acknowledged before its markers are written, and until then its records are not stable.
+    async fn until_marked(&self, name: &TopicPartition) -> Result {
         let has_all_markers = |node: Serving| {
             let mut lacks_marker = false;
             let looked = node.broker.transactions.for_each(&mut |_, transaction| {
@@ -276,7 +286,21 @@ impl Cluster {
         until("a transaction's markers are not all written", || {
             nodes().all(has_all_markers)
         })
-        .await?;
+        .await
+    }
+
+    /// Fails unless every transaction's coordinator runs. One that does not may owe markers.
+    fn check_transaction_coordinators(&self) -> Result {
+        let image = self.image()?;
+        for (index, partition) in (0..).zip(&topic_of(&image, TRANSACTION_STATE_TOPIC)?.partitions)
+        {
+            self.serving(leader_of(partition, TRANSACTION_STATE_TOPIC, index)?)?;
+        }
+        Ok(())
+    }
+
+    /// The high watermark, once it covers what was written with `acks=1`, as far as the faults allow.
+    async fn settled_end(&self, name: &TopicPartition) -> Result<i64> {
         let image = self.image()?;
         self.until_committed_everywhere(name, partition_of(&image, &name.topic, name.partition)?)
             .await?;

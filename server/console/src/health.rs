@@ -93,16 +93,9 @@ impl Health {
         let controller = quorum
             .leader_id()
             .filter(|_| age.is_some_and(|age| age < limit));
-        let silent_controllers = if quorum.is_active() {
-            let now_ms = clock::now_ms();
-            let voters = quorum.status(now_ms).voters.into_iter();
-            let silent = voters
-                .filter(|voter| now_ms - voter.last_fetch_timestamp_ms > limit.as_millis() as i64);
-            silent.map(|voter| voter.id).collect()
-        } else if controller.is_none() {
-            quorum.gone().borrow().clone()
-        } else {
-            BTreeSet::new()
+        let silent_controllers = match controller {
+            Some(_) => quorum.silent_voters(limit),
+            None => quorum.gone().borrow().clone(),
         };
         Health {
             controller,

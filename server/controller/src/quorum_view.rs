@@ -128,6 +128,8 @@ pub struct QuorumView {
     active: watch::Sender<Option<ControllerNode>>,
     /// When this node last heard from an active controller, or was one.
     heard_at: Mutex<Option<Instant>>,
+    /// When the known active controller last changed.
+    changed_at: Mutex<Instant>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
@@ -149,6 +151,7 @@ impl QuorumView {
             log,
             active: watch::Sender::new(None),
             heard_at: Mutex::default(),
+            changed_at: Mutex::new(clock::now()),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_seated_voter: Mutex::default(),
@@ -280,6 +283,21 @@ impl QuorumView {
         self.heard_at.lock().map(|at| at.elapsed())
     }
 
+    /// The voters that have not answered for so long. Only an active controller knows, once it has been one that long.
+    #[doc(hidden)]
+    pub fn silent_voters(&self, limit: Duration) -> BTreeSet<i32> {
+        let knows = self.is_active() && self.changed_at.lock().elapsed() > limit;
+        let now_ms = clock::now_ms();
+        let is_silent = |voter: &QuorumReplica| {
+            now_ms - voter.last_fetch_timestamp_ms > limit.as_millis() as i64
+        };
+        let voters = self.status(now_ms).voters.into_iter();
+        voters
+            .filter(|voter| knows && is_silent(voter))
+            .map(|voter| voter.id)
+            .collect()
+    }
+
     /// Notes that the active controller has sent its latest records, or that it has none.
     #[doc(hidden)]
     pub fn on_leader_heard(&self) {
@@ -301,6 +319,7 @@ impl QuorumView {
                 return false;
             }
             *active = node;
+            *self.changed_at.lock() = clock::now();
             true
         });
     }

@@ -117,9 +117,12 @@ impl Condition {
         if *work > MAX_WORK || depth > MAX_DEPTH || values.len() == MAX_MARKS {
             return;
         }
-        let (is_array, is_object) = (json.starts_with('['), json.starts_with('{'));
+        let has_elements = json
+            .strip_prefix('[')
+            .is_some_and(|rest| rest.trim_start() != "]");
+        let is_object = json.starts_with('{');
         let is_opened =
-            is_array || is_object && (!path.is_empty() || matches!(self.test, Test::Contains));
+            has_elements || is_object && (!path.is_empty() || matches!(self.test, Test::Contains));
         if !is_opened {
             return values.extend((path.is_empty() && self.holds_for(json)).then_some(json));
         }
@@ -157,8 +160,13 @@ impl Condition {
         };
         let order = match json {
             _ if self.is_number => compare_numbers(&value, &self.operand),
-            "null" | "true" | "false" => (value == self.operand).then_some(Ordering::Equal),
-            _ => (!json.starts_with('{')).then(|| value.as_ref().cmp(&self.operand)),
+            _ if [json, &self.operand]
+                .iter()
+                .any(|text| matches!(*text, "null" | "true" | "false")) =>
+            {
+                (value == self.operand).then_some(Ordering::Equal)
+            }
+            _ => (!json.starts_with(['{', '['])).then(|| value.as_ref().cmp(&self.operand)),
         };
         // Things of different kinds are neither less nor greater than each other, but they differ.
         order.map_or(
@@ -292,7 +300,7 @@ mod tests {
 
     const ORDER: &str = r#" {"status": "FAILED", "total": 120.5, "id": 9007199254740993, "price": "7", "note": null,
         "customer": {"name": "Zo\u00eb O'Neil", "vip": true}, "http.status": 500, "at": "2026-03-01T10:00:00Z",
-        "items": [{"sku": "tea"}, {"sku": "rice"}], "tags": ["a", "b"]}"#;
+        "items": [{"sku": "tea"}, {"sku": "rice"}], "tags": ["a", "b"], "errors": [ ]}"#;
 
     fn marked(filter: &str, ignores_case: bool) -> String {
         let parsed =
@@ -323,6 +331,8 @@ mod tests {
             ("status != 0", r#""FAILED""#),
             ("absent != 1", ""),
             ("note = null", "null"),
+            ("status < null or status > null", ""),
+            ("errors != null", "[ ]"),
             ("note > 2026-01-01 or note != null", ""),
             (
                 "customer != null",

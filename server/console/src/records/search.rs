@@ -53,11 +53,13 @@ impl Search {
         ) -> Option<Vec<u8>> {
             words.parse().ok().map(|parsed| write(parsed).into())
         }
+        // As a Short, 17477 is the text DE, which is the likelier key.
+        let is_no_text = |bytes: &Vec<u8>| !bytes.iter().all(u8::is_ascii_graphic);
         let numbers = [
-            bytes(words, i16::to_be_bytes),
+            bytes(words, i16::to_be_bytes).filter(is_no_text),
             bytes(words, i32::to_be_bytes),
             bytes(words, i64::to_be_bytes),
-            bytes(words, f32::to_be_bytes),
+            bytes(words, f32::to_be_bytes).filter(is_no_text),
             bytes(words, f64::to_be_bytes),
             bytes(words, Uuid::into_bytes),
         ];
@@ -309,6 +311,7 @@ mod tests {
         ] {
             assert!(search("42", bytes, 99).is_some() && search("43", bytes, 99).is_none());
         }
+        assert_eq!(search("17477", b"DE", 99), None);
         let id = Uuid::from_u128(u128::MAX / 7);
         assert!(search(&id.to_string(), id.as_bytes(), 99).is_some());
     }

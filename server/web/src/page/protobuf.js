@@ -1,7 +1,7 @@
 // Protobuf without its schema: fields by their numbers, as `protoc --decode_raw` shows them.
 
 const MAX_PROTOBUF_DEPTH = 20;
-/** Unless the user says that bytes are Protobuf, they must look like it: fields in the order of their numbers, from a small one on. */
+/** Unless the user says that bytes are Protobuf, they must look like it: small field numbers, which ascend if the end is cut off. */
 const [MAX_LIKELY_FIRST_FIELD, MAX_LIKELY_FIELD] = [15n, 2000n];
 
 /** A reader of varints and runs of bytes. It throws a RangeError at the end. */
@@ -41,7 +41,7 @@ function protobufFields(bytes, missing, isGuess, depth = 0) {
     const mayBeMessage = depth < MAX_PROTOBUF_DEPTH && (text === null || text.startsWith('\n'));
     const read = (mayBeMessage && protobufFields(inner, cut, false, depth + 1)) || (text !== null && JSON.stringify(text));
     // Any bytes can pass for the beginning of one long field.
-    if (!read && isGuess && cut && cut < missing) throw new SyntaxError();
+    if (!read && isGuess && cut && cut < missing && !fields.length) throw new SyntaxError();
     return read || `0x${hex(inner).replaceAll(' ', '')}`;
   };
   const readers = {0: () => String(BigInt.asIntN(64, reader.varint())), 1: () => fixed(8), 2: delimited, 5: () => fixed(4)};
@@ -49,7 +49,7 @@ function protobufFields(bytes, missing, isGuess, depth = 0) {
     while (reader.rest().length) {
       const tag = reader.varint();
       const [number, read, last] = [tag >> 3n, readers[tag & 7n], fields.at(-1)?.[0]];
-      const [least, most] = !isGuess ? [1n, depth ? MAX_LIKELY_FIELD : 2n ** 29n] : last ? [last, MAX_LIKELY_FIELD] : [1n, MAX_LIKELY_FIRST_FIELD];
+      const [least, most] = !isGuess ? [1n, depth ? MAX_LIKELY_FIELD : 2n ** 29n] : last ? [missing ? last : 1n, MAX_LIKELY_FIELD] : [1n, MAX_LIKELY_FIRST_FIELD];
       if (!read || number < least || number > most) return null;
       fields.push([number, read()]);
     }
@@ -69,8 +69,13 @@ function fieldsText(fields, indent) {
 /** The text of a message, or null. After a schema id, Confluent's serializer first says which of the schema's messages it is. */
 function protobufText(bytes, {hasSchema, missing, isGuess, isWhole}) {
   // A count and so many indexes, each doubled. Avro begins with a length and letters here, which are not so small.
-  const prefix = bytes.subarray(0, hasSchema ? 1 + (bytes[0] >> 1) : 0);
-  if (isGuess && (prefix.length > 4 || prefix.some(byte => byte % 2 || byte >= 32))) return null;
-  const fields = protobufFields(bytes.subarray(prefix.length), missing, isGuess);
+  const [reader, prefix] = [wireReader(bytes), []];
+  try {
+    while (hasSchema && prefix.length <= (prefix[0] ?? 0n) / 2n) prefix.push(reader.varint());
+  } catch {
+    return null;
+  }
+  if (isGuess && (prefix.length > 4 || prefix.some(number => number % 2n || number >= 32n))) return null;
+  const fields = protobufFields(reader.rest(), missing, isGuess);
   return fields && fieldsText(fields, isWhole ? '' : null);
 }

@@ -13,7 +13,7 @@ from pathlib import Path
 from confluent_kafka import KafkaError
 from confluent_kafka.admin import AdminClient
 
-from commands import make_certificate, run
+from commands import make_certificate, run, step
 from control_plane import ZONES, ControlPlane, Json
 from nodes import PATIENCE_S, get, until
 from pod_runner import PodRunner
@@ -81,10 +81,6 @@ class Release:
         admin = AdminClient(self.client)
         cluster = admin.describe_cluster(request_timeout=PATIENCE_S).result()
         return cluster.cluster_id, {node.id: node.rack for node in cluster.nodes}
-
-
-def step(title: str) -> None:
-    print(title, flush=True)
 
 
 def check_values() -> None:

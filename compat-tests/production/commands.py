@@ -17,3 +17,7 @@ def make_certificate(folder: Path, *names: str) -> None:
     options = "req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=test".split()  # noqa: SIM905
     files = ["-keyout", folder / "tls.key", "-out", folder / "tls.crt"]
     run("openssl", *options, *files, "-addext", f"subjectAltName={','.join(names)}")
+
+
+def step(title: str) -> None:
+    print(title, flush=True)

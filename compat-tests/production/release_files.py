@@ -15,17 +15,13 @@ from pathlib import Path
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer
 from confluent_kafka.admin import AdminClient
 
-from commands import make_certificate, run
+from commands import make_certificate, run, step
 from nodes import PATIENCE_S, Nodes, until
 from records import Writer, in_sync, read, write
 
 ROOT = Path(__file__).parents[2]
 PAGE_SIZES = [4096, 16384, 65536]
 LARGE = bytes(range(256)) * 32768
-
-
-def step(title: str) -> None:
-    print(title, flush=True)
 
 
 @contextlib.contextmanager

@@ -1,0 +1,205 @@
+//! The faults that are on, and the log of requests: what the calls and the interceptors of all brokers share.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::TopicId;
+use highwater_wire::kafka_names::error_name;
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::watch;
+
+use super::request::shortened;
+use super::{Fault, LoggedRequest, Requests};
+use crate::state::RequestFaultInfo;
+
+const MAX_LOGGED: usize = 10_000;
+pub(super) const MAX_FAULTS: usize = 1000;
+/// Faults that one message names.
+const MAX_NAMED: usize = 10;
+
+/// A request fault that is not used up.
+pub(super) struct Rule {
+    pub(super) api: &'static str,
+    /// Its count is what is left of it.
+    pub(super) requests: Requests,
+    pub(super) fault: Fault,
+    /// It has met no request, is not optional, and has not been reported as unused.
+    pub(super) must_fire: bool,
+}
+
+/// As the call that made it, without what it left at the default.
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (api, wanted) = (self.api, &self.requests);
+        match self.fault {
+            Fault::Fail(code, _) => write!(f, "fail_requests({api}, {}", name_of_error(code)),
+            Fault::Delay(delay, _) => write!(f, "delay_requests({api}, {} ms", delay.as_millis()),
+            Fault::Disconnect(_) => write!(f, "disconnect_requests({api}"),
+        }?;
+        let texts = [
+            ("topic", &wanted.topic),
+            ("group", &wanted.group),
+            ("transactional_id", &wanted.transactional_id),
+            ("client_id", &wanted.client_id),
+        ];
+        for (name, text) in texts {
+            text.iter()
+                .try_for_each(|text| write!(f, ", {name}={:?}", shortened(text.as_bytes())))?;
+        }
+        for (name, number) in [("partition", wanted.partition), ("broker", wanted.broker)] {
+            number
+                .iter()
+                .try_for_each(|number| write!(f, ", {name}={number}"))?;
+        }
+        if wanted.count > 1 {
+            write!(f, ", count={}", wanted.count)?;
+        }
+        f.write_str(")")
+    }
+}
+
+fn name_of_error(code: i16) -> String {
+    error_name(code).unwrap_or_else(|| code.to_string())
+}
+
+/// The first of some faults, and how many more there are.
+pub(super) fn list<T: fmt::Display>(faults: impl IntoIterator<Item = T>) -> Option<String> {
+    let mut faults = faults.into_iter();
+    let mut named = Vec::from_iter(
+        faults
+            .by_ref()
+            .take(MAX_NAMED)
+            .map(|fault| fault.to_string()),
+    );
+    named.extend(
+        Some(faults.count())
+            .filter(|more| *more > 0)
+            .map(|more| format!("and {more} more")),
+    );
+    (!named.is_empty()).then(|| named.join(", "))
+}
+
+/// A follower that may not fetch a partition: topic, partition, broker.
+pub(crate) type Hold = (TopicId, i32, i32);
+
+#[derive(Default)]
+pub(crate) struct Faults {
+    /// The first one that matches is used.
+    pub(super) rules: Mutex<Vec<Rule>>,
+    /// Those that were withdrawn before they had met a request, and have not been reported.
+    withdrawn_unused: Mutex<Vec<Rule>>,
+    /// Each request that is being delayed holds a clone.
+    pub(super) delayed: Arc<()>,
+    /// Ends the delays that have begun.
+    pub(super) cleared: watch::Sender<()>,
+    pub(super) holds: RwLock<BTreeSet<Hold>>,
+    /// Each with the error of its response.
+    log: Mutex<VecDeque<(LoggedRequest, Arc<OnceLock<i16>>)>>,
+}
+
+impl Faults {
+    pub(crate) fn remaining(&self) -> Vec<RequestFaultInfo> {
+        let rules = self.rules.lock();
+        let infos = rules.iter().map(|rule| RequestFaultInfo {
+            api: rule.api,
+            kind: rule.fault.kind(),
+            remaining: rule.requests.count,
+        });
+        infos.collect()
+    }
+
+    pub(crate) fn clear_rules(&self) {
+        let withdrawn = std::mem::take(&mut *self.rules.lock());
+        let mut unused = self.withdrawn_unused.lock();
+        unused.extend(withdrawn.into_iter().filter(|rule| rule.must_fire));
+        unused.truncate(MAX_FAULTS);
+        self.cleared.send_replace(());
+    }
+
+    /// Names the faults that have met no request although they should have, each of them only once.
+    pub(super) fn take_unused(&self) -> Option<String> {
+        let (withdrawn, mut rules) = (
+            std::mem::take(&mut *self.withdrawn_unused.lock()),
+            self.rules.lock(),
+        );
+        let named = list(
+            withdrawn
+                .iter()
+                .chain(rules.iter().filter(|rule| rule.must_fire)),
+        );
+        rules.iter_mut().for_each(|rule| rule.must_fire = false);
+        named
+    }
+
+    /// A sentence for each kind of fault that is on.
+    pub(crate) fn describe(&self, image: &ClusterImage) -> Vec<String> {
+        let holds =
+            self.holds
+                .read()
+                .clone()
+                .into_iter()
+                .filter_map(|(topic, partition, broker)| {
+                    Some(format!(
+                        "broker {broker} in {}-{partition}",
+                        image.topic_by_id(topic)?.name
+                    ))
+                });
+        let delayed = Some(Arc::strong_count(&self.delayed) - 1).filter(|count| *count > 0);
+        let kinds = [
+            ("holds followers back", list(holds)),
+            ("has request faults waiting", list(self.rules.lock().iter())),
+            ("is delaying requests", list(delayed)),
+        ];
+        let sentence =
+            |(what, all): (_, Option<_>)| Some(format!("The test cluster {what}: {}.", all?));
+        kinds.into_iter().filter_map(sentence).collect()
+    }
+
+    /// Returns whether that is a change. Fetches that are being handled end first.
+    pub(crate) fn set_held(&self, hold: Hold, is_held: bool) -> bool {
+        match is_held {
+            true => self.holds.write().insert(hold),
+            false => self.holds.write().remove(&hold),
+        }
+    }
+
+    pub(crate) fn held(&self, topic: TopicId, partition: i32) -> Vec<i32> {
+        let holds = self.holds.read();
+        holds
+            .range((topic, partition, i32::MIN)..=(topic, partition, i32::MAX))
+            .map(|hold| hold.2)
+            .collect()
+    }
+
+    /// Returns where the error of the response goes.
+    pub(super) fn log(&self, request: LoggedRequest) -> Arc<OnceLock<i16>> {
+        let (mut log, error) = (self.log.lock(), Arc::default());
+        if log.len() == MAX_LOGGED {
+            log.pop_front();
+        }
+        log.push_back((request, Arc::clone(&error)));
+        error
+    }
+
+    pub(crate) fn logged(&self) -> Vec<LoggedRequest> {
+        let log = self.log.lock();
+        log.iter()
+            .map(|(request, error)| LoggedRequest {
+                error: error.get().copied().map(name_of_error),
+                ..request.clone()
+            })
+            .collect()
+    }
+
+    pub(crate) fn clear_log(&self) {
+        self.log.lock().clear();
+    }
+
+    pub(crate) fn reset(&self) {
+        self.clear_rules();
+        self.holds.write().clear();
+        self.clear_log();
+    }
+}

@@ -1,4 +1,4 @@
-"""One method for each operation of server/test-cluster/openapi.json, with its name and its parameters."""
+"""One method for each operation of server/tools/test-cluster/openapi.json, with its name and its parameters."""
 
 from __future__ import annotations
 

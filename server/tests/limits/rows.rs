@@ -34,7 +34,7 @@ metadata.state.max.bytes
     both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
 http.max.response.bytes
     both    server/tests/memory/routes.rs::no_route_takes_a_broker_beyond_its_budgets
-    both    server/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not
+    both    server/pages/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not
 max.connections, also
     both    server/tests/network/serving.rs::at_max_connections_a_client_waits_until_another_ends
     both    server/tests/network/limits.rs::a_listener_at_its_own_limit_accepts_again_when_a_connection_ends
@@ -47,7 +47,7 @@ strangers on any other listener
 max.connections.per.ip
     both    server/tests/network/serving.rs::connections_from_one_address_are_limited_and_counted_again_when_one_ends
 max.connection.creation.rate
-    both    server/network/src/connection_rates.rs::the_rate_of_all_pauses_every_listener_but_that_of_the_brokers
+    both    server/node/network/src/connection_rates.rs::the_rate_of_all_pauses_every_listener_but_that_of_the_brokers
 file descriptors
     both    server/tests/descriptors.rs::without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some
 connections.max.login.ms
@@ -60,10 +60,10 @@ what one connection has pending
     both    server/tests/network/serving.rs::requests_in_flight_are_bounded
     both    server/tests/network/serving.rs::a_client_that_does_not_read_is_not_read_from
 refused batches
-    both    server/records/src/api/produce/retries.rs::connections_share_their_room_and_keep_the_newest_refusals
+    both    server/node/records/src/api/produce/retries.rs::connections_share_their_room_and_keep_the_newest_refusals
 sasl.server.max.receive.size
     both    server/tests/limits/connections.rs::a_login_may_fill_the_largest_frame_and_no_more
-    refused server/network/src/login/tests.rs::a_stranger_has_no_long_list_decoded
+    refused server/node/network/src/login/tests.rs::a_stranger_has_no_long_list_decoded
 socket.request.max.bytes
     both    server/tests/network/serving.rs::the_largest_request_is_served_and_one_byte_more_is_not
 weight
@@ -81,7 +81,7 @@ invalid records
 fetch.max.bytes
     both    server/tests/limits/fetches.rs::a_response_has_up_to_fetch_max_bytes_and_the_rest_comes_with_the_next
 max.incremental.fetch.session.cache.slots
-    both    server/records/src/fetch_session/cache.rs::a_full_cache_answers_without_a_session
+    both    server/node/records/src/fetch_session/cache.rs::a_full_cache_answers_without_a_session
 max.request.partition.size.limit
     both    server/tests/limits/requests.rs::partitions_beyond_the_size_of_a_page_come_with_the_next
 partitions that it creates
@@ -105,18 +105,18 @@ decompression.max.bytes
     refused storage/src/record_batch/codec/gate.rs::a_decoder_waits_only_behind_its_own_lane
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
 threads for produced batches
-    refused server/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
+    refused server/node/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
 threads for searches
-    refused server/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
+    refused server/node/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
 group.max.size
-    both    server/groups/src/state/tests/join.rs::a_full_group_takes_nobody_else
+    both    server/coordinators/groups/src/state/tests/join.rs::a_full_group_takes_nobody_else
     both    server/tests/limits/groups.rs::a_full_consumer_group_takes_only_its_members
-    both    server/groups/src/state/tests/streams/membership.rs::a_full_group_takes_no_new_member
-    both    server/groups/src/runtime/tests/share/membership.rs::a_full_group_takes_only_its_members
+    both    server/coordinators/groups/src/state/tests/streams/membership.rs::a_full_group_takes_no_new_member
+    both    server/coordinators/groups/src/runtime/tests/share/membership.rs::a_full_group_takes_only_its_members
 offset.metadata.max.bytes
-    both    server/groups/src/state/tests/offsets.rs::metadata_is_measured_in_utf16_units
+    both    server/coordinators/groups/src/state/tests/offsets.rs::metadata_is_measured_in_utf16_units
 size of one offset commit
     both    server/tests/limits/groups.rs::a_commit_may_fill_one_batch
     both    server/tests/limits/groups.rs::a_classic_group_may_fill_one_batch_and_a_join_8_mib
@@ -124,12 +124,12 @@ size of one offset commit
 subscriptions of a classic group
     both    server/tests/limits/groups.rs::a_classic_group_may_be_as_large_as_can_be_described
 a subscription's regular expression
-    both    server/wire/src/re2/tests.rs::size_and_depth_are_bounded
+    both    server/protocol/wire/src/re2/tests.rs::size_and_depth_are_bounded
 group.share.max.share.sessions
     both    server/tests/limits/share.rs::a_broker_has_up_to_max_share_sessions
 share.partition.max.record.locks
-    both    server/share/src/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
-    both    server/share/src/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
+    both    server/coordinators/share/src/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
+    both    server/coordinators/share/src/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
 tasks of a Streams group
     both    server/tests/limits/streams.rs::standbys_that_would_be_too_many_tasks_are_left_out
     both    server/tests/limits/streams.rs::the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them
@@ -137,19 +137,19 @@ what a Streams member sends
     both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
     both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
 markers that are on their way
-    both    server/transactions/src/actions.rs::markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction
+    both    server/coordinators/transactions/src/actions.rs::markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction
     served  server/tests/limits/transactions.rs::a_transaction_with_more_markers_than_may_be_on_their_way_completes
 requests that wait for the previous request
-    refused server/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
-    served  server/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
+    refused server/coordinators/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
+    served  server/coordinators/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
 producer_byte_rate
     refused compat-tests/tests/security/quotas.rs::a_throttled_producer_is_answered_at_once_and_then_not_read
-    served  server/quotas/src/rate.rs::a_client_that_waits_as_it_is_told_gets_its_limit
+    served  server/security/quotas/src/rate.rs::a_client_that_waits_as_it_is_told_gets_its_limit
 controller_mutation_rate
     both    server/tests/broker/limits.rs::topics_are_created_automatically_only_within_the_mutation_quota
     both    compat-tests/tests/security/quotas.rs::mutations_beyond_the_quota_are_refused_or_for_old_clients_throttled
 connection_creation_rate
-    both    server/network/src/connection_rates.rs::an_address_above_its_rate_is_refused_and_others_are_not
+    both    server/node/network/src/connection_rates.rs::an_address_above_its_rate_is_refused_and_others_are_not
 log.cleaner.dedupe.buffer.size
     refused storage/src/record_batch/compaction/offset_map.rs::a_full_map_is_within_its_bytes_even_while_a_table_grows
     both    storage/src/log_manager/tests/reconfiguring.rs::a_smaller_key_map_takes_more_passes
@@ -164,25 +164,25 @@ files with unsynced writes
 offsets of a partition
     both    storage/src/log/tests/large_offsets.rs::a_batch_for_which_no_offsets_are_left_is_refused
 connections that are being served
-    both    server/web/src/server/tests.rs::silent_clients_keep_nobody_waiting_and_the_oldest_gives_way
+    both    server/pages/web/src/server/tests.rs::silent_clients_keep_nobody_waiting_and_the_oldest_gives_way
 size of a request's head
     both    server/tests/limits/http.rs::a_head_may_have_16_kib_and_the_body_of_a_call_2_mib
-    refused server/web/src/server/tests.rs::clients_that_send_nothing_are_dropped_and_make_room_for_others
+    refused server/pages/web/src/server/tests.rs::clients_that_send_nothing_are_dropped_and_make_room_for_others
 lifetime of a connection
     refused server/tests/limits/http.rs::a_call_whose_body_never_comes_is_closed_at_the_end_of_its_lifetime
-    served  server/web/src/server/tests.rs::a_stream_of_events_outlasts_other_requests
+    served  server/pages/web/src/server/tests.rs::a_stream_of_events_outlasts_other_requests
 committed offsets whose lag
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 kinds of client software
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 open overview pages
-    both    server/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
+    both    server/pages/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
 calls that read records
     refused server/tests/limits/http.rs::a_third_call_that_reads_records_waits_and_gives_up
     served  server/tests/limits/http.rs::two_calls_read_records_at_the_same_time
 one such call
     refused server/tests/cli/console.rs::cursors_follow_retention_and_the_tail_never_falls_behind
-    served  server/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
+    served  server/pages/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
 partitions in a chart
     both    server/tests/limits/http.rs::a_chart_may_have_20_000_partitions
 ";

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::{PARTITIONS, TOPIC};
 
-const SCHEMAS: &str = include_str!("../../test-cluster/src/requests/messages.jsonl");
+const SCHEMAS: &str = include_str!("../../tools/test-cluster/src/requests/messages.jsonl");
 /// Lists that a first request leaves empty.
 const EMPTY: [&str; 16] = [
     "AcknowledgementBatches",

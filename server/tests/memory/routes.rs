@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
-const PAGES: &str = include_str!("../../web/src/broker_pages.rs");
-const CALLS: &str = include_str!("../../console/src/calls.rs");
+const PAGES: &str = include_str!("../../pages/web/src/broker_pages.rs");
+const CALLS: &str = include_str!("../../pages/console/src/calls.rs");
 
 /// The texts that begin the arms of the `match`es in a file.
 fn arms(source: &str) -> impl Iterator<Item = &str> {

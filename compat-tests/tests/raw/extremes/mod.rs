@@ -8,11 +8,11 @@ mod apis;
 mod client;
 mod lives;
 #[allow(dead_code, reason = "only the layouts are needed here")]
-#[path = "../../../../server/wire/src/request_shape/schema.rs"]
+#[path = "../../../../server/protocol/wire/src/request_shape/schema.rs"]
 mod schema;
 mod settings;
 #[allow(dead_code, reason = "only the requests are needed here")]
-#[path = "../../../../server/wire/src/request_shape/shapes.rs"]
+#[path = "../../../../server/protocol/wire/src/request_shape/shapes.rs"]
 mod shapes;
 mod small_batches;
 mod streams;

@@ -5,7 +5,7 @@ use highwater_cluster::acls::Operation;
 use crate::resource::type_name;
 use crate::{Purpose, ResourceType, Right, TABLE};
 
-const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rights.md");
+const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/rights.md");
 const REWRITE: &str = "HIGHWATER_REWRITE_DOCS";
 
 const HEAD: &str = "\
@@ -18,7 +18,7 @@ A denial is the error for the type of resource, such as TOPIC_AUTHORIZATION_FAIL
 for all topics, or by a regular expression, leaves out the topics that the client has no right on. The configurations of brokers,
 loggers and client metrics belong to the cluster. QuorumMessage is what Highwater's controllers send each other.
 
-This page is made from [the table that the broker checks by](../server/authorizer/src/table.rs):
+This page is made from [the table that the broker checks by](../server/security/authorizer/src/table.rs):
 `HIGHWATER_REWRITE_DOCS=1 cargo test -p highwater-authorizer`.
 
 | API | operation | on | or on the cluster | for |

@@ -18,11 +18,9 @@ pub enum Client {
     ConfluentKafka,
     /// kafka-python.
     KafkaPython,
-    /// aiokafka.
     Aiokafka,
     /// franz-go.
     FranzGo,
-    /// sarama.
     Sarama,
     /// kafkajs.
     KafkaJs,

@@ -1,6 +1,8 @@
 //! A broker that speaks Apache Kafka's wire protocol. This crate has the command line and re-exports the layers below
 //! it; `ARCHITECTURE.md` is the map.
 
+#![warn(missing_docs)]
+
 #[cfg(feature = "cli")]
 pub mod cli;
 mod embedded;

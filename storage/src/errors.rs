@@ -222,7 +222,6 @@ pub enum ReadError {
         fetch_offset: i64,
         /// The first offset there is.
         log_start_offset: i64,
-        /// The end of the log.
         log_end_offset: i64,
     },
     /// CORRUPT_MESSAGE: bytes that were good once do not parse any more.

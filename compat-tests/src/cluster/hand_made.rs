@@ -129,7 +129,6 @@ impl HandMadeBroker {
         start().unwrap_or_else(|error: anyhow::Error| panic!("hand-made broker {id}: {error:#}"))
     }
 
-    /// Its id.
     #[must_use]
     pub fn id(&self) -> i32 {
         self.id

@@ -26,7 +26,6 @@ pub enum Shape {
 }
 
 impl Shape {
-    /// Ids of the brokers.
     #[must_use]
     pub fn brokers(self) -> Vec<i32> {
         match self {
@@ -34,7 +33,6 @@ impl Shape {
         }
     }
 
-    /// Ids of the controllers.
     #[must_use]
     pub fn controllers(self) -> Vec<i32> {
         match self {

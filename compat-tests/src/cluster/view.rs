@@ -34,7 +34,6 @@ pub struct PartitionView {
     pub error_code: i16,
     /// Leader, or -1.
     pub leader: i32,
-    /// The leader's epoch.
     pub leader_epoch: i32,
     /// Replicas in the order of the assignment.
     pub replicas: Vec<i32>,
@@ -68,7 +67,6 @@ impl From<&MetadataResponsePartition> for PartitionView {
 pub struct Quorum {
     /// The active controller.
     pub leader: i32,
-    /// Its epoch.
     pub epoch: i32,
     /// End of what is committed.
     pub high_watermark: i64,

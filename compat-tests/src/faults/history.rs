@@ -6,9 +6,7 @@ pub type Value = u64;
 /// A record as a consumer got it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Polled {
-    /// Partition.
     pub partition: i32,
-    /// Offset in it.
     pub offset: i64,
     /// What stood there.
     pub value: Value,
@@ -21,16 +19,13 @@ pub enum Event {
     Send {
         /// Number of the producer.
         producer: u32,
-        /// The value.
         value: Value,
-        /// The partition it is for.
         partition: i32,
     },
     /// The value was acknowledged.
     Acknowledged {
         /// Number of the producer.
         producer: u32,
-        /// The value.
         value: Value,
         /// Partition it went to.
         partition: i32,
@@ -41,7 +36,6 @@ pub enum Event {
     Failed {
         /// Number of the producer.
         producer: u32,
-        /// The value.
         value: Value,
         /// Whether it is certain that it was not written.
         certain: bool,
@@ -67,7 +61,6 @@ pub enum Event {
     Poll {
         /// Number of the consumer.
         consumer: u32,
-        /// The records.
         records: Vec<Polled>,
     },
 }

@@ -31,7 +31,6 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All of them.
     pub const ALL: [Self; 10] = [
         Self::Kill,
         Self::Stop,
@@ -62,7 +61,6 @@ impl Kind {
         }
     }
 
-    /// The kind of this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)

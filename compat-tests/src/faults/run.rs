@@ -47,7 +47,6 @@ pub enum Program {
 pub struct Settings {
     /// Number of partitions, each with three replicas.
     pub partitions: i32,
-    /// The clients.
     pub clients: Clients,
     /// What is done.
     pub program: Program,

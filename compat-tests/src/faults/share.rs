@@ -45,7 +45,6 @@ pub struct Call {
 /// One delivery of a record.
 #[derive(Debug, Clone)]
 pub struct Delivery {
-    /// The fetch.
     pub fetch: Call,
     /// Whether its consumer accepted or rejected it, and the broker has not refused that.
     pub may_be_settled: bool,

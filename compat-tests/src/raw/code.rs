@@ -1,5 +1,4 @@
 //! Kafka's error codes that the tests name.
-#![expect(missing_docs, reason = "the names are Kafka's")]
 
 pub const UNKNOWN_SERVER_ERROR: i16 = -1;
 pub const NONE: i16 = 0;

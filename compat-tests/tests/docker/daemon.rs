@@ -288,7 +288,6 @@ impl Drop for Project {
 /// A container with a name; it is removed with its volumes when this is dropped.
 pub(crate) struct Container {
     docker: &'static Docker,
-    /// Its name.
     pub(crate) name: &'static str,
 }
 

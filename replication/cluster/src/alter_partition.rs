@@ -15,9 +15,7 @@ use super::topic_rules::{ReplicationDefaults, TopicRules};
 /// The ISR that a leader asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrProposal {
-    /// The topic.
     pub topic_id: TopicId,
-    /// The partition.
     pub partition: i32,
     /// The epoch that the sender leads in.
     pub leader_epoch: LeaderEpoch,
@@ -32,9 +30,7 @@ pub struct IsrProposal {
 /// What a leader is told of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionState {
-    /// The leader.
     pub leader: Option<BrokerId>,
-    /// Its epoch.
     pub leader_epoch: LeaderEpoch,
     /// The in-sync replicas.
     pub isr: Vec<BrokerId>,

@@ -22,25 +22,19 @@ pub enum ApplyError {
     UnknownPartition {
         /// Type of the record.
         record: &'static str,
-        /// The topic.
         topic: Arc<str>,
-        /// The partition.
         partition: i32,
         /// How many partitions the topic has.
         partition_count: usize,
     },
     /// A topic record for a name or an id that is in use.
     #[error("topic record for {name}, which exists")]
-    TopicExists {
-        /// The name.
-        name: String,
-    },
+    TopicExists { name: String },
     /// The record names a broker that is not registered, or another run of it.
     #[error("{record} for broker {broker_id} with epoch {broker_epoch}, which is not registered")]
     UnknownBroker {
         /// Type of the record.
         record: &'static str,
-        /// The broker.
         broker_id: i32,
         /// The epoch in the record.
         broker_epoch: i64,
@@ -53,9 +47,7 @@ pub enum ApplyError {
     InvalidValue {
         /// Type of the record.
         record: &'static str,
-        /// The field.
         field: &'static str,
-        /// Its value.
         value: i64,
     },
 }

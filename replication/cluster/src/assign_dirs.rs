@@ -17,9 +17,7 @@ use super::topic_rules::{ReplicationDefaults, TopicRules};
 pub struct DirectoryAssignment {
     /// The log directory.
     pub directory: Uuid,
-    /// The topic.
     pub topic_id: TopicId,
-    /// The partition.
     pub partition: i32,
 }
 

@@ -21,7 +21,6 @@ pub const MAX_PARTITIONS_PER_BATCH: i64 = 10_000;
 /// One topic that a client asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewTopic {
-    /// Name of the topic.
     pub name: String,
     /// Number of partitions; -1 for the default or with manual assignments.
     pub num_partitions: i32,

@@ -53,7 +53,6 @@ impl UpgradeType {
 /// A level that a feature shall have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeatureUpdate {
-    /// Name of the feature.
     pub name: String,
     /// The level; 0 turns it off.
     pub level: i16,

@@ -16,9 +16,7 @@ use super::topic_rules::ReplicationDefaults;
 /// What a broker tells of itself and asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerHeartbeat {
-    /// The broker.
     pub id: BrokerId,
-    /// Its epoch.
     pub epoch: BrokerEpoch,
     /// The last metadata offset that it has applied.
     pub current_metadata_offset: i64,

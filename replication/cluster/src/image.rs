@@ -39,13 +39,11 @@ pub const DEAD_LETTER_TOPIC_KEY: &str = "errors.deadletterqueue.group.enable";
 /// The kinds of resource that have configurations, with Kafka's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceType {
-    /// A topic.
     Topic,
     /// A broker; the empty name is the default of all brokers.
     Broker,
     /// A subscription to client metrics (KIP-714).
     ClientMetrics,
-    /// A group.
     Group,
 }
 
@@ -138,7 +136,6 @@ pub struct PartitionImage {
     pub leader: Option<BrokerId>,
     /// Whether the leader still recovers from an unclean election.
     pub recovering: bool,
-    /// Epoch of the leader.
     pub leader_epoch: LeaderEpoch,
     /// Version of this entry; each change adds one.
     pub partition_epoch: PartitionEpoch,
@@ -147,7 +144,6 @@ pub struct PartitionImage {
 /// One incarnation of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicImage {
-    /// Name of the topic.
     pub name: Arc<str>,
     /// Id of this incarnation.
     pub id: TopicId,
@@ -165,7 +161,6 @@ impl TopicImage {
 /// What the metadata says of one broker run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistration {
-    /// The broker.
     pub id: BrokerId,
     /// Offset of the registration's record.
     pub epoch: BrokerEpoch,
@@ -175,7 +170,6 @@ pub struct BrokerRegistration {
     pub end_points: Vec<Endpoint>,
     /// Supported features.
     pub features: Vec<FeatureRange>,
-    /// Rack of the broker.
     pub rack: Option<String>,
     /// A fenced broker leads nothing and is in no ISR.
     pub fenced: bool,
@@ -271,7 +265,6 @@ impl ClusterImage {
         self.epoch
     }
 
-    /// Id of the cluster.
     pub fn cluster_id(&self) -> &Arc<str> {
         &self.cluster_id
     }

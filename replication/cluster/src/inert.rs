@@ -11,7 +11,6 @@ pub enum InertKind {
     ClientQuota,
     /// Passwords for SASL/SCRAM.
     UserScramCredential,
-    /// Delegation tokens.
     DelegationToken,
 }
 

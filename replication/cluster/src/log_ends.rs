@@ -35,7 +35,6 @@ impl BrokerRegistration {
 /// How a log ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEnd {
-    /// The log end offset.
     pub offset: i64,
     /// The epochs of the last batches with their start offsets, newest first. An empty log may have none.
     pub epochs: Vec<(LeaderEpoch, i64)>,
@@ -58,9 +57,7 @@ impl LogEnd {
 /// One replica of a partition without a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEndReport {
-    /// The topic.
     pub topic_id: TopicId,
-    /// The partition.
     pub partition: i32,
     /// The state of the partition that the broker had acted on before it looked at the log.
     pub partition_epoch: PartitionEpoch,

@@ -19,9 +19,7 @@ use super::topic_rules::{ReplicationDefaults, TopicRules};
 /// What is asked for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reassignment {
-    /// The topic.
     pub topic: String,
-    /// The partition.
     pub partition: i32,
     /// The replicas that it shall have, the preferred leader first; `None` to cancel what is going on.
     pub replicas: Option<Vec<i32>>,
@@ -164,7 +162,6 @@ fn check_replication_factor(
 /// A reassignment that is going on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OngoingReassignment {
-    /// The partition.
     pub partition: i32,
     /// All replicas, those that come and those that go.
     pub replicas: Vec<BrokerId>,

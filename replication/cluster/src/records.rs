@@ -52,7 +52,6 @@ record_struct! {
 record_struct! {
     /// A broker run registered itself (KIP-631); its epoch is this record's offset.
     RegisterBrokerRecord {
-        /// The broker.
         broker_id: i32 = 0, since 0;
         /// Left from the days of ZooKeeper; always false.
         is_migrating_zk_broker: bool = false, since 2;
@@ -80,9 +79,7 @@ record_struct! {
 record_struct! {
     /// A broker is taken out of the cluster.
     UnregisterBrokerRecord {
-        /// The broker.
         broker_id: i32 = 0, since 0;
-        /// Its epoch.
         broker_epoch: i64 = 0, since 0;
     }
 }
@@ -102,7 +99,6 @@ record_struct! {
     PartitionRecord {
         /// Number of the partition.
         partition_id: i32 = -1, since 0;
-        /// The topic.
         topic_id: Uuid = Uuid::nil(), since 0;
         /// Assigned brokers, the preferred leader first.
         replicas: Vec<i32> = Vec::new(), since 0;
@@ -116,7 +112,6 @@ record_struct! {
         leader: i32 = NO_LEADER, since 0;
         /// 1 while the leader recovers from an unclean election, else 0.
         leader_recovery_state: i8 = 0, since 0, tag 0;
-        /// Epoch of the leader.
         leader_epoch: i32 = -1, since 0;
         /// Version of the partition's metadata.
         partition_epoch: i32 = -1, since 0;
@@ -148,7 +143,6 @@ record_struct! {
     PartitionChangeRecord {
         /// Number of the partition.
         partition_id: i32 = -1, since 0;
-        /// The topic.
         topic_id: Uuid = Uuid::nil(), since 0;
         /// New in-sync replicas.
         isr: Option<Vec<i32>> = None, since 0, tag 0;
@@ -176,7 +170,6 @@ record_struct! {
     FenceBrokerRecord {
         /// The broker.
         id: i32 = 0, since 0;
-        /// Its epoch.
         epoch: i64 = 0, since 0;
     }
 }
@@ -186,7 +179,6 @@ record_struct! {
     UnfenceBrokerRecord {
         /// The broker.
         id: i32 = 0, since 0;
-        /// Its epoch.
         epoch: i64 = 0, since 0;
     }
 }
@@ -194,7 +186,6 @@ record_struct! {
 record_struct! {
     /// A topic is deleted with all of its partitions.
     RemoveTopicRecord {
-        /// The topic.
         topic_id: Uuid = Uuid::nil(), since 0;
     }
 }
@@ -214,7 +205,6 @@ record_struct! {
     ProducerIdsRecord {
         /// The broker that asked for the block.
         broker_id: i32 = 0, since 0;
-        /// Its epoch.
         broker_epoch: i64 = -1, since 0;
         /// First producer id of the next block.
         next_producer_id: i64 = 0, since 0;
@@ -224,9 +214,7 @@ record_struct! {
 record_struct! {
     /// Something about a broker's registration changes.
     BrokerRegistrationChangeRecord {
-        /// The broker.
         broker_id: i32 = 0, since 0;
-        /// Its epoch.
         broker_epoch: i64 = 0, since 0;
         /// -1 unfences, 1 fences, 0 keeps.
         fenced: i8 = 0, since 0, tag 0;
@@ -270,7 +258,6 @@ record_struct! {
 record_struct! {
     /// A controller registered itself (KIP-919).
     RegisterControllerRecord {
-        /// The controller.
         controller_id: i32 = 0, since 0;
         /// Id of this run of the controller process.
         incarnation_id: Uuid = Uuid::nil(), since 0;
@@ -294,7 +281,6 @@ record_struct! {
 record_struct! {
     /// A controller is taken out of the cluster.
     UnregisterControllerRecord {
-        /// The controller.
         controller_id: i32 = 0, since 0;
     }
 }
@@ -419,7 +405,6 @@ metadata_records! {
     NoOp(NoOpRecord) = 20, up to 0, write |_| 0;
     /// A SCRAM credential was deleted.
     RemoveUserScramCredential(RemoveUserScramCredentialRecord) = 22, up to 0, write |_| 0;
-    /// A transaction begins.
     BeginTransaction(BeginTransactionRecord) = 23, up to 0, write |_| 0;
     /// A transaction takes effect.
     EndTransaction(EndTransactionRecord) = 24, up to 0, write |_| 0;

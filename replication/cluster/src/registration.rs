@@ -21,7 +21,6 @@ const RESERVED_DIRECTORY_IDS: u128 = 100;
 /// What a broker says of itself when it starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistrationRequest {
-    /// The broker.
     pub id: BrokerId,
     /// The cluster that it belongs to.
     pub cluster_id: String,
@@ -31,7 +30,6 @@ pub struct BrokerRegistrationRequest {
     pub end_points: Vec<Endpoint>,
     /// Supported features.
     pub features: Vec<FeatureRange>,
-    /// Rack of the broker.
     pub rack: Option<String>,
     /// Ids of its online log directories.
     pub log_dirs: Vec<Uuid>,
@@ -259,7 +257,6 @@ fn check_features(image: &ClusterImage, features: &[FeatureRange]) -> Result<(),
 /// What a controller says of itself when it starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerRegistrationRequest {
-    /// The controller.
     pub id: i32,
     /// Id of this run of the process.
     pub incarnation_id: Uuid,

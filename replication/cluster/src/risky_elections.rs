@@ -40,7 +40,6 @@ impl Risk {
 /// An election whose winner is not known to have every committed record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RiskyElection {
-    /// The partition.
     pub partition: TopicPartition,
     /// Its new leader.
     pub winner: BrokerId,

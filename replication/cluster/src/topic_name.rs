@@ -6,9 +6,7 @@ use super::error::ClusterError;
 pub const MAX_TOPIC_NAME_LENGTH: usize = 249;
 /// Offsets and group metadata of consumer groups.
 pub const GROUP_METADATA_TOPIC: &str = "__consumer_offsets";
-/// State of transactions.
 pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
-/// State of share groups.
 pub const SHARE_GROUP_STATE_TOPIC: &str = "__share_group_state";
 /// The metadata log itself, which is no topic of the metadata.
 pub const CLUSTER_METADATA_TOPIC: &str = highwater_types::CLUSTER_METADATA_TOPIC;

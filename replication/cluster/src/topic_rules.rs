@@ -33,7 +33,6 @@ impl Default for ReplicationDefaults {
 /// The rules of one topic, read once for all of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicRules {
-    /// The topic.
     pub topic_id: TopicId,
     /// `min.insync.replicas` as configured.
     pub min_insync_replicas: usize,

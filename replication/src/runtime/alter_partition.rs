@@ -26,7 +26,6 @@ const UNKNOWN_SERVER_ERROR: i16 = -1;
 /// A proposal for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlterPartition {
-    /// The id of the partition's topic.
     pub topic_id: TopicId,
     /// The partition's number.
     pub partition: i32,
@@ -37,7 +36,6 @@ pub struct AlterPartition {
 /// The controller's answer for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlteredPartitionResponse {
-    /// The id of the partition's topic.
     pub topic_id: TopicId,
     /// The partition's number.
     pub partition: i32,

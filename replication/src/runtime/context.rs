@@ -63,7 +63,6 @@ impl ReplicaContext {
         }
     }
 
-    /// This broker.
     pub fn local_broker(&self) -> BrokerId {
         self.local_broker
     }

@@ -65,7 +65,6 @@ pub enum PartitionError {
         "the high watermark {high_watermark} has not reached the start {epoch_start_offset} of the leader epoch yet"
     )]
     OffsetNotAvailable {
-        /// The high watermark.
         high_watermark: i64,
         /// The log end offset when the leader epoch began.
         epoch_start_offset: i64,

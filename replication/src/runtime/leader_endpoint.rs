@@ -16,7 +16,6 @@ use crate::state::truncation::EpochEnd;
 /// A partition with the id of its topic: names may be reused, ids are not.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TopicIdPartition {
-    /// The id of the topic.
     pub topic_id: TopicId,
     /// Its name, and the partition's number.
     pub topic_partition: TopicPartition,
@@ -40,7 +39,6 @@ pub enum LeaderEndpointError {
     Refused(i16),
 }
 
-/// A partition to fetch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchPartition {
     /// Which.
@@ -81,11 +79,9 @@ pub struct FetchRequest {
 /// What the leader answers for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchedPartition {
-    /// The id of the topic.
     pub topic_id: TopicId,
     /// The partition's number.
     pub partition: i32,
-    /// The answer.
     pub answer: Result<FetchedRecords, LeaderError>,
 }
 

@@ -49,9 +49,7 @@ pub struct PartitionReadRequest {
 pub struct PartitionRead {
     /// Whole batches; `None` when there is nothing to return.
     pub records: Option<LogRead>,
-    /// High watermark as of the read.
     pub high_watermark: i64,
-    /// Last stable offset as of the read.
     pub last_stable_offset: i64,
     /// First offset of the log.
     pub log_start_offset: i64,

@@ -4,7 +4,6 @@ use parking_lot::Mutex;
 
 use crate::state::replication_quota::{QuotaConfig, ReplicationQuota};
 
-/// One throttle.
 #[derive(Debug)]
 pub struct Throttle(Mutex<(QuotaConfig, ReplicationQuota)>);
 

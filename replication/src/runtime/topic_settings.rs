@@ -18,7 +18,6 @@ pub type LogDefaults = BTreeMap<&'static str, String>;
 /// The settings of a topic that its partitions look at.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TopicSettings {
-    /// The settings of its logs.
     pub log: LogConfig,
     /// Brokers whose replicas follow and serve reads, but are never in sync nor elected.
     pub observers: Vec<BrokerId>,

@@ -7,7 +7,6 @@ use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 pub struct AlteredPartition {
     /// The leader, if there is one.
     pub leader: Option<BrokerId>,
-    /// Its epoch.
     pub leader_epoch: LeaderEpoch,
     /// The version of the partition's metadata.
     pub partition_epoch: PartitionEpoch,

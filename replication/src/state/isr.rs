@@ -9,7 +9,6 @@ pub struct IsrProposalId(pub u64);
 /// A member of proposed in-sync replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IsrMember {
-    /// The broker.
     pub broker: BrokerId,
     /// The run of it that fetched; -1 when not known. The controller refuses any other run.
     pub broker_epoch: BrokerEpoch,

@@ -7,7 +7,6 @@ use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
 pub struct Leadership {
     /// The leader, if there is one.
     pub leader: Option<BrokerId>,
-    /// Its epoch.
     pub leader_epoch: LeaderEpoch,
     /// Version of this partition's metadata.
     pub partition_epoch: PartitionEpoch,

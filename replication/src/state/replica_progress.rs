@@ -10,13 +10,11 @@ pub const UNSPECIFIED_BROKER_EPOCH: BrokerEpoch = BrokerEpoch(-1);
 /// A follower's fetch, as far as the leader learns from it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerFetch {
-    /// The broker that fetches.
     pub replica: BrokerId,
     /// The run of the broker that sent it (KIP-903).
     pub broker_epoch: BrokerEpoch,
     /// The offset asked for, which acknowledges everything before it.
     pub fetch_offset: i64,
-    /// The follower's log start offset.
     pub log_start_offset: i64,
 }
 

@@ -50,10 +50,8 @@ impl ReplicationQuota {
 /// Which replicas of a topic are throttled (`*.replication.throttled.replicas`).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum ThrottledReplicas {
-    /// None.
     #[default]
     None,
-    /// All.
     All,
     /// These partitions on these brokers.
     Of(Vec<(i32, i32)>),

@@ -17,7 +17,6 @@ use crate::model::world::World;
 
 /// A check that is made after every step. It may remember what was before.
 pub(crate) trait Invariant {
-    /// Its name.
     fn name(&self) -> &'static str;
 
     /// Whether it is about what was committed, which may be lost where [`World::may_lose`].

@@ -35,7 +35,6 @@ impl Contents {
     }
 }
 
-/// The log of one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ReplicaLog {
     contents: Contents,

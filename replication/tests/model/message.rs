@@ -95,7 +95,6 @@ pub(crate) enum LogEnd {
 /// A message.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Body {
-    /// Fetch.
     Fetch {
         position: FetchPosition,
         fetch: FollowerFetch,

@@ -14,11 +14,9 @@ use uuid::Uuid;
 
 use super::setup::Setup;
 
-/// The cluster's id.
 pub(crate) const CLUSTER_ID: &str = "a-model-of-a-cluster";
 /// The only topic, with one partition.
 pub(crate) const TOPIC: &str = "p";
-/// Its id.
 pub(crate) const TOPIC_ID: TopicId = TopicId(Uuid::from_u128(0x70));
 
 /// A batch of metadata records; it takes effect as a whole.

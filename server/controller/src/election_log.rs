@@ -16,7 +16,6 @@ use tracing::Level;
 
 use super::{BrokerSessions, ControllerHandle};
 
-/// Partitions that one line names.
 const PARTITIONS_PER_LINE: usize = 100;
 
 /// Logs and counts the risky elections from now on, and then forgets the log ends that they were decided by.

@@ -26,7 +26,6 @@ pub enum ControllerError {
         /// The active controller, if this node knows it.
         leader: Option<i32>,
     },
-    /// The controller is stopping.
     #[error("the controller is stopping")]
     Stopping,
     /// The closure of the request panicked; nothing of it took effect.

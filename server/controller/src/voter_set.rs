@@ -73,7 +73,6 @@ pub enum VoterChangeError {
     /// This node is not the active controller.
     #[error("This node is not the active controller.")]
     NotLeader,
-    /// The id is that of a voter.
     #[error("{0}")]
     Duplicate(String),
     /// No voter has this id and directory, or it is the last one.

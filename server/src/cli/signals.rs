@@ -49,7 +49,6 @@ impl StopSignals {
         self.stdin = Some(tokio::io::stdin());
     }
 
-    /// The next one.
     pub(super) async fn next(&mut self) -> Received {
         tokio::select! {
             kind = self.signals.next() => match kind.as_raw_value() {

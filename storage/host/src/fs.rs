@@ -193,7 +193,6 @@ pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.rename(from.as_ref(), to.as_ref()))
 }
 
-/// Removes a file.
 pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.remove_file(path.as_ref()))
 }

@@ -219,7 +219,6 @@ pub trait Host: Send + Sync + 'static {
         std::fs::rename(from, to)
     }
 
-    /// Removes a file.
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         std::fs::remove_file(path)
     }

@@ -176,7 +176,6 @@ struct Writer {
 }
 
 impl Log {
-    /// The partition this is the log of.
     pub fn topic_partition(&self) -> &TopicPartition {
         &self.topic_partition
     }

@@ -74,9 +74,7 @@ pub struct TimestampedOffset {
 /// A producer's state as DescribeProducers shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerStateView {
-    /// The producer.
     pub producer_id: i64,
-    /// Its epoch.
     pub producer_epoch: i16,
     /// The sequence of its last record, -1 when none is known.
     pub last_sequence: i32,

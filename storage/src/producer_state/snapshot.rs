@@ -43,9 +43,7 @@ pub struct ProducerSnapshot {
 /// One producer in a snapshot, field by field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SnapshotEntry {
-    /// The producer's id.
     pub producer_id: i64,
-    /// Its epoch.
     pub producer_epoch: i16,
     /// Sequence number of its last record, -1 if there is none.
     pub last_sequence: i32,

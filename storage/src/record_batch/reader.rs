@@ -37,9 +37,7 @@ impl Keep {
 /// Which part of a record a field is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FieldKind {
-    /// The key.
     Key,
-    /// The value.
     Value,
     /// The name or the value of a header.
     Header,
@@ -57,9 +55,7 @@ pub struct Field {
 /// What was kept of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeptRecord {
-    /// Its key.
     pub key: Option<Field>,
-    /// Its value.
     pub value: Option<Field>,
     /// The names and values of its first headers.
     pub headers: Vec<[Option<Field>; 2]>,

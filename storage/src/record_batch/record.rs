@@ -25,7 +25,6 @@ pub struct Record {
     pub headers: Vec<RecordHeader>,
 }
 
-/// A header of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordHeader {
     /// The name, UTF-8 by convention; not checked, as Kafka does not.

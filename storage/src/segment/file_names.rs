@@ -4,7 +4,6 @@
 pub(crate) const LOG_SUFFIX: &str = ".log";
 /// Of an offset index.
 pub(crate) const INDEX_SUFFIX: &str = ".index";
-/// Of a time index.
 pub(crate) const TIME_INDEX_SUFFIX: &str = ".timeindex";
 /// Of a transaction index.
 pub(crate) const TXN_INDEX_SUFFIX: &str = ".txnindex";

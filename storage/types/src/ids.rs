@@ -14,7 +14,6 @@ use uuid::Uuid;
 /// One partition of one topic, by name. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
-    /// The topic's name.
     pub topic: Arc<str>,
     /// The partition's number, from 0.
     pub partition: i32,

@@ -29,7 +29,6 @@ pub enum Prefix {
 }
 
 impl Prefix {
-    /// The prefix of a string.
     #[inline]
     pub fn of_string(is_flexible: bool) -> Self {
         if is_flexible {

@@ -5,13 +5,10 @@ use crate::BrokerId;
 /// A replica that may serve a consumer's fetch, as its leader sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaView<'a> {
-    /// Its broker.
     pub broker: BrokerId,
     /// The broker's rack (`broker.rack`).
     pub rack: Option<&'a str>,
-    /// Its log start offset.
     pub log_start_offset: i64,
-    /// Its log end offset.
     pub log_end_offset: i64,
     /// How long ago it had everything, in ms.
     pub since_caught_up_ms: i64,

@@ -1,5 +1,4 @@
 //! StreamsGroupHeartbeat, StreamsGroupDescribe and StreamsGroupTopologyDescriptionUpdate (KIP-1071, KIP-1331).
-#![expect(missing_docs, reason = "the names are Kafka's")]
 
 use super::codec::{Field, api, structures};
 

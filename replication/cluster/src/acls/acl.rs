@@ -107,13 +107,10 @@ coded! {
 coded! {
     /// The kinds of resource that have ACLs.
     ResourceType {
-        /// A topic.
         Topic = 2, "TOPIC";
-        /// A group.
         Group = 3, "GROUP";
         /// The cluster, named [`CLUSTER_NAME`].
         Cluster = 4, "CLUSTER";
-        /// A transactional id.
         TransactionalId = 5, "TRANSACTIONAL_ID";
         /// A delegation token, by its id.
         DelegationToken = 6, "DELEGATION_TOKEN";
@@ -191,7 +188,6 @@ pub struct Acl {
     pub principal: String,
     /// [`WILDCARD`], an address as Java writes it, or a subnet like `10.0.0.0/8` (KIP-1276).
     pub host: String,
-    /// The operation.
     pub operation: Operation,
     /// Allow or deny.
     pub permission: Permission,

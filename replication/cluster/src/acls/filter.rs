@@ -12,11 +12,8 @@ pub struct AclFilter {
     pub resource_name: Option<String>,
     /// How the name is compared.
     pub pattern_type: PatternType,
-    /// The principal.
     pub principal: Option<String>,
-    /// The host.
     pub host: Option<String>,
-    /// The operation.
     pub operation: Operation,
     /// Allow or deny.
     pub permission: Permission,

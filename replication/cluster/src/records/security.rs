@@ -153,7 +153,6 @@ record_struct! {
 record_struct! {
     /// A delegation token is deleted.
     RemoveDelegationTokenRecord {
-        /// The token.
         token_id: String = String::new(), since 0;
     }
 }

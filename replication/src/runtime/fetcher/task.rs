@@ -30,7 +30,6 @@ const THROTTLE_REST_MS: i64 = 200;
 /// The first rest after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
 
-/// One fetcher.
 pub(super) struct Fetcher {
     pub(super) leader: BrokerId,
     pub(super) context: Arc<ReplicaContext>,

@@ -18,7 +18,6 @@ use crate::state::leader::{FollowerFetchRefusal, LeaderEffects, LeaderState, Pro
 use crate::state::replica_progress::FollowerFetch;
 use crate::state::replica_progress::ReplicaProgress;
 
-/// A follower that reads.
 #[derive(Debug, Clone, Copy)]
 pub struct FollowerRead {
     /// Who it is, and what its fetch tells.

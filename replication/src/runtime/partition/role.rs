@@ -79,7 +79,6 @@ pub enum FetcherChange {
     Restart {
         /// The leader, if there is one.
         leader: Option<BrokerId>,
-        /// Its epoch.
         leader_epoch: LeaderEpoch,
     },
 }
@@ -158,7 +157,6 @@ impl Partition {
         &self.topic_partition
     }
 
-    /// The id of its topic.
     pub fn topic_id(&self) -> TopicId {
         self.topic_id
     }
@@ -170,7 +168,6 @@ impl Partition {
         &self.traffic
     }
 
-    /// Its log.
     pub fn log(&self) -> &Arc<Log> {
         &self.log
     }

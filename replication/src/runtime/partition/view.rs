@@ -22,7 +22,6 @@ pub struct PartitionView {
 pub enum RoleView {
     /// Nothing yet, or nothing any more.
     None,
-    /// The leader.
     Leader {
         /// The leader epoch since which it leads without a break.
         led_since: LeaderEpoch,

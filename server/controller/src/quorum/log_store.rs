@@ -135,7 +135,6 @@ impl LogStore {
         inner.update_summary();
     }
 
-    /// The vote.
     pub(super) fn vote(&self) -> Option<Vote> {
         self.summary.lock().vote
     }

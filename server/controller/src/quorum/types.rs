@@ -69,7 +69,6 @@ pub(crate) type Raft = openraft::Raft<QuorumTypes>;
 /// Whom a controller supports in its newest epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct QuorumVote {
-    /// The epoch.
     pub epoch: i32,
     /// The candidate that it voted for, or the leader that it follows.
     pub voted_id: Option<i32>,

@@ -35,7 +35,6 @@ impl<T: Send + 'static> Answer<T> {
         }))
     }
 
-    /// Waits for the answer.
     pub async fn wait(self) -> T {
         match self {
             Answer::Ready(answer) => answer,

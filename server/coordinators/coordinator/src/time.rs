@@ -31,7 +31,6 @@ impl Clock {
 pub struct LoadTimes {
     /// The longest.
     pub max: Duration,
-    /// The average.
     pub average: Duration,
     count: u32,
 }

@@ -9,7 +9,6 @@ use uuid::Uuid;
 /// The internal topic that holds groups and committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// A group's id.
 pub type GroupId = Arc<str>;
 
 /// A member's id, made by the coordinator, or in a consumer group by the client.

@@ -41,9 +41,7 @@ const NEWEST_VERSION: i16 = 4;
 pub enum GroupRecord {
     /// The offset that a group committed for a partition.
     OffsetCommit {
-        /// The group's id.
         group: String,
-        /// The topic's name.
         topic: String,
         /// The partition's index.
         partition: i32,
@@ -52,14 +50,12 @@ pub enum GroupRecord {
     },
     /// A group of the classic protocol with its members.
     GroupMetadata {
-        /// The group's id.
         group: String,
         /// The group as of its last generation.
         value: Option<GroupMetadataValue>,
     },
     /// A part of a consumer group.
     Consumer {
-        /// The group's id.
         group: GroupId,
         /// Which part, and its value.
         record: ConsumerRecord,
@@ -88,7 +84,6 @@ pub struct OffsetCommitValue {
 pub struct GroupMetadataValue {
     /// The protocol type, empty for a group that never had a member.
     pub protocol_type: String,
-    /// The generation.
     pub generation: i32,
     /// The chosen protocol; none when the group is empty.
     pub protocol: Option<String>,
@@ -96,24 +91,20 @@ pub struct GroupMetadataValue {
     pub leader: Option<String>,
     /// When the group last changed its state, -1 if not known.
     pub current_state_timestamp_ms: i64,
-    /// The members.
     pub members: Vec<MemberMetadata>,
 }
 
 /// A member within a [`GroupMetadataValue`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberMetadata {
-    /// The member's id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
-    /// The client's id.
     pub client_id: String,
     /// The client's host as Java prints it.
     pub client_host: String,
     /// The rebalance timeout; -1 in records that have none.
     pub rebalance_timeout_ms: i32,
-    /// The session timeout.
     pub session_timeout_ms: i32,
     /// The member's metadata for the chosen protocol.
     pub subscription: Bytes,

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The id of a subtopology.
 pub type SubtopologyId = Arc<str>;
 
 /// A task: a subtopology and a partition of its sources.
@@ -46,7 +45,6 @@ pub struct Subtopology {
 /// An internal topic of an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicInfo {
-    /// Its name.
     pub name: Arc<str>,
     /// Its number of partitions; 0 to have it worked out.
     pub partitions: i32,

@@ -26,7 +26,6 @@ const SESSIONS_IN_ROOM: usize = 16;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Member {
-    /// The group's id.
     pub group_id: Arc<str>,
     /// The id that the client has chosen.
     pub member_id: Arc<str>,
@@ -34,7 +33,6 @@ pub struct Member {
     serial: u64,
 }
 
-/// A partition in a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SessionPartition {

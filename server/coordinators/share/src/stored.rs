@@ -16,9 +16,7 @@ pub type TopicIdPartition = (Uuid, i32);
 /// A share partition: one partition as one share group reads it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SharePartitionKey {
-    /// The group's id.
     pub group_id: Arc<str>,
-    /// The topic's id.
     pub topic_id: Uuid,
     /// The partition's index.
     pub partition: i32,
@@ -57,11 +55,9 @@ impl DeliveryState {
 /// Consecutive offsets that have one state and one delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateBatch {
-    /// The first offset.
     pub first_offset: i64,
     /// The last offset, inclusive.
     pub last_offset: i64,
-    /// Their state.
     pub state: DeliveryState,
     /// How often they have been delivered.
     pub delivery_count: i16,

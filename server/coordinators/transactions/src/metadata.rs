@@ -14,9 +14,7 @@ pub const EPOCH_PER_TRANSACTION: i16 = 2;
 /// One incarnation of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerIdAndEpoch {
-    /// The producer id.
     pub id: i64,
-    /// The producer epoch.
     pub epoch: i16,
 }
 
@@ -97,7 +95,6 @@ pub struct TransactionMetadata {
     pub last_epoch: Option<i16>,
     /// The producer's `transaction.timeout.ms`.
     pub timeout_ms: i32,
-    /// The state of the transaction.
     pub state: TransactionState,
     /// The partitions of the transaction; in a prepared state, those that still lack their marker.
     pub partitions: BTreeSet<TopicPartition>,

@@ -14,7 +14,6 @@ pub enum ConfigSource {
     DynamicDefaultBroker,
     /// From the file, the environment or the command line.
     StaticBroker,
-    /// The default.
     Default,
 }
 

@@ -8,7 +8,6 @@ pub enum ConfigError {
     /// The value of one key cannot be used.
     #[error("invalid value '{value}' for {key}: {allowed}")]
     InvalidValue {
-        /// The key.
         key: String,
         /// The value as given; hidden when the key is sensitive.
         value: String,
@@ -18,7 +17,6 @@ pub enum ConfigError {
     /// A key whose effect this version does not have, where going on without it would be dangerous.
     #[error("{key}={value} is not supported yet: {reason}")]
     NotSupported {
-        /// The key.
         key: String,
         /// The value as given; hidden when the key is sensitive.
         value: String,

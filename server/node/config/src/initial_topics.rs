@@ -26,7 +26,6 @@ pub struct InitialTopic {
     pub partitions: i32,
     /// The replication factor.
     pub replicas: i16,
-    /// The topic's settings.
     pub settings: BTreeMap<String, String>,
     /// How a message names the entry.
     origin: String,

@@ -20,7 +20,6 @@ impl Budget {
     pub const WAITING: Self = Self::new("queued.max.waiting.bytes", 8);
     /// Responses that their clients have not read.
     pub const RESPONSES: Self = Self::new("queued.max.response.bytes", 8);
-    /// Fetch sessions.
     pub const FETCH_SESSIONS: Self = Self::new("fetch.sessions.max.bytes", 16);
     /// Share sessions, and share partitions on their leader.
     pub const SHARE_SESSIONS: Self = Self::new("share.sessions.max.bytes", 8);

@@ -7,7 +7,6 @@ use crate::text::Place;
 /// An entry of a properties file, the environment or the command line.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Property {
-    /// The key.
     pub key: String,
     /// The value before config providers are asked. Messages show this one.
     pub written: String,

@@ -41,7 +41,6 @@ pub struct MechanismConfig {
 /// A listener that is not PLAINTEXT.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListenerSecurityConfig {
-    /// Its protocol.
     pub protocol: SecurityProtocol,
     /// The `ssl.*` keys, if it has TLS.
     pub tls: Option<SecuritySettings>,
@@ -68,7 +67,6 @@ impl ListenerSecurityConfig {
 /// How this node connects to a listener of others.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutgoingSecurityConfig {
-    /// The listener's name.
     pub listener: String,
     /// The `ssl.*` keys, if it has TLS.
     pub tls: Option<SecuritySettings>,

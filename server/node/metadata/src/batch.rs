@@ -173,7 +173,6 @@ pub(super) fn split_batches(
     batches.collect()
 }
 
-/// Decodes one batch.
 pub(super) fn decode_batch(
     header: &BatchHeader,
     batch: &Bytes,

@@ -131,7 +131,6 @@ impl MetadataReplica {
         &self.log
     }
 
-    /// The log.
     pub fn log(&self) -> &Arc<Log> {
         self.log.log()
     }

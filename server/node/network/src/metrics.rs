@@ -19,7 +19,6 @@ const ERROR_CODES: usize = 257;
 /// Powers of two of a microsecond that request times are counted in; the last takes everything above half a minute.
 pub const TIME_BUCKETS: usize = 26;
 
-/// The counters of one API.
 #[derive(Debug, Default)]
 pub struct ApiCounters {
     /// Requests taken in.

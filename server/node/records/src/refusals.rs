@@ -49,7 +49,6 @@ pub enum RefusalReason {
 }
 
 impl RefusalReason {
-    /// All of them.
     pub const ALL: [Self; 14] = [
         Self::StaleLeaderEpoch,
         Self::FutureLeaderEpoch,

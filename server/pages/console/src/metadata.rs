@@ -134,7 +134,6 @@ pub(crate) fn rows(image: &ClusterImage, health: &Health, page: &Page) -> Rows {
     rows
 }
 
-/// The rows of the controllers.
 pub(crate) fn controller_rows(
     image: &ClusterImage,
     health: &Health,

@@ -47,7 +47,6 @@ pub enum ClientError {
     UnsupportedVersion {
         /// Host and port.
         address: Arc<str>,
-        /// The API.
         api: &'static str,
         /// Our lowest version.
         min: i16,
@@ -57,9 +56,7 @@ pub enum ClientError {
     /// The request says something that its version cannot carry.
     #[error("{api} request cannot be encoded in version {version}: {reason}")]
     Encode {
-        /// The API.
         api: &'static str,
-        /// The version.
         version: i16,
         /// What is wrong.
         reason: Arc<str>,
@@ -69,7 +66,6 @@ pub enum ClientError {
     Decode {
         /// Host and port.
         address: Arc<str>,
-        /// The API.
         api: &'static str,
         /// What is wrong.
         reason: Arc<str>,

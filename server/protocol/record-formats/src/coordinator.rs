@@ -24,7 +24,6 @@ pub enum CoordinatorKind {
 pub struct CoordinatorRecord {
     /// The key's number: which record it is.
     pub api_key: i16,
-    /// The key.
     pub key: Json,
     /// The value's version and the value; `None` deletes the key.
     pub value: Option<(i16, Json)>,

@@ -20,7 +20,6 @@ pub enum Json {
     Text(String),
     /// Bytes, printed in Base64.
     Binary(Vec<u8>),
-    /// An array.
     Array(Vec<Json>),
     /// An object, in the order of its fields.
     Object(Vec<(&'static str, Json)>),

@@ -42,9 +42,7 @@ pub(crate) struct Field {
 pub(crate) enum Default {
     /// Zero, false, empty, or a struct of defaults.
     Zero,
-    /// Null.
     Null,
-    /// A number.
     Number(i64),
 }
 

@@ -79,7 +79,6 @@ pub enum CloseReason {
     TooManyConnectionsFromAddress,
     /// No file descriptor was left for the connection.
     NoDescriptorLeft,
-    /// The TLS handshake failed.
     TlsHandshakeFailed,
     /// The SASL login failed.
     LoginFailed,

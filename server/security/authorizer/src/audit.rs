@@ -14,7 +14,6 @@ use crate::resource::{TYPES, type_name};
 use crate::rule::{Question, Rule};
 use crate::table::line;
 
-/// The name of Kafka's logger.
 const TARGET: &str = "kafka.authorizer.logger";
 /// How long a denial is not logged again.
 const QUIET: Duration = Duration::from_secs(60);

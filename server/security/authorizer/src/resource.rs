@@ -9,11 +9,8 @@ use kafka_protocol::protocol::StrBytes;
 pub enum Resource<'a> {
     /// A topic, whether or not it exists.
     Topic(&'a str),
-    /// A group.
     Group(&'a str),
-    /// The cluster.
     Cluster,
-    /// A transactional id.
     TransactionalId(&'a str),
 }
 

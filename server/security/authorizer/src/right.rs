@@ -29,9 +29,7 @@ pub enum Purpose {
 pub struct Right {
     /// When it is needed.
     pub purpose: Purpose,
-    /// The operation.
     pub operation: Operation,
-    /// The type of resource.
     pub resource_type: ResourceType,
     /// An operation on the cluster that does as well. It is asked for first, and its denial is not logged.
     pub or_on_cluster: Option<Operation>,

@@ -42,7 +42,6 @@ impl Issued {
         pem::encode("PRIVATE KEY", &self.pkcs8)
     }
 
-    /// The certificate.
     pub fn certificate_pem(&self) -> String {
         pem::encode("CERTIFICATE", &self.certificate.der)
     }

@@ -25,7 +25,6 @@ pub(super) enum NodeEvent {
     Ready {
         /// Which one.
         id: u16,
-        /// The line.
         line: String,
     },
     /// It has ended.

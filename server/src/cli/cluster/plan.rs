@@ -36,7 +36,6 @@ pub(super) struct NodePlan {
     pub(super) address: String,
     /// Its data folder.
     pub(super) log_dir: PathBuf,
-    /// Its properties file.
     pub(super) properties_file: PathBuf,
     /// What the file holds.
     pub(super) properties: String,

@@ -104,10 +104,7 @@ pub(super) enum Action {
     /// Lets the preferred replica lead.
     Elect,
     /// Begins a lesson.
-    Lesson {
-        /// Its name.
-        name: String,
-    },
+    Lesson { name: String },
     /// Does the next step of the lesson, or the same again when it failed.
     Next,
     /// Leaves the lesson.

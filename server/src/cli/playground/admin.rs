@@ -89,7 +89,6 @@ pub(super) async fn create_topic(
     check(created.error_code, created.error_message.as_ref())
 }
 
-/// Deletes a topic.
 pub(super) async fn delete_topic(client: &Client, topic: &str) -> Result<(), String> {
     let request = DeleteTopicsRequest::default()
         .with_topics(vec![

@@ -7,7 +7,6 @@ use highwater_host::random;
 pub(super) use highwater_test_cluster::plan::CONTROLLER;
 use highwater_test_cluster::plan::{self, Settings};
 
-/// The brokers.
 pub(super) const BROKERS: [i32; 3] = [1, 2, 3];
 /// All nodes.
 pub(super) const NODES: [i32; 4] = [1, 2, 3, CONTROLLER];

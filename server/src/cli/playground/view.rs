@@ -49,7 +49,6 @@ pub(super) struct TailRecord {
     pub(super) value: String,
 }
 
-/// One broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BrokerView {
     pub(super) id: i32,
@@ -175,7 +174,6 @@ impl View {
         self.leader()?.log_end_offset
     }
 
-    /// The leader's high watermark.
     pub(super) fn leader_high_watermark(&self) -> Option<i64> {
         let leader = self.leader()?;
         leader

@@ -16,7 +16,6 @@ pub struct ClusterState {
     pub request_faults: Vec<RequestFaultInfo>,
 }
 
-/// A broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct BrokerInfo {
@@ -43,11 +42,9 @@ pub enum BrokerState {
     Stopped,
 }
 
-/// A partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct PartitionInfo {
-    /// The name of its topic.
     pub topic: String,
     /// Its index.
     pub partition: i32,

@@ -20,7 +20,6 @@ pub struct ProcessStats {
     pub resident_bytes: Option<i64>,
     /// Resident memory that is no file's.
     pub anonymous_bytes: Option<i64>,
-    /// Threads.
     pub threads: Option<i64>,
     /// Open file descriptors.
     pub open_descriptors: Option<i64>,

@@ -85,7 +85,6 @@ impl FromStr for Compression {
 /// A codec and how hard it tries (KIP-390), for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct CompressionCodec {
-    /// The codec.
     pub compression: Compression,
     /// Its level; `None` is Kafka's default of the codec. Codecs without levels ignore it.
     pub level: Option<i32>,

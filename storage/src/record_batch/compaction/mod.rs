@@ -39,7 +39,6 @@ const MAX_GROWTH: usize = 8;
 /// Where a producer that is still known was last heard of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LastProducerRecord {
-    /// The producer's epoch.
     pub producer_epoch: i16,
     /// Offset of its last data record; `None` if a marker is all that its epoch has.
     pub last_data_offset: Option<i64>,

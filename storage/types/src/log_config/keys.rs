@@ -55,12 +55,10 @@ pub(super) enum Support {
     DefaultOnly(&'static str),
 }
 
-/// One topic key.
 #[derive(Debug)]
 pub struct TopicConfigKey {
     /// Kafka's name of it.
     pub name: &'static str,
-    /// Its type.
     pub kind: ConfigType,
     /// Its default, in DescribeConfigs' spelling; None when it has no default.
     pub default: Option<&'static str>,

@@ -9,7 +9,6 @@ pub enum ConfigError {
     /// The value cannot be read, or is out of bounds.
     #[error("Invalid value {value} for configuration {key}: {reason}")]
     InvalidValue {
-        /// The key.
         key: &'static str,
         /// The value as given.
         value: String,
@@ -24,7 +23,6 @@ pub enum ConfigError {
         "Invalid value {value} for configuration {key}: not supported by this broker: {reason}"
     )]
     NotSupported {
-        /// The key.
         key: &'static str,
         /// The value as given.
         value: String,

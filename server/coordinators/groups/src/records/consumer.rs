@@ -74,7 +74,6 @@ pub struct Subscription {
     pub instance_id: Option<Arc<str>>,
     /// `client.rack`.
     pub rack_id: Option<Arc<str>>,
-    /// The client's id.
     pub client_id: Arc<str>,
     /// The client's host as Java prints it.
     pub client_host: Arc<str>,

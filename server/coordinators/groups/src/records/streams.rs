@@ -68,9 +68,7 @@ pub struct StreamThread {
 /// Where a process answers interactive queries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
-    /// The host.
     pub host: Arc<str>,
-    /// The port.
     pub port: u16,
 }
 

@@ -21,7 +21,6 @@ use crate::records::GroupRecord;
 /// A group as ListGroups shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedGroup {
-    /// The group's id.
     pub group_id: GroupId,
     /// The protocol that it follows.
     pub group_type: GroupType,
@@ -34,7 +33,6 @@ pub struct ListedGroup {
 /// A group as DescribeGroups shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// The group's state.
     pub state: GroupState,
     /// The protocol type, empty for a simple group.
     pub protocol_type: Arc<str>,
@@ -47,11 +45,9 @@ pub struct GroupDescription {
 /// A member as DescribeGroups shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberDescription {
-    /// The member's id.
     pub member_id: MemberId,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,
-    /// The client's id.
     pub client_id: Arc<str>,
     /// The client's host as Java prints it.
     pub client_host: Arc<str>,

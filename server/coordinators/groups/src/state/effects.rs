@@ -141,7 +141,6 @@ impl Append {
 /// Records to append, and what depends on them. They are one batch, unless that would be too large for the log.
 #[derive(Debug)]
 pub struct Append {
-    /// The records.
     pub records: Vec<GroupRecord>,
     /// What happens once they are committed or have failed; given back through [`GroupShard::on_appended`](super::GroupShard::on_appended).
     pub then: AfterAppend,
@@ -154,7 +153,6 @@ pub enum AfterAppend {
     Nothing,
     /// A leader's assignment is handed out, unless the group has moved on.
     Assign {
-        /// The group.
         group: GroupId,
         /// The generation of the assignment.
         generation: i32,

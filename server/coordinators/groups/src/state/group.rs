@@ -44,10 +44,8 @@ impl GroupState {
 /// A group's committed offsets by topic and partition.
 pub type TopicOffsets = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 
-/// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// The offset.
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
     pub leader_epoch: i32,
@@ -124,12 +122,10 @@ impl Group {
         }
     }
 
-    /// The group's id.
     pub fn id(&self) -> &GroupId {
         &self.id
     }
 
-    /// The group's state.
     pub fn state(&self) -> GroupState {
         self.state
     }

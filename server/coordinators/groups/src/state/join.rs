@@ -20,7 +20,6 @@ const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1_000;
 /// A JoinGroup request.
 #[derive(Clone, Debug)]
 pub struct JoinRequest {
-    /// The group.
     pub group_id: GroupId,
     /// The member's id, empty for a new member.
     pub member_id: MemberId,
@@ -32,11 +31,9 @@ pub struct JoinRequest {
     pub protocol_type: Arc<str>,
     /// The protocols that the member supports, best first, each name once.
     pub protocols: Vec<MemberProtocol>,
-    /// The session timeout.
     pub session_timeout_ms: i32,
     /// The rebalance timeout; the session timeout in version 0.
     pub rebalance_timeout_ms: i32,
-    /// The client's id.
     pub client_id: Arc<str>,
     /// The client's host as Java prints it.
     pub client_host: Arc<str>,

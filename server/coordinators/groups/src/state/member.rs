@@ -11,7 +11,6 @@ use crate::ids::MemberId;
 /// A protocol (for consumers: an assignor) that a member supports, with its metadata for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberProtocol {
-    /// The protocol's name.
     pub name: Arc<str>,
     /// Opaque to the broker, but for the topics in the subscription of a consumer.
     pub metadata: Bytes,
@@ -42,7 +41,6 @@ pub struct Member {
 }
 
 impl Member {
-    /// The member's id.
     pub fn id(&self) -> &MemberId {
         &self.id
     }

@@ -22,7 +22,6 @@ const FIXED_OFFSET_BYTES: usize = 60;
 /// An OffsetCommit or TxnOffsetCommit request, for partitions that exist.
 #[derive(Clone, Debug)]
 pub struct CommitRequest {
-    /// The group.
     pub group_id: GroupId,
     /// The member, empty for a consumer without group management.
     pub member_id: Arc<str>,
@@ -41,13 +40,11 @@ pub struct CommitRequest {
 /// One partition of an OffsetCommit request.
 #[derive(Clone, Debug)]
 pub struct OffsetToCommit {
-    /// The topic's name.
     pub topic: Arc<str>,
     /// The topic's id, nil if not known.
     pub topic_id: Uuid,
     /// The partition's index.
     pub partition: i32,
-    /// The offset.
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
     pub leader_epoch: i32,

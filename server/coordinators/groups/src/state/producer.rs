@@ -5,9 +5,7 @@ use highwater_storage::TxnCheck;
 /// The producer of a TxnOffsetCommit.
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionalProducer {
-    /// The producer's id.
     pub producer_id: i64,
-    /// The producer's epoch.
     pub producer_epoch: i16,
     /// From the verification; with it the log refuses the offsets if the transaction has ended since.
     pub check: TxnCheck,
@@ -16,13 +14,10 @@ pub struct TransactionalProducer {
 /// The end of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionMarker {
-    /// The producer's id.
     pub producer_id: i64,
-    /// The producer's epoch.
     pub producer_epoch: i16,
     /// Commit, or else abort.
     pub is_commit: bool,
-    /// The epoch of the transaction coordinator.
     pub coordinator_epoch: i32,
     /// The transaction's version, which decides how the producer's epoch is checked.
     pub transaction_version: i16,

@@ -23,7 +23,6 @@ pub enum ReplayedRecord {
     Transactional {
         /// The transaction's producer.
         producer_id: i64,
-        /// The record.
         record: GroupRecord,
     },
     /// The end of a producer's transaction.
@@ -35,7 +34,6 @@ pub enum ReplayedRecord {
     },
     /// A share or a Streams group begins or ends.
     UnservedGroup {
-        /// The group.
         group: GroupId,
         /// Its type; `None` if it was deleted.
         group_type: Option<GroupType>,

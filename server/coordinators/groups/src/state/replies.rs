@@ -48,7 +48,6 @@ pub struct JoinReply {
     pub protocol_type: Option<Arc<str>>,
     /// The chosen protocol.
     pub protocol_name: Option<Arc<str>>,
-    /// The leader's member id.
     pub leader: MemberId,
     /// The leader must not assign: it came back into a stable group.
     pub skip_assignment: bool,
@@ -73,7 +72,6 @@ impl JoinReply {
 /// A member as the leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinMember {
-    /// The member's id.
     pub member_id: MemberId,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,

@@ -17,11 +17,9 @@ use crate::ids::{GroupId, MemberId};
 /// A SyncGroup request.
 #[derive(Clone, Debug)]
 pub struct SyncRequest {
-    /// The group.
     pub group_id: GroupId,
     /// The generation that the member joined.
     pub generation: i32,
-    /// The member.
     pub member_id: MemberId,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,

@@ -39,31 +39,15 @@ pub(super) fn on_grid_before(deadline_ms: i64, now_ms: i64) -> i64 {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimerKey {
     /// A member, or a member id that was handed out and not used yet, was silent for its session timeout.
-    Heartbeat {
-        /// The group.
-        group: GroupId,
-        /// The member.
-        member: MemberId,
-    },
+    Heartbeat { group: GroupId, member: MemberId },
     /// The join phase of a rebalance ends.
-    Join {
-        /// The group.
-        group: GroupId,
-    },
+    Join { group: GroupId },
     /// Members had their time to ask for the assignment.
-    Sync {
-        /// The group.
-        group: GroupId,
-    },
+    Sync { group: GroupId },
     /// Offsets are checked for expiry.
     ExpireOffsets,
     /// A member of a consumer, a share or a Streams group may have missed a deadline.
-    ConsumerMember {
-        /// The group.
-        group: GroupId,
-        /// The member.
-        member: MemberId,
-    },
+    ConsumerMember { group: GroupId, member: MemberId },
 }
 
 /// Deadlines on the monotonic clock. Who sets one knows where it is, so that it can be taken out again: nothing

@@ -18,7 +18,6 @@ const RENEW: i8 = 4;
 /// A range of offsets as a request acknowledges it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acknowledgement {
-    /// The first offset.
     pub first_offset: i64,
     /// The last offset, inclusive.
     pub last_offset: i64,

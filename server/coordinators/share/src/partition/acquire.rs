@@ -36,7 +36,6 @@ pub struct LogBatch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Acquired {
-    /// The first offset.
     pub first_offset: i64,
     /// The last offset, inclusive.
     pub last_offset: i64,

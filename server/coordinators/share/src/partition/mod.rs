@@ -92,7 +92,6 @@ impl std::ops::AddAssign for Tally {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GivenUp {
-    /// The first offset.
     pub first_offset: i64,
     /// The last offset, inclusive.
     pub last_offset: i64,

@@ -18,7 +18,6 @@ use crate::api::replayed::with_offset;
 
 /// Bytes of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
-/// Bytes of an api key.
 const API_KEY_BYTES: usize = 2;
 
 /// What runs the request inside an envelope.

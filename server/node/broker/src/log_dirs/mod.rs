@@ -35,7 +35,6 @@ pub enum LogDirError {
     File {
         /// The directory.
         path: PathBuf,
-        /// The file.
         file: PathBuf,
     },
     /// Something else than a broker keeps its files there.
@@ -90,7 +89,6 @@ pub enum LogDirError {
     #[error("the metadata log is at {found}, but metadata.log.dir is {expected}: move it there, or change the setting",
         found = found.display(), expected = expected.display())]
     MisplacedMetadata {
-        /// The log.
         found: PathBuf,
         /// `metadata.log.dir`.
         expected: PathBuf,
@@ -126,7 +124,6 @@ impl LogDirError {
 pub struct LogDirs {
     /// Opens, makes and deletes the logs in them; it holds the locks.
     pub manager: LogManager,
-    /// Id of the cluster.
     pub cluster_id: String,
     /// `directory.id` of each, in the order of `log.dirs`.
     pub directory_ids: Vec<TopicId>,

@@ -177,7 +177,6 @@ pub(super) fn fetch_snapshot(
         .with_topics(vec![topic])
 }
 
-/// A part of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SnapshotPart {
     pub(super) bytes: Bytes,

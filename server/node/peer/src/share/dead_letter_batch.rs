@@ -18,7 +18,6 @@ pub enum DeadLetterCause {
 /// A record that a share group has given up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// Its offset.
     pub offset: i64,
     /// How often it was delivered.
     pub delivery_count: i16,
@@ -33,9 +32,7 @@ pub struct DeadLetter {
 /// The share partition that letters come from.
 #[derive(Clone, Copy, Debug)]
 pub struct DeadLetterSource<'a> {
-    /// The group's id.
     pub group_id: &'a str,
-    /// The topic's name.
     pub topic: &'a str,
     /// The partition's index.
     pub partition: i32,

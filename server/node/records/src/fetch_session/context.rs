@@ -69,7 +69,6 @@ pub enum FetchContext {
     Incremental {
         /// The session's id.
         id: i32,
-        /// The session.
         session: SharedSession,
         /// Its partitions that may have changed, in this answer's order.
         targets: Vec<FetchTarget>,

@@ -28,7 +28,6 @@ impl TopicRef {
 /// A partition as the client named it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PartitionKey {
-    /// Its topic.
     pub topic: TopicRef,
     /// Its index within the topic.
     pub partition: i32,

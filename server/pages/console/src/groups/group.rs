@@ -33,7 +33,6 @@ pub(super) const STREAMS: &str = "streams";
 
 pub(super) type Partition = (Arc<str>, i32);
 
-/// One group.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Group {
     pub(super) group_id: String,

@@ -6,7 +6,6 @@
 mod fields;
 #[macro_use]
 mod macros;
-#[allow(missing_docs, reason = "Kafka's protocol guide describes each field")]
 mod generated;
 
 pub use fields::Opaque;

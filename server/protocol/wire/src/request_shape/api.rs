@@ -23,7 +23,6 @@ impl Api {
         SHAPES.iter().map(Self)
     }
 
-    /// Its api key.
     pub fn key(self) -> i16 {
         self.0.api_key
     }

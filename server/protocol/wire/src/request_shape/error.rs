@@ -20,7 +20,6 @@ pub enum ShapeError {
     ArrayTooLong {
         /// Elements claimed.
         count: usize,
-        /// Bytes left.
         left_bytes: usize,
     },
     /// More than the elements that one request may have.

@@ -6,7 +6,6 @@
 
 use super::keys::{self, Algorithm};
 
-/// The name of the extension.
 pub(super) const EXTENSION: &str = "member";
 
 /// Its value in a login with the client's `nonce`. The first byte sets it apart from the salts of the same secret.

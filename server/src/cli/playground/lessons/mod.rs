@@ -35,7 +35,6 @@ pub(super) struct Lesson {
     pub(super) steps: &'static [Step],
 }
 
-/// One step.
 #[derive(Debug)]
 pub(super) struct Step {
     pub(super) title: &'static str,

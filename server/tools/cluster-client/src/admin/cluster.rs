@@ -45,7 +45,6 @@ pub enum Endpoint {
 /// A node as the cluster's metadata reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeInfo {
-    /// Its id.
     pub id: i32,
     /// Its advertised host.
     pub host: String,

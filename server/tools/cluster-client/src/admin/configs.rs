@@ -25,7 +25,6 @@ const DELETE: i8 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(i8)]
 pub enum ResourceType {
-    /// A topic.
     Topic = 2,
     /// A broker; the empty name is what all brokers have.
     Broker = 4,
@@ -33,7 +32,6 @@ pub enum ResourceType {
     BrokerLogger = 8,
     /// A subscription of client metrics.
     ClientMetrics = 16,
-    /// A group.
     Group = 32,
 }
 

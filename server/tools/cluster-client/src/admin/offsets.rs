@@ -36,7 +36,6 @@ pub struct Committed {
 /// On whose behalf offsets are committed.
 #[derive(Debug, Clone)]
 pub struct Committer {
-    /// The group.
     pub group: String,
     /// The member; empty for nobody.
     pub member_id: String,

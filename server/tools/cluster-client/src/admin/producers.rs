@@ -19,9 +19,7 @@ use super::topic_partition::{Results, TopicPartition, by_topic};
 pub struct AbortSpec {
     /// Where it is open.
     pub partition: TopicPartition,
-    /// Its producer.
     pub producer_id: i64,
-    /// That producer's epoch.
     pub producer_epoch: i16,
     /// At least the epoch in the producer's last marker.
     pub coordinator_epoch: i32,

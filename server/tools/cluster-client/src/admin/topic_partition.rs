@@ -5,17 +5,14 @@ use std::fmt;
 
 use super::error::KafkaError;
 
-/// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
-    /// The topic's name.
     pub topic: String,
     /// The partition's index.
     pub partition: i32,
 }
 
 impl TopicPartition {
-    /// The partition of that topic.
     pub fn new(topic: impl Into<String>, partition: i32) -> Self {
         TopicPartition {
             topic: topic.into(),

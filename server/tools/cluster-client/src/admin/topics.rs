@@ -16,9 +16,7 @@ use super::metadata::{asked, topic_name};
 /// A topic's name, id and the indexes of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicListing {
-    /// Its name.
     pub name: String,
-    /// Its id.
     pub id: Uuid,
     /// Its partitions, ascending.
     pub partitions: Vec<i32>,
@@ -27,7 +25,6 @@ pub struct TopicListing {
 /// All there is to know about a topic's partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicDescription {
-    /// Its name.
     pub name: String,
     /// Its id; nil where the broker reports none.
     pub id: Uuid,
@@ -35,7 +32,6 @@ pub struct TopicDescription {
     pub partitions: Vec<PartitionInfo>,
 }
 
-/// One partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionInfo {
     /// Its index.

@@ -39,7 +39,6 @@ pub(super) enum Answer {
 
 type InFlight = Pin<Box<dyn Future<Output = Answer>>>;
 
-/// A consumer.
 pub struct Consumer {
     pub(super) cluster: Cluster,
     pub(super) config: ConsumerConfig,

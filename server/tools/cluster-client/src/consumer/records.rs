@@ -9,7 +9,6 @@ use highwater_storage::record_batch::{
 /// A record, and what its batch says about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
-    /// The record.
     pub record: Record,
     /// Whose clock its timestamp is of.
     pub timestamp_type: TimestampType,

@@ -57,7 +57,6 @@ impl Queue {
 pub(super) struct Expired {
     /// The partition that it was for.
     pub(super) partition: i32,
-    /// The batch.
     pub(super) batch: Batch,
     /// Since when it was waiting.
     pub(super) age: Duration,

@@ -15,7 +15,6 @@ pub(super) struct Batch {
     builder: RecordBatchBuilder,
     /// What is sent; made when it is sent first.
     sealed: Option<Bytes>,
-    /// Its records.
     pub(super) records: Vec<Pending>,
     /// When it was begun, with its first record.
     pub(super) created: Instant,

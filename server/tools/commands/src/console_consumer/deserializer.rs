@@ -4,7 +4,6 @@ use highwater_record_formats::java_double;
 
 const PACKAGE: &str = "org.apache.kafka.common.serialization.";
 
-/// A deserializer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Deserializer {
     String,

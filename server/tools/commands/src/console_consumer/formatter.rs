@@ -12,7 +12,6 @@ use highwater_record_formats::{CoordinatorKind, Json, UnknownType};
 
 const PACKAGE: &str = "org.apache.kafka.tools.consumer.";
 
-/// A formatter.
 #[derive(Debug, Clone)]
 pub(super) enum Formatter {
     Default(Box<DefaultFormatter>),

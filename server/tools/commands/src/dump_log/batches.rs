@@ -27,7 +27,6 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Its records.
     pub(super) fn records(&self) -> Result<impl Iterator<Item = Result<Record>>> {
         let position = self.position;
         let unreadable = move |error: BatchError| {

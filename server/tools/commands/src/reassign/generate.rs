@@ -17,7 +17,6 @@ use super::plan::{Assignment, format};
 use crate::json;
 use crate::lists::{duplicates, java_int};
 
-/// Partitions of one response.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;
 
 /// Prints the present assignment and a proposal.

@@ -23,7 +23,6 @@ pub enum Peer {
     Brokers,
     /// One other broker.
     Broker(i32),
-    /// The controller.
     Controller,
 }
 

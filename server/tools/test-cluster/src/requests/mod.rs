@@ -119,7 +119,6 @@ pub enum When {
 pub enum FaultKind {
     /// It answers with an error.
     Fail,
-    /// It delays.
     Delay,
     /// It closes the connection.
     Disconnect,

@@ -15,9 +15,7 @@ use crate::state::Cluster;
 /// A consumer group, as far as it is committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupDescription {
-    /// The group's state.
     pub state: ConsumerGroupState,
-    /// The group epoch.
     pub epoch: i32,
     /// The epoch of the target assignment.
     pub assignment_epoch: i32,
@@ -30,9 +28,7 @@ pub struct ConsumerGroupDescription {
 /// A member of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerMemberDescription {
-    /// The member's id.
     pub member_id: MemberId,
-    /// The member epoch.
     pub epoch: i32,
     /// What it said about itself.
     pub subscription: Arc<Subscription>,
@@ -45,9 +41,7 @@ pub struct ConsumerMemberDescription {
 /// Partitions of a topic that exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedPartitions {
-    /// The topic's id.
     pub topic_id: Uuid,
-    /// The topic's name.
     pub topic: Arc<str>,
     /// The partitions' indexes, in order.
     pub partitions: Vec<i32>,

@@ -20,7 +20,6 @@ pub(in crate::state) const LEAVE_FOR_A_WHILE: i32 = -2;
 /// A ConsumerGroupHeartbeat request. `None` means "as before".
 #[derive(Clone, Debug, Default)]
 pub struct ConsumerHeartbeat {
-    /// The group.
     pub group_id: GroupId,
     /// The member. In version 0, which lets the coordinator choose it, the caller has done so.
     pub member_id: MemberId,
@@ -48,7 +47,6 @@ pub struct ConsumerHeartbeat {
     pub owned: Option<Partitions>,
     /// Whether `owned` names a topic, even one without partitions.
     pub owns_topics: bool,
-    /// The client's id.
     pub client_id: Arc<str>,
     /// The client's host as Java prints it.
     pub client_host: Arc<str>,
@@ -57,7 +55,6 @@ pub struct ConsumerHeartbeat {
 /// The answer to a heartbeat that was accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeartbeatReply {
-    /// The member.
     pub member_id: MemberId,
     /// Its epoch from now on.
     pub epoch: i32,
@@ -70,7 +67,6 @@ pub struct HeartbeatReply {
 /// An error with the text that the client is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The error.
     pub error: ResponseError,
     /// Its cause, where the error does not tell.
     pub message: Option<String>,

@@ -25,7 +25,6 @@ const MISSING_CLIENT_TAGS: i8 = 6;
 /// The answer to a heartbeat that was accepted. A member that has left gets only its id and its epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamsReply {
-    /// The member.
     pub member_id: MemberId,
     /// Its epoch from now on.
     pub epoch: i32,

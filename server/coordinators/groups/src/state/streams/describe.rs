@@ -15,7 +15,6 @@ use crate::topology::{TopicInfo, Topology};
 pub struct StreamsGroupDescription {
     /// Kafka's name of the group's state.
     pub state: &'static str,
-    /// The group epoch.
     pub epoch: i32,
     /// The epoch of the target assignment.
     pub assignment_epoch: i32,
@@ -28,9 +27,7 @@ pub struct StreamsGroupDescription {
 /// A member of a Streams group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsMemberDescription {
-    /// The member's id.
     pub member_id: MemberId,
-    /// The member epoch.
     pub epoch: i32,
     /// Its instance id, rack and client.
     pub client: Arc<Subscription>,

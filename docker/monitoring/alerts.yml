@@ -1,6 +1,6 @@
 # Alerts for Prometheus. They take the nodes of one job for one cluster, and only the first needs that job to be
 # called "highwater". Confluent's two jobs, "kafka-broker" and "kafka-controller", work too.
-# docs/monitoring.md says what to do about each.
+# docs/monitoring.md#alerts says how urgent each is, and its `runbook` names the section of the manual that helps.
 groups:
   - name: highwater
     rules:
@@ -10,6 +10,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
+          runbook: docs/troubleshooting.md#messages
 
       - alert: NoActiveController
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job!="kafka-broker"}) == 0
@@ -17,6 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No controller is active, so no leader can be elected.
+          runbook: docs/quorum.md#who-may-vote
 
       - alert: OfflinePartitions
         expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
@@ -24,6 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader, and can be neither written nor read."
+          runbook: docs/troubleshooting.md#a-partition-without-a-leader
 
       - alert: UnderMinIsrPartitions
         expr: kafka_server_replicamanager_underminisrpartitioncount > 0
@@ -31,6 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions that {{ $labels.instance }} leads refuse writes with acks=all."
+          runbook: docs/replication.md#the-in-sync-replicas
 
       - alert: UnderReplicatedPartitions
         expr: kafka_server_replicamanager_underreplicatedpartitions > 0
@@ -38,6 +42,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions that {{ $labels.instance }} leads have a replica that is not in sync."
+          runbook: docs/replication.md#the-in-sync-replicas
 
       # The second half is for a controller that has elected before it was first scraped.
       - alert: UncleanLeaderElection
@@ -48,12 +53,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has elected a leader that may lack acknowledged records."
+          runbook: docs/troubleshooting.md#truncated-records
 
       - alert: OfflineLogDirectory
         expr: kafka_log_logmanager_offlinelogdirectorycount > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a log directory that has failed."
+          runbook: docs/troubleshooting.md#disks
 
       - alert: LogDirectoryAlmostFull
         expr: highwater_log_dir_usable_bytes / highwater_log_dir_total_bytes < 0.1
@@ -61,6 +68,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
+          runbook: docs/operations.md#move-a-replica-to-another-disk
 
       # Not the errors by which a client is sent to another leader.
       - alert: WritesRefused
@@ -71,6 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Writes keep being refused with {{ $labels.error }}."
+          runbook: docs/monitoring.md#alerts
 
       # Also for groups without members: their consumers may have crashed. A sum is missing while a leader does not
       # answer, and moves with its coordinator; neither may restart the wait.
@@ -80,6 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.consumergroup }} is {{ $value }} offsets behind in {{ $labels.topic }}."
+          runbook: docs/metrics.md#consumer-lag
 
       - alert: ConsumerGroupLagUnknown
         expr: highwater_consumergroup_unknown_lags + highwater_consumergroups_left_out > 0
@@ -87,6 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot show the lag of all its groups, so ConsumerGroupLag may stay silent."
+          runbook: docs/metrics.md#consumer-lag
 
       - alert: DeadLettersWaiting
         expr: highwater_share_dead_letters_waiting > 0
@@ -94,6 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} dead letters wait on {{ $labels.instance }}, and may be lost once they hold up their share group."
+          runbook: docs/monitoring.md#alerts
 
       # The second half is for a broker that has lost some before it was first scraped.
       - alert: DeadLettersLost
@@ -104,3 +116,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has given up records of a share group without writing their dead letters."
+          runbook: docs/monitoring.md#alerts

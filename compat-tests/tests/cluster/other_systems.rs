@@ -1,4 +1,4 @@
-//! The outcomes that `docs/replication.md` states for the settings that come nearest to other systems' replication.
+//! The outcomes that `replication/README.md` states for the settings that come nearest to other systems' replication.
 //! The client is kcat, that is librdkafka.
 
 use std::process::Command;

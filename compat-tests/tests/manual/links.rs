@@ -1,9 +1,25 @@
-//! Links between the pages lead somewhere.
+//! Whatever points to a page leads somewhere: links in Markdown, and the names of the manual's pages in all other files.
 
 use std::fs;
+use std::path::Path;
+use std::process::Command;
 
 use compat_tests::cache::workspace_root;
 use regex::Regex;
+
+/// The path and the text of each text file of the project.
+fn text_files() -> Vec<(String, String)> {
+    let mut git = Command::new("git");
+    git.args(["ls-files", "-z"]).current_dir(workspace_root());
+    let listed = git.output().unwrap();
+    assert!(listed.status.success(), "{listed:?}");
+    let paths = String::from_utf8(listed.stdout).unwrap();
+    let read = |path: &str| {
+        let text = fs::read_to_string(workspace_root().join(path)).ok()?;
+        Some((path.to_owned(), text))
+    };
+    paths.split_terminator('\0').filter_map(read).collect()
+}
 
 /// The anchor that GitHub gives a heading.
 fn anchor(heading: &str) -> String {
@@ -13,32 +29,91 @@ fn anchor(heading: &str) -> String {
     kept.replace(' ', "-")
 }
 
+/// Whether the file exists and, if an anchor is wanted, has a heading with it.
+fn exists(file: &Path, wanted: Option<regex::Match<'_>>) -> bool {
+    let has_heading = |wanted: regex::Match<'_>| {
+        let text = fs::read_to_string(file).unwrap();
+        let mut headings = text.lines().filter(|line| line.starts_with('#'));
+        headings.any(|heading| anchor(heading) == wanted.as_str())
+    };
+    file.exists() && wanted.is_none_or(has_heading)
+}
+
 #[test]
 fn every_link_names_a_file_and_a_heading_that_exist() {
     let link = Regex::new(r"\]\(([^):#]*)(?:#([^)]*))?\)").unwrap();
-    let others = [
-        "ARCHITECTURE.md",
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        "docker/README.md",
-    ];
     let mut broken = Vec::new();
-    for page in crate::pages().into_iter().chain(others.map(String::from)) {
-        let path = workspace_root().join(&page);
-        for found in link.captures_iter(&fs::read_to_string(&path).unwrap()) {
+    for (page, text) in text_files().iter().filter(|it| it.0.ends_with(".md")) {
+        let path = workspace_root().join(page);
+        for found in link.captures_iter(text) {
             let target = match &found[1] {
                 "" => path.clone(),
                 file => path.parent().unwrap().join(file),
             };
-            let has_heading = |wanted: regex::Match<'_>| {
-                let text = fs::read_to_string(&target).unwrap();
-                let mut headings = text.lines().filter(|line| line.starts_with('#'));
-                headings.any(|heading| anchor(heading) == wanted.as_str())
-            };
-            if !target.exists() || !found.get(2).is_none_or(has_heading) {
+            if !exists(&target, found.get(2)) {
                 broken.push(format!("{page}: {}", &found[0]));
             }
         }
     }
     assert!(broken.is_empty(), "{broken:#?}");
+}
+
+/// Comments, log messages, `--help`, the alerts and the chart name a page by its path from the root of the project.
+#[test]
+fn every_page_and_section_that_another_file_names_exists() {
+    let reference = Regex::new(r"\b(docs/[\w-]+\.md)(?:#([\w-]+))?").unwrap();
+    let mut broken = Vec::new();
+    for (path, text) in text_files().iter().filter(|it| !it.0.ends_with(".md")) {
+        for found in reference.captures_iter(text) {
+            if !exists(&workspace_root().join(&found[1]), found.get(2)) {
+                broken.push(format!("{path}: {}", &found[0]));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn the_index_lists_every_page() {
+    let index = crate::read("docs/README.md");
+    let is_listed = |name: &str| name == "README.md" || index.contains(&format!("]({name})"));
+    let mut missing = crate::pages();
+    missing.retain(|page| !is_listed(page.trim_start_matches("docs/")));
+    assert!(missing.is_empty(), "{missing:?}");
+}
+
+#[test]
+fn every_alert_is_in_the_manual_and_names_its_section() {
+    let page = crate::read("docs/monitoring.md");
+    let rules = crate::read("docker/monitoring/alerts.yml");
+    let alerts: Vec<_> = rules.split("- alert: ").skip(1).collect();
+    assert!(!alerts.is_empty());
+    for alert in alerts {
+        let name = alert.lines().next().unwrap();
+        assert!(page.contains(&format!("\n| `{name}` |")), "{name}");
+        assert!(alert.contains("runbook: docs/"), "{name}");
+    }
+}
+
+/// An operator searches the page for the words of a log line, so a reworded message has to be changed there too.
+#[test]
+fn every_message_that_the_manual_explains_is_in_the_product() {
+    let is_product = |path: &str| {
+        path.ends_with(".rs") && !path.contains("tests") && !path.contains("simulation")
+    };
+    let files = text_files().into_iter().filter(|it| is_product(&it.0));
+    let sources: String = files.map(|(_, text)| text).collect();
+    let continued_line = Regex::new(r"\\\n\s*").unwrap();
+    let sources = continued_line.replace_all(&sources, "");
+
+    let page = crate::read("docs/troubleshooting.md");
+    let table = page.split("\n## ").find(|it| it.starts_with("Messages\n"));
+    let rows = table.unwrap().lines().filter(|row| row.starts_with("| `"));
+    let first_cells = rows.filter_map(|row| row.split('|').nth(1));
+    let messages = first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+    // An ellipsis stands for a value.
+    let mut parts: Vec<_> = messages.flat_map(|it| it.split('…')).collect();
+    assert!(!parts.is_empty());
+    parts.retain(|part| !sources.contains(part));
+    assert!(parts.is_empty(), "{parts:#?}");
 }

@@ -26,8 +26,12 @@ fn pages() -> Vec<String> {
     pages
 }
 
+fn read(path: &str) -> String {
+    fs::read_to_string(workspace_root().join(path)).unwrap()
+}
+
 fn examples(page: &str) -> Vec<String> {
-    page::examples(&fs::read_to_string(workspace_root().join(page)).unwrap())
+    page::examples(&read(page))
 }
 
 fn begins(example: &str, start: &str) -> bool {

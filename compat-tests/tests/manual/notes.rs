@@ -7,15 +7,16 @@ use Note::{After, As, FailsWith, With};
 #[rustfmt::skip]
 pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "cargo test ", "it runs this test"),
-    ("README.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
-    ("docs/replication.md", "cargo test ", "a part of the `cluster` suite"),
     ("docs/benchmarks.md", "bench", "measurements of many minutes, beside Apache Kafka"),
-    ("docs/from-apache-kafka.md", "docker build ", "a build of minutes, which the `docker` suite makes"),
-    ("docs/monitoring.md", "", "images of other makers, and measurements; the `cluster` suite runs Prometheus"),
-    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --broker 4 ", "it needs a fourth broker; the `cluster` suite drains one"),
-    ("docs/operations.md", "highwater rebalance --bootstrap-server 127.0.0.1:9092 --drain ", "the same"),
-    ("docs/operations.md", "highwater cluster-tool unregister ", "the same"),
-    ("docs/production.md", "", "they change the machine, or need Kubernetes; the `docker` suite installs the chart"),
+    ("docs/docker.md", "docker build ", "a build of minutes; `images` of the `docker` suite builds the image"),
+    ("docs/docker.md", "docker run -p ", "it needs a Docker daemon; `images` of the `docker` suite runs the image"),
+    ("docs/docker.md", "docker compose up ", "the same; `demonstrations` of the `docker` suite starts this cluster"),
+    ("docs/docker.md", "docker run -d --name secured ", "the same; `images` of the `docker` suite gives a container these variables"),
+    ("docs/docker.md", "docker exec secured ", "the same; that test runs this tool in the container"),
+    ("docs/monitoring.md", "docker compose ", "it pulls images of other makers; `metrics` of the `cluster` suite runs Prometheus with these alerts"),
+    ("docs/production.md", "useradd ", "it changes the machine; no suite runs it"),
+    ("docs/production.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),
+    ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
     ("docs/test-cluster.md", "", "a build of the wheel; `python/check` makes it, and runs the page's other examples"),
     ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];
@@ -66,55 +67,77 @@ const SECURED_CLUSTER: &str = r#"
       highwater server-start -daemon $n.properties; \
     done"#;
 
+/// The file that the page of production shows, for three hosts on loopback, and for a fourth that is only a broker.
+/// Nodes 2 and 3 run already. The brackets keep a port from being replaced by a free one.
+const PRODUCTION_CLUSTER: &str = r#"
+    sed -n '/^process.roles/,/^initial.broker/p' $DOCS/production.md | sed -E 's/one:/127.0.0.1:/g
+      s/two:/127.0.0.2:/; s/three:/127.0.0.3:/; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:964[4]/:9644/
+      s/^log.dirs=.*/log.dirs=node1/' >/etc/highwater/server.properties
+    for n in 2 3 4; do \
+      sed -E "/^(node.id|log.dirs)/s/1/$n/; /^(http.)?listeners/s/0\.1:/0.$n:/g" \
+        /etc/highwater/server.properties >$n.properties; \
+    done
+    sed -i -E 's/,controller$//; s/,CONTROLLER:.*//' 4.properties
+    ID=$(highwater storage random-uuid)
+    for n in 2 3 4; do highwater storage format -t $ID -c $n.properties; done
+    for n in 2 3; do highwater server-start -daemon $n.properties; done"#;
+/// What the systemd unit runs. `.ci/check-deployment` has systemd verify the unit itself.
+const UNIT: &str = "CLUSTER_ID=$ID highwater start /etc/highwater/server.properties";
+
+/// The short forms of the tools go to this address by themselves, but a test has other ports.
+const DEFAULT_BROKER: &str = "--bootstrap-server 127.0.0.1:9092";
 const NO_BROWSER: &str = "--no-open";
 
 /// The notes of the examples that are run.
 #[rustfmt::skip]
 pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("README.md", "cargo run --release", As("highwater")),
-    ("README.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
-    ("README.md", "highwater playground", With(NO_BROWSER)),
-
-    ("docs/cluster.md", "kill -9 ", After("PID=$(sed -n 's/^  broker-2 .* pid //p' server-1.log)")),
-    // In a second terminal, once the killed process has let go of its port.
-    ("docs/cluster.md", "highwater start highwater-cluster/", After("while kill -0 $PID; do sleep 0.05; done")),
-    ("docs/cluster.md", "highwater start highwater-cluster/", With("&")),
+    ("README.md", "echo hello ", After("mkdir -p target/release && ln -s $(command -v highwater) target/release")),
+    ("README.md", "echo hello ", With(DEFAULT_BROKER)),
+    ("README.md", "target/release/highwater ", With(DEFAULT_BROKER)),
 
     ("docs/configuration.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
     ("docs/consumer-groups.md", "highwater console-consumer ", After(BROKER_WITH_ORDERS)),
 
+    // A node without a container stands in for the one that is not run.
+    ("docs/docker.md", "docker cp ", After("HIGHWATER_TLS=true HIGHWATER_SASL=alice:secret highwater --override log.dirs=/var/lib/highwater")),
+    ("docs/docker.md", "docker cp ", As("cp /var/lib/highwater/ca.pem .")),
+
     ("docs/from-apache-kafka.md", "mv bin ", After(SERVER_PROPERTIES)),
     ("docs/from-apache-kafka.md", "mv bin ", After("mkdir bin")),
 
-    ("docs/metadata-recovery.md", "highwater recover-metadata data/1 ", After("
-        highwater cluster --brokers 3
-        ^C
-        mkdir -p data/2 data/3 /var/lib/highwater copy-of-1
-        mv highwater-cluster/broker-1 data/1
-        cp -r data/1/meta.properties data/1/__cluster_metadata-0 copy-of-1")),
+    ("docs/monitoring.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --describe ", After("highwater")),
 
-    ("docs/operations.md", "highwater topics ", After("
-        highwater --override log.dirs=data,/disk2
-        echo hello | kcat -b 127.0.0.1:9092 -t orders -P")),
-    ("docs/operations.md", "highwater dump-log ", After("
-        mkdir orders-0
-        cp */orders-0/00000000000000000000.log orders-0/00000000000000000020.log.1767225600000.truncated")),
-    ("docs/operations.md", "mv orders-0 ", After("mkdir orders-0.0123456789abcdef-stray")),
-    ("docs/operations.md", "python3 ", After("
+    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --entity-type ", After("
         highwater cluster --brokers 3 --override offsets.topic.replication.factor=1
         echo hello | kcat -b 127.0.0.1:9092 -t orders -P
         kcat -b 127.0.0.1:9092 -G billing orders -o beginning -e")),
-
-    ("docs/playground.md", "highwater playground", With(NO_BROWSER)),
-
-    ("docs/quorum.md", "highwater metadata-quorum --bootstrap-server one:9092 describe ", After(SERVER_PROPERTIES)),
-    ("docs/quorum.md", "highwater metadata-quorum --bootstrap-server one:9092 describe ", After("
+    ("docs/operations.md", "echo '{", After("
+        highwater --override log.dirs=data,/disk2
+        echo hello | kcat -b 127.0.0.1:9092 -t orders -P")),
+    ("docs/operations.md", "highwater storage format ", After(SERVER_PROPERTIES)),
+    ("docs/operations.md", "highwater storage format ", After("
         CLUSTER_ID=$(highwater storage random-uuid)
         highwater storage format --standalone -t $CLUSTER_ID -c server.properties
         highwater start server.properties
         printf '%s\\n' process.roles=controller node.id=4 controller.quorum.bootstrap.servers=127.0.0.1:9093 \\
           listeners=CONTROLLER://127.0.0.1:9095 controller.listener.names=CONTROLLER log.dirs=four >four.properties")),
+
+    // The unpacked archive, and the machine's folders.
+    ("docs/production.md", "install highwater ", After("
+        mkdir /usr/local/bin /etc/systemd/system
+        ln -s $(command -v highwater) $DOCS/../docker .")),
+    ("docs/production.md", "install -d ", With("-g $(id -g)")),
+    ("docs/production.md", "echo \"CLUSTER_ID=", After(PRODUCTION_CLUSTER)),
+    ("docs/production.md", "systemctl ", As(UNIT)),
+    ("docs/production.md", "highwater rebalance --bootstrap-server one:9092\n", After("
+        highwater topics --bootstrap-server one:9092 --create --topic orders --partitions 4
+        highwater server-start -daemon 4.properties
+        until kcat -b one:9092 -L | grep '4 brokers'; do sleep 0.1; done")),
+    ("docs/production.md", "highwater cluster-tool unregister ", After("highwater server-stop --node-id=4")),
+
+    ("docs/quorum.md", "highwater metadata-quorum ", After("highwater cluster --brokers 3")),
 
     ("docs/replication.md", "highwater playground", With(NO_BROWSER)),
 
@@ -123,6 +146,17 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/security.md", "CLUSTER_ID=$ID ", After(SECURED_CLUSTER)),
 
     ("docs/share-groups.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create --topic jobs", After("highwater")),
+
+    ("docs/start.md", "highwater --topic ", With("--override http.listeners=127.0.0.1:9644")),
+    ("docs/start.md", "echo ", With(DEFAULT_BROKER)),
+    ("docs/start.md", "highwater consume ", With(DEFAULT_BROKER)),
+    ("docs/start.md", "highwater topics ", With(DEFAULT_BROKER)),
+    ("docs/start.md", "kill -9 ", After("PID=$(sed -n 's/^  broker-2 .* pid //p' server-2.log)")),
+    // In a second terminal, once the killed process has let go of its port.
+    ("docs/start.md", "highwater start highwater-cluster/", After("while kill -0 $PID; do sleep 0.05; done")),
+    ("docs/start.md", "highwater start highwater-cluster/", With("&")),
+    ("docs/start.md", "highwater playground", With(NO_BROWSER)),
+    ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
     ("docs/streams-groups.md", "highwater configs ", After("highwater")),
 
@@ -142,4 +176,16 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/transactions.md", "highwater transactions --bootstrap-server 127.0.0.1:9092 list", After(BROKER_WITH_ORDERS)),
     ("docs/transactions.md", "highwater transactions --bootstrap-server 127.0.0.1:9092 list",
         After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -X transactional.id=orders-1")),
+
+    ("docs/troubleshooting.md", "highwater leader-election ", After(BROKER_WITH_ORDERS)),
+    ("docs/troubleshooting.md", "highwater dump-log ", After("
+        mkdir orders-0
+        cp */orders-0/00000000000000000000.log orders-0/00000000000000000020.log.1767225600000.truncated")),
+    ("docs/troubleshooting.md", "mv orders-0 ", After("mkdir orders-0.0123456789abcdef-stray")),
+    ("docs/troubleshooting.md", "highwater recover-metadata data/1 ", After("
+        highwater cluster --brokers 3
+        ^C
+        mkdir -p data/2 data/3 /var/lib/highwater copy-of-1
+        mv highwater-cluster/broker-1 data/1
+        cp -r data/1/meta.properties data/1/__cluster_metadata-0 copy-of-1")),
 ];

@@ -88,6 +88,9 @@ impl Terminal {
             });
         Ok(command
             .replace("/var/lib/highwater", &format!("{folder}/var"))
+            .replace("/usr/local/bin", &format!("{folder}/usr-bin"))
+            .replace("/etc/systemd/system", &format!("{folder}/units"))
+            .replace("/etc/highwater", &format!("{folder}/etc"))
             .replace("/disk2", &format!("{folder}/disk2")))
     }
 

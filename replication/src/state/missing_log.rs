@@ -1,4 +1,4 @@
-//! Whether a replica that has no log on its broker begins with an empty one. `docs/operations.md` has the table.
+//! Whether a replica that has no log on its broker begins with an empty one. `docs/troubleshooting.md` has the table.
 //!
 //! An empty log must never be elected in place of one that may come back: an empty directory may be a disk that is not
 //! mounted.

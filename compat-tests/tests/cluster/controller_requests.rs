@@ -343,9 +343,12 @@ fn the_metadata_log_is_served_to_observers() {
             }
         };
         // Apache Kafka cannot encode a refusal: it trips over the records that are not there.
-        let refusal = |error: i16| match cluster.is_highwater() {
-            true => error,
-            false => code::UNKNOWN_SERVER_ERROR,
+        let refusal = |error: i16| {
+            if cluster.is_highwater() {
+                error
+            } else {
+                code::UNKNOWN_SERVER_ERROR
+            }
         };
         let epoch = session.leader_epoch;
         let log = "__cluster_metadata";

@@ -106,9 +106,10 @@ fn a_new_leader_sends_back_what_follows_a_batch_that_came_too_early() {
         assert_eq!(errors(&mut old, TOPIC, stored, [1]), [code::NONE]);
         hand_over(cluster, TOPIC, 2);
 
-        let behind = match cluster.is_highwater() {
-            true => NOT_LEADER,
-            false => OUT_OF_ORDER,
+        let behind = if cluster.is_highwater() {
+            NOT_LEADER
+        } else {
+            OUT_OF_ORDER
         };
         assert_eq!(errors(&mut new, TOPIC, patient, [2, 3]), [behind; 2]);
         assert_eq!(errors(&mut new, TOPIC, patient, [1, 2, 3]), [code::NONE; 3]);
@@ -131,9 +132,10 @@ fn a_first_batch_that_came_before_its_topic_is_not_overtaken() {
         let unknown = code::UNKNOWN_TOPIC_OR_PARTITION;
         assert_eq!(errors(&mut connection, TOPIC, producer, [0]), [unknown]);
         cluster.create_topic(TOPIC, &[&[1, 2, 3]], &[]);
-        let expected = match cluster.is_highwater() {
-            true => [unknown, code::NONE, code::NONE],
-            false => [code::NONE, code::OUT_OF_ORDER_SEQUENCE_NUMBER, code::NONE],
+        let expected = if cluster.is_highwater() {
+            [unknown, code::NONE, code::NONE]
+        } else {
+            [code::NONE, code::OUT_OF_ORDER_SEQUENCE_NUMBER, code::NONE]
         };
         assert_eq!(
             errors(&mut connection, TOPIC, producer, [1, 0, 1]),
@@ -164,9 +166,10 @@ fn a_first_batch_that_is_too_large_or_corrupt_is_not_overtaken() {
             }
             let reply = produce(&mut connection, TOPIC, -1, LONG, batch.into());
             assert_eq!(reply.error_code, error);
-            let expected = match cluster.is_highwater() {
-                true => [code::NOT_ENOUGH_REPLICAS, code::NONE, code::NONE],
-                false => [code::NONE, code::OUT_OF_ORDER_SEQUENCE_NUMBER, code::NONE],
+            let expected = if cluster.is_highwater() {
+                [code::NOT_ENOUGH_REPLICAS, code::NONE, code::NONE]
+            } else {
+                [code::NONE, code::OUT_OF_ORDER_SEQUENCE_NUMBER, code::NONE]
             };
             assert_eq!(
                 errors(&mut connection, TOPIC, producer, [1, 0, 1]),

@@ -114,9 +114,10 @@ impl Docker {
         let real = run(Command::new("sh").args(["-c", "command -v docker"]))?;
         let real = real.trim();
         let has_compose = self.docker(&["compose", "version"]).output()?;
-        let compose = match has_compose.status.success() {
-            true => format!("exec {real} compose \"$@\""),
-            false => "exec docker-compose \"$@\"".to_owned(),
+        let compose = if has_compose.status.success() {
+            format!("exec {real} compose \"$@\"")
+        } else {
+            "exec docker-compose \"$@\"".to_owned()
         };
         let script = format!(
             "#!/bin/sh\nif [ \"${{1-}}\" = compose ]; then shift; {compose}; fi\nexec {real} \"$@\"\n"

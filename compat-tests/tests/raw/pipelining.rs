@@ -269,9 +269,10 @@ fn judge_one_by_one(topic: &str, value_bytes: usize) {
         let at = |sequence| batch(2).from_producer(81_000, 0, sequence).encode();
         let mut corrupt = at(6).to_vec();
         *corrupt.last_mut().unwrap() ^= 1;
-        let behind_corrupt = match broker.is_highwater() {
-            true => code::NOT_ENOUGH_REPLICAS,
-            false => code::OUT_OF_ORDER_SEQUENCE_NUMBER,
+        let behind_corrupt = if broker.is_highwater() {
+            code::NOT_ENOUGH_REPLICAS
+        } else {
+            code::OUT_OF_ORDER_SEQUENCE_NUMBER
         };
         let requests = [
             (0, at(0), (code::NONE, 0)),

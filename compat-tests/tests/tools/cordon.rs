@@ -160,11 +160,14 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_replicas() {
         }
 
         // Apache Kafka confirms a change before its controller has heard of it.
-        let is_soon = |condition: &dyn Fn() -> bool| match cluster.is_highwater() {
-            true => assert!(condition()),
-            false => eventually(Cluster::PATIENCE, "it is known", || {
-                condition().then_some(())
-            }),
+        let is_soon = |condition: &dyn Fn() -> bool| {
+            if cluster.is_highwater() {
+                assert!(condition())
+            } else {
+                eventually(Cluster::PATIENCE, "it is known", || {
+                    condition().then_some(())
+                })
+            }
         };
         let set = |value: &str| {
             let line = format!("--alter --broker 1 --add-config {KEY}=[{value}]");

@@ -98,9 +98,12 @@ fn run_both(
             _ => own_tools::run(tool, &args, input),
         };
         let run = run.unwrap_or_else(|error| panic!("{error:#}"));
-        let back = |text: &str| match has_names {
-            true => text.replace(WHO[index], "@"),
-            false => text.to_owned(),
+        let back = |text: &str| {
+            if has_names {
+                text.replace(WHO[index], "@")
+            } else {
+                text.to_owned()
+            }
         };
         ToolRun {
             status: run.status,

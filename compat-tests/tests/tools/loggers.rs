@@ -100,9 +100,10 @@ fn a_refused_or_only_validated_change_changes_nothing() {
 fn a_level_is_set_on_one_node_and_taken_away() {
     for_each_shared_cluster(|cluster| {
         // One that has nothing to say in these tests.
-        let logger = match cluster.is_highwater() {
-            true => "highwater_web",
-            false => "kafka.server.KafkaRaftServer",
+        let logger = if cluster.is_highwater() {
+            "highwater_web"
+        } else {
+            "kafka.server.KafkaRaftServer"
         };
         let on = |node| level(&mut cluster.connect(node).unwrap(), node, logger);
         let inherited = level(&mut cluster.connect(1).unwrap(), 1, "root");

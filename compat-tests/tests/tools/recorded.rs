@@ -12,9 +12,12 @@ pub(crate) fn recorded(
     input: &[u8],
     run: impl FnOnce() -> ToolRun,
 ) -> ToolRun {
-    let args = args.iter().map(|arg| match arg.starts_with("127.0.0.1:") {
-        true => "BROKERS",
-        false => arg,
+    let args = args.iter().map(|arg| {
+        if arg.starts_with("127.0.0.1:") {
+            "BROKERS"
+        } else {
+            arg
+        }
     });
     let mut question = format!("kafka-{tool}.sh {}", args.collect::<Vec<_>>().join(" "));
     if !input.is_empty() {

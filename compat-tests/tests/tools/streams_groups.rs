@@ -183,9 +183,10 @@ fn groups_are_shown_alike_by_all_tools() {
         groups("--list --state").same();
         let listed = groups("--list --state notready,STABLE").same_after(lines_of(""));
         // Apache Kafka's broker finds that state only as `not_ready`, which its tool does not send.
-        let expected = match cluster.is_highwater() {
-            true => "GROUP STATE\napp Stable\nearly NotReady",
-            false => "GROUP STATE\napp Stable",
+        let expected = if cluster.is_highwater() {
+            "GROUP STATE\napp Stable\nearly NotReady"
+        } else {
+            "GROUP STATE\napp Stable"
         };
         assert_eq!(listed, expected);
         let lags = groups("--describe --group app").same_lines();

@@ -187,12 +187,13 @@ fn validate(
             ))
         })
         .collect();
-    match ineligible.is_empty() {
-        true => Ok(()),
-        false => Err(ClusterError::IneligibleReplica(format!(
+    if ineligible.is_empty() {
+        Ok(())
+    } else {
+        Err(ClusterError::IneligibleReplica(format!(
             "not eligible for the ISR of {name}: {}",
             ineligible.join(", ")
-        ))),
+        )))
     }
 }
 

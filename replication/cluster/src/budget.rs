@@ -69,11 +69,13 @@ impl MetadataBudget {
         let topics = records
             .iter()
             .filter(|it| matches!(it, MetadataRecord::Topic(_)));
-        let room = match is_small {
+        let room = if is_needed && topics.count() == 1 {
             // Without its topic a coordinator serves nobody, so that may even exceed the budget.
-            _ if is_needed && topics.count() == 1 => self.limit.saturating_mul(2),
-            true => self.limit,
-            false => self.limit / 8 * 7,
+            self.limit.saturating_mul(2)
+        } else if is_small {
+            self.limit
+        } else {
+            self.limit / 8 * 7
         };
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Some((image.epoch(), image.offset()));

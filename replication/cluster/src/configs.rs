@@ -276,11 +276,12 @@ fn check_existence(
                 ClusterError::InvalidRequest("Invalid broker name ".to_owned() + &resource.name)
             })?;
             let is_broker = image.broker(highwater_types::BrokerId(id)).is_some();
-            match is_broker || image.controllers().contains_key(&id) || rules.is_voter(id) {
-                true => Ok(()),
-                false => Err(ClusterError::BrokerIdNotRegistered(format!(
+            if is_broker || image.controllers().contains_key(&id) || rules.is_voter(id) {
+                Ok(())
+            } else {
+                Err(ClusterError::BrokerIdNotRegistered(format!(
                     "No node with id {id} found."
-                ))),
+                )))
             }
         }
         ResourceType::Topic if image.topic(&resource.name).is_none() => {

@@ -66,9 +66,12 @@ pub fn create_partitions_within(
             None => Err(ClusterError::unknown_topic()),
             Some(topic) => add_partitions(image, &mut placer, topic, request),
         };
-        let result = result.and_then(|added| match admit(added.len()) {
-            true => Ok(added),
-            false => Err(ClusterError::ThrottlingQuotaExceeded),
+        let result = result.and_then(|added| {
+            if admit(added.len()) {
+                Ok(added)
+            } else {
+                Err(ClusterError::ThrottlingQuotaExceeded)
+            }
         });
         let result = result.map(|added| {
             placer.count(&added);

@@ -140,11 +140,12 @@ fn check_partition_count<'a>(
         (0, count) => i64::from(count.max(0)),
         (assignments, _) => assignments as i64,
     };
-    match topics.map(count).sum::<i64>() <= MAX_PARTITIONS_PER_BATCH {
-        true => Ok(()),
-        false => Err(ClusterError::PolicyViolation(
+    if topics.map(count).sum::<i64>() <= MAX_PARTITIONS_PER_BATCH {
+        Ok(())
+    } else {
+        Err(ClusterError::PolicyViolation(
             "Excessively large number of partitions per request.".to_owned(),
-        )),
+        ))
     }
 }
 
@@ -160,9 +161,10 @@ fn create_topic(
     validate_new_name(image, &topic.name)?;
     let config_records = config_records(image, topic, rules)?;
     let observers = observers_of(image, topic)?;
-    let partitions = match topic.assignments.is_empty() {
-        true => place_partitions(image, placer, topic, defaults, &observers)?,
-        false => assign_partitions(image, topic, &observers)?,
+    let partitions = if topic.assignments.is_empty() {
+        place_partitions(image, placer, topic, defaults, &observers)?
+    } else {
+        assign_partitions(image, topic, &observers)?
     };
     let topic_id = new_id();
     records.push(
@@ -231,14 +233,15 @@ fn config_records(
         .into_iter()
         .map(|(name, operation)| (name.to_owned(), operation))
         .collect();
-    match operations.is_empty() {
-        true => Ok(Vec::new()),
-        false => alter_new_resource(
+    if operations.is_empty() {
+        Ok(Vec::new())
+    } else {
+        alter_new_resource(
             image,
             &ConfigResource::topic(topic.name.as_str()),
             &operations,
             rules,
-        ),
+        )
     }
 }
 
@@ -282,11 +285,12 @@ fn assign_partitions(
         let made = manual_partition(image, *partition, brokers, observers)?;
         partitions.insert(*partition, made);
     }
-    match partitions.keys().copied().eq(0..partitions.len() as i32) {
-        true => Ok(partitions.into_values().collect()),
-        false => Err(ClusterError::InvalidReplicaAssignment(
+    if partitions.keys().copied().eq(0..partitions.len() as i32) {
+        Ok(partitions.into_values().collect())
+    } else {
+        Err(ClusterError::InvalidReplicaAssignment(
             "partitions should be a consecutive 0-based integer sequence".to_owned(),
-        )),
+        ))
     }
 }
 

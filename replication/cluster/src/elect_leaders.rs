@@ -90,15 +90,13 @@ pub fn elect_leaders_by_log_ends(
                 let rules = topic.map(|topic| TopicRules::of(image, topic, defaults));
                 let mut of_topic = Vec::with_capacity(ids.len());
                 for id in ids {
-                    let elected = match elected_before.contains(&(name.as_str(), *id)) {
-                        true => Err(ClusterError::ElectionNotNeeded),
-                        false => {
-                            find(topic.map(|topic| &**topic), name, *id).and_then(|partition| {
-                                let rules =
-                                    rules.as_ref().ok_or_else(ClusterError::unknown_topic)?;
-                                elect_now(rules, *id, partition)
-                            })
-                        }
+                    let elected = if elected_before.contains(&(name.as_str(), *id)) {
+                        Err(ClusterError::ElectionNotNeeded)
+                    } else {
+                        find(topic.map(|topic| &**topic), name, *id).and_then(|partition| {
+                            let rules = rules.as_ref().ok_or_else(ClusterError::unknown_topic)?;
+                            elect_now(rules, *id, partition)
+                        })
                     };
                     let elected = elected.map(|record| {
                         records.push(record);

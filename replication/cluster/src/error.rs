@@ -112,8 +112,9 @@ pub const MAX_RECORDS_PER_USER_OP: usize = 10_000;
 
 /// Refuses a request that needs more records than one request may.
 pub(super) fn check_record_count(count: usize) -> Result<(), ClusterError> {
-    match count <= MAX_RECORDS_PER_USER_OP {
-        true => Ok(()),
-        false => Err(ClusterError::excessively_large_batch()),
+    if count <= MAX_RECORDS_PER_USER_OP {
+        Ok(())
+    } else {
+        Err(ClusterError::excessively_large_batch())
     }
 }

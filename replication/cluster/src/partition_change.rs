@@ -95,9 +95,10 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// An unclean election if the topic's configuration allows it, else a clean one.
     pub(super) fn election_of_topic(self) -> Self {
-        match self.rules.unclean_leader_election {
-            true => self.election(Election::Unclean),
-            false => self.election(Election::Online),
+        if self.rules.unclean_leader_election {
+            self.election(Election::Unclean)
+        } else {
+            self.election(Election::Online)
         }
     }
 
@@ -357,9 +358,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         let replicas = self.target_replicas.iter();
         let registered = replicas.filter_map(|id| self.image.broker(*id));
         let brokers: Vec<_> = registered.filter(contends).collect();
-        match brokers.len() > 1 && brokers.iter().all(|broker| broker.reports_log_ends()) {
-            true => brokers.iter().map(|broker| broker.id).collect(),
-            false => Vec::new(),
+        if brokers.len() > 1 && brokers.iter().all(|broker| broker.reports_log_ends()) {
+            brokers.iter().map(|broker| broker.id).collect()
+        } else {
+            Vec::new()
         }
     }
 

@@ -110,9 +110,10 @@ impl ClientQuotas {
         let entity =
             QuotaEntity::of(parts.map(|part| (&*part.entity_type, part.entity_name.as_deref())));
         let mut values = self.0.get(&entity).cloned().unwrap_or_default();
-        match record.remove {
-            true => values.remove(&record.key),
-            false => values.insert(record.key.clone(), record.value.0),
+        if record.remove {
+            values.remove(&record.key)
+        } else {
+            values.insert(record.key.clone(), record.value.0)
         };
         if values.is_empty() {
             self.0.remove_mut(&entity);

@@ -150,12 +150,13 @@ fn check_replication_factor(
 ) -> Result<(), ClusterError> {
     let stays = |id: &&BrokerId| !partition.removing_replicas.contains(id);
     let current = partition.replicas.iter().filter(stays).count();
-    match current == target.len() {
-        true => Ok(()),
-        false => Err(ClusterError::InvalidReplicationFactor(format!(
+    if current == target.len() {
+        Ok(())
+    } else {
+        Err(ClusterError::InvalidReplicationFactor(format!(
             "The replication factor is changed from {current} to {}",
             target.len()
-        ))),
+        )))
     }
 }
 

@@ -182,13 +182,14 @@ fn check_cluster(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
 ) -> Result<(), ClusterError> {
-    match request.cluster_id == **image.cluster_id() {
-        true => Ok(()),
-        false => Err(ClusterError::InconsistentClusterId(format!(
+    if request.cluster_id == **image.cluster_id() {
+        Ok(())
+    } else {
+        Err(ClusterError::InconsistentClusterId(format!(
             "Expected cluster ID {}, but got cluster ID {}",
             image.cluster_id(),
             request.cluster_id
-        ))),
+        )))
     }
 }
 

@@ -46,12 +46,11 @@ impl CommitWait {
         is_for_flush: bool,
     ) -> Self {
         let notify = Arc::new(Notify::new());
-        let registration = match is_for_flush {
+        let registration = if is_for_flush {
             // Every flush may end the wait, also one that does not reach the append.
-            true => (partition.flush_watch).register(i64::MIN, Arc::clone(&notify)),
-            false => {
-                (partition.high_watermark_watch()).register(required_offset, Arc::clone(&notify))
-            }
+            (partition.flush_watch).register(i64::MIN, Arc::clone(&notify))
+        } else {
+            (partition.high_watermark_watch()).register(required_offset, Arc::clone(&notify))
         };
         Self {
             partition,

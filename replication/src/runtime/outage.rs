@@ -29,9 +29,10 @@ impl Outage {
             return Level::INFO;
         };
         let due = *first + WARN_AFTER;
-        match std::mem::replace(last, now) < due && due <= now {
-            true => Level::WARN,
-            false => Level::DEBUG,
+        if std::mem::replace(last, now) < due && due <= now {
+            Level::WARN
+        } else {
+            Level::DEBUG
         }
     }
 

@@ -62,9 +62,10 @@ impl Broker {
                 position,
                 fetch: FollowerFetch {
                     replica: id,
-                    broker_epoch: match around.is_off(Rule::BrokerEpoch) {
-                        true => UNSPECIFIED_BROKER_EPOCH,
-                        false => run.epoch.unwrap_or(UNSPECIFIED_BROKER_EPOCH),
+                    broker_epoch: if around.is_off(Rule::BrokerEpoch) {
+                        UNSPECIFIED_BROKER_EPOCH
+                    } else {
+                        run.epoch.unwrap_or(UNSPECIFIED_BROKER_EPOCH)
                     },
                     fetch_offset: position.fetch_offset,
                     log_start_offset,
@@ -111,9 +112,10 @@ impl Broker {
                 leader_high_watermark,
                 records,
             } => {
-                let sent = match around.is_off(Rule::StaleAnswer) {
-                    true => follower.position(),
-                    false => sent,
+                let sent = if around.is_off(Rule::StaleAnswer) {
+                    follower.position()
+                } else {
+                    sent
                 };
                 let step = follower.on_fetch_answer(sent, answer, &self.log, now_ms);
                 if step != FollowerStep::Drop {
@@ -161,9 +163,10 @@ impl Broker {
                 high_watermark,
                 log_start_offset,
             } => {
-                let up_to_epoch = match around.is_off(Rule::LaterEpochs) {
-                    true => LeaderEpoch(i32::MAX),
-                    false => up_to_epoch,
+                let up_to_epoch = if around.is_off(Rule::LaterEpochs) {
+                    LeaderEpoch(i32::MAX)
+                } else {
+                    up_to_epoch
                 };
                 self.append_as_follower(up_to_epoch, sent, records, around);
                 self.take_over(high_watermark, log_start_offset, around);

@@ -157,9 +157,10 @@ impl Broker {
             count => format!("{id}: records {offset}..{}", offset + count - 1),
         });
         // Since an unclean election a replica that has not been compared with the new leader shows what is void.
-        let validated = match leads {
-            true => Some(run.replica.leader_epoch()),
-            false => run.validated_epoch,
+        let validated = if leads {
+            Some(run.replica.leader_epoch())
+        } else {
+            run.validated_epoch
         };
         if around.history.unclean_epoch <= validated || around.history.unclean_epoch.is_none() {
             for (offset, record) in (offset..).zip(records) {

@@ -201,8 +201,9 @@ pub(crate) fn ids(text: &str) -> Result<Vec<BrokerId>, String> {
 /// Things with commas between.
 pub(crate) fn join<T: fmt::Display>(things: impl IntoIterator<Item = T>) -> String {
     let texts: Vec<String> = things.into_iter().map(|thing| thing.to_string()).collect();
-    match texts.is_empty() {
-        true => "none".to_owned(),
-        false => texts.join(","),
+    if texts.is_empty() {
+        "none".to_owned()
+    } else {
+        texts.join(",")
     }
 }

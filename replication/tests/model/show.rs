@@ -71,9 +71,10 @@ fn role(broker: &Broker) -> String {
         },
         _ => "has no role".to_owned(),
     };
-    match broker.is_paused {
-        true => format!("paused, {role}"),
-        false => role,
+    if broker.is_paused {
+        format!("paused, {role}")
+    } else {
+        role
     }
 }
 
@@ -89,9 +90,10 @@ fn show_log(log: &ReplicaLog) -> String {
         .iter()
         .map(|(epoch, first, last)| format!("e{epoch}[{first}..{last}]"));
     let records: Vec<String> = ranges.collect();
-    let records = match records.is_empty() {
-        true => format!("empty at {}", log.end_offset()),
-        false => records.join(" "),
+    let records = if records.is_empty() {
+        format!("empty at {}", log.end_offset())
+    } else {
+        records.join(" ")
     };
     let mut text = format!("log {records}, high watermark {}", log.high_watermark());
     // Epochs that wrote nothing are not seen in the records.

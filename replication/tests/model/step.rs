@@ -94,9 +94,10 @@ impl Step {
     /// Reads a line. A controller that is not named is `C1`.
     pub(crate) fn parse(line: &str) -> Result<Self, String> {
         let mut words: Vec<&str> = line.split_whitespace().collect();
-        let verb = match words.is_empty() {
-            true => return Err("an empty line".to_owned()),
-            false => words.remove(0),
+        let verb = if words.is_empty() {
+            return Err("an empty line".to_owned());
+        } else {
+            words.remove(0)
         };
         let controller = |index: usize| {
             let text = words.get(index).copied().unwrap_or("C1");

@@ -279,9 +279,12 @@ impl World {
                     broker.log.lose_from(*keep);
                 }
                 let after = broker.log.end_offset();
-                self.notes.add(|| match before == after {
-                    true => format!("{id}: gone"),
-                    false => format!("{id}: gone, its log ends at {after} now"),
+                self.notes.add(|| {
+                    if before == after {
+                        format!("{id}: gone")
+                    } else {
+                        format!("{id}: gone, its log ends at {after} now")
+                    }
                 });
             }
             _ => return Err("not a step of this kind"),

@@ -241,9 +241,10 @@ impl Work {
                 && !reports.with(&self.controller.committed().image(), |recovery| {
                     recovery.is_empty()
                 });
-            let due_ms = match has_work {
-                true => self.elect_most_complete().await,
-                false => None,
+            let due_ms = if has_work {
+                self.elect_most_complete().await
+            } else {
+                None
             };
             let is_due = async {
                 match due_ms {

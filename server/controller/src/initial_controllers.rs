@@ -48,13 +48,13 @@ impl InitialControllers {
     /// # Errors
     /// When the file cannot be written.
     pub fn write(&self, dir: &Path) -> Result<(), MetadataError> {
-        let entry =
-            |(QuorumVoter { id, host, port }, directory): &(QuorumVoter, TopicId)| match host
-                .contains(':')
-            {
-                true => format!("{id}@[{host}]:{port}:{directory}"),
-                false => format!("{id}@{host}:{port}:{directory}"),
-            };
+        let entry = |(QuorumVoter { id, host, port }, directory): &(QuorumVoter, TopicId)| {
+            if host.contains(':') {
+                format!("{id}@[{host}]:{port}:{directory}")
+            } else {
+                format!("{id}@{host}:{port}:{directory}")
+            }
+        };
         let text = match self {
             Self::Standalone => "standalone".to_owned(),
             Self::None => "none".to_owned(),

@@ -162,12 +162,13 @@ fn parse(argument: &str) -> Result<UserScramCredentialRecord, String> {
             );
         }
     };
-    match given.is_empty() {
-        true => Ok(scram_record(name, algorithm, credential)),
+    if given.is_empty() {
+        Ok(scram_record(name, algorithm, credential))
+    } else {
         // What looks like a key may be the rest of a password.
-        false => Err("Unknown SCRAM configurations: only name, password, saltedpassword, salt and iterations are \
+        Err("Unknown SCRAM configurations: only name, password, saltedpassword, salt and iterations are \
                       known. Put a value with a comma in double quotes"
-            .to_owned()),
+            .to_owned())
     }
 }
 

@@ -349,9 +349,12 @@ impl QuorumView {
         // A former controller may live on as a broker.
         let is_gone =
             is_gone && self.is_voter(id) && !self.replicas.lock().observers.contains_key(&id);
-        self.gone.send_if_modified(|gone| match is_gone {
-            true => gone.insert(id),
-            false => gone.remove(&id),
+        self.gone.send_if_modified(|gone| {
+            if is_gone {
+                gone.insert(id)
+            } else {
+                gone.remove(&id)
+            }
         });
     }
 
@@ -387,13 +390,14 @@ impl QuorumView {
         });
         let controller = |id: i32| QuorumReplica {
             directory_id: set.directory_ids.get(&id).copied().unwrap_or_default(),
-            ..match id == self.node_id {
-                true => own.clone(),
-                false => replicas
+            ..if id == self.node_id {
+                own.clone()
+            } else {
+                replicas
                     .voters
                     .get(&id)
                     .unwrap_or(&Progress::NONE)
-                    .replica(id),
+                    .replica(id)
             }
         };
         let mut voters = Vec::from_iter(set.voters.iter().map(|voter| controller(voter.id)));

@@ -380,9 +380,10 @@ impl Writer {
             let is_active = self.is_active();
             self.activation.send_if_modified(|activation| {
                 let was_active = matches!(activation, Activation::Active);
-                *activation = match is_active {
-                    true => Activation::Active,
-                    false => Activation::Inactive,
+                *activation = if is_active {
+                    Activation::Active
+                } else {
+                    Activation::Inactive
                 };
                 was_active != is_active
             });

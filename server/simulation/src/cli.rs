@@ -106,9 +106,10 @@ fn run_one(seed: u64, arguments: Arguments) -> Result<bool> {
         story::narrate(arguments.log, print);
     }
     let outcome = scenario::run(seed, arguments.options);
-    match arguments.json {
-        true => print(&serde_json::to_string(&outcome)?),
-        false => print(&format!("seed {seed} {outcome}")),
+    if arguments.json {
+        print(&serde_json::to_string(&outcome)?)
+    } else {
+        print(&format!("seed {seed} {outcome}"))
     }
     Ok(outcome.failure.is_none())
 }
@@ -138,9 +139,10 @@ fn run_many(arguments: &Arguments) -> Result<bool> {
         if totals.seeds.is_multiple_of(SEEDS_PER_PROGRESS_LINE) {
             eprintln!("{} seeds, {} failed", totals.seeds, totals.failed.len());
         }
-        match arguments.fail_fast && !totals.failed.is_empty() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        if arguments.fail_fast && !totals.failed.is_empty() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     })?;
     print(&totals.summary(began.elapsed()));

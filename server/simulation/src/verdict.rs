@@ -31,12 +31,12 @@ macro_rules! violated {
 
 /// Returns a [`Violation`] of the named invariant unless the condition holds.
 macro_rules! ensure {
-    ($condition:expr, $($violation:tt)+) => {
-        match $condition {
-            true => {}
-            false => $crate::verdict::violated!($($violation)+),
+    ($condition:expr, $($violation:tt)+) => {{
+        let holds: bool = $condition;
+        if !holds {
+            $crate::verdict::violated!($($violation)+)
         }
-    };
+    }};
 }
 
 pub(crate) use {ensure, violated};

@@ -95,11 +95,12 @@ pub(super) fn cluster_id(
 pub(super) fn started_lines(config: &BrokerConfig) -> String {
     let id = config.node_id;
     let node = format!("[KafkaRaftServer nodeId={id}] Kafka Server started\n");
-    match config.quorum.roles.broker {
-        true => format!(
+    if config.quorum.roles.broker {
+        format!(
             "[BrokerLifecycleManager id={id}] Transitioning from RECOVERY to RUNNING.\n[KafkaServer id={id}] started\n{node}"
-        ),
-        false => node,
+        )
+    } else {
+        node
     }
 }
 

@@ -100,9 +100,10 @@ fn settings(
 }
 
 fn parse_filter(filter: &str) -> Result<EnvFilter, String> {
-    let directives = match filter.contains(CONSENSUS) {
-        true => filter.to_owned(),
-        false => format!("{filter},{CONSENSUS}=off"),
+    let directives = if filter.contains(CONSENSUS) {
+        filter.to_owned()
+    } else {
+        format!("{filter},{CONSENSUS}=off")
     };
     EnvFilter::try_new(expand_library_paths(&directives)).map_err(|error| {
         format!("invalid log filter '{filter}': info or highwater=debug,warn is expected ({error})")

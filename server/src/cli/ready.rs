@@ -85,9 +85,10 @@ impl Ready<'_> {
             dirs.collect::<Vec<_>>().join(", ")
         };
         let data = list(&self.log_dirs);
-        match self.unusable_log_dirs.is_empty() {
-            true => data,
-            false => format!("{data}, without {}", list(&self.unusable_log_dirs)),
+        if self.unusable_log_dirs.is_empty() {
+            data
+        } else {
+            format!("{data}, without {}", list(&self.unusable_log_dirs))
         }
     }
 }

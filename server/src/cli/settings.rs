@@ -76,10 +76,12 @@ impl SettingsArguments {
             !(file.as_deref().is_some_and(is_stray) && speaks_of_secrets(std::env::args_os())),
             "the argument that stands for the configuration file names none: a value with blanks needs quotes"
         );
-        let origin = match self.container {
-            true => Origin::Container,
-            false if self.without_variables => Origin::Script,
-            false => Origin::Process,
+        let origin = if self.container {
+            Origin::Container
+        } else if self.without_variables {
+            Origin::Script
+        } else {
+            Origin::Process
         };
         let mut sources =
             Sources::read(origin, file.as_deref(), variables.clone(), &self.overrides)?;

@@ -53,9 +53,10 @@ pub(crate) fn tool(server: &str, line: &str) -> Result<String, String> {
 pub(crate) fn printed(line: &str) -> Result<String, String> {
     let output = run(&Vec::from_iter(line.split(' ')));
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-    match output.status.success() {
-        true => Ok(stdout),
-        false => Err(stdout + &stderr(&output)),
+    if output.status.success() {
+        Ok(stdout)
+    } else {
+        Err(stdout + &stderr(&output))
     }
 }
 

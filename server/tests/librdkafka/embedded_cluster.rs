@@ -44,9 +44,10 @@ fn records_survive_each_way_in_which_their_leader_goes() {
     assert_eq!(write(&cluster, "t"), 0);
     for (offset, is_orderly) in [(1, false), (2, true), (3, false)] {
         let leader = first_of(&cluster, "t").leader.unwrap();
-        match is_orderly {
-            true => cluster.stop_broker(leader).unwrap(),
-            false => cluster.kill_broker(leader).unwrap(),
+        if is_orderly {
+            cluster.stop_broker(leader).unwrap()
+        } else {
+            cluster.kill_broker(leader).unwrap()
         }
         let marker = format!("broker-{leader}/.kafka_cleanshutdown");
         assert_eq!(cluster.data_dir().join(marker).exists(), is_orderly);
@@ -72,16 +73,18 @@ fn a_silent_leader_is_replaced_and_comes_back() {
     let cluster = EmbeddedCluster::start_with(3, &settings).unwrap();
     for (offset, is_paused) in [(0, true), (1, false)] {
         let leader = first_of(&cluster, "t").leader.unwrap();
-        match is_paused {
-            true => cluster.pause_broker(leader).unwrap(),
-            false => cluster.cut_link(leader, Peer::Controller).unwrap(),
+        if is_paused {
+            cluster.pause_broker(leader).unwrap()
+        } else {
+            cluster.cut_link(leader, Peer::Controller).unwrap()
         }
         eventually(LIMIT, "another leader", || {
             first_of(&cluster, "t").leader.filter(|id| *id != leader)
         });
-        match is_paused {
-            true => cluster.resume_broker(leader).unwrap(),
-            false => cluster.heal_links().unwrap(),
+        if is_paused {
+            cluster.resume_broker(leader).unwrap()
+        } else {
+            cluster.heal_links().unwrap()
         }
         assert_eq!(first_of(&cluster, "t").isr.len(), 3);
         cluster

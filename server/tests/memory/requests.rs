@@ -136,15 +136,14 @@ impl Maker {
             "string" => {
                 let mut text = self.text(field, is_nullable);
                 if field.name == "GroupId" || ["group", "transaction"].contains(&&*field.role) {
-                    match self.asks_for_known {
-                        true => {
-                            text = self
-                                .ids
-                                .get(index % self.ids.len().max(1))
-                                .cloned()
-                                .or(text)
-                        }
-                        false => self.ids.extend(text.clone()),
+                    if self.asks_for_known {
+                        text = self
+                            .ids
+                            .get(index % self.ids.len().max(1))
+                            .cloned()
+                            .or(text)
+                    } else {
+                        self.ids.extend(text.clone())
                     }
                 }
                 self.length(text.as_ref().map(String::len), 2);
@@ -164,9 +163,10 @@ impl Maker {
                 self.out.extend(bytes);
             }
             "uuid" => {
-                let id = match self.series.has_fresh_topics || field.role != "topic" {
-                    true => Uuid::from_u64_pair(7, self.fresh()),
-                    false => self.topic_id,
+                let id = if self.series.has_fresh_topics || field.role != "topic" {
+                    Uuid::from_u64_pair(7, self.fresh())
+                } else {
+                    self.topic_id
                 };
                 self.out.extend(id.as_bytes());
             }

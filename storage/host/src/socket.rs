@@ -53,9 +53,10 @@ pub(crate) async fn connect(
     address: SocketAddr,
     receive_buffer_bytes: Option<usize>,
 ) -> io::Result<Stream> {
-    let socket = match address.is_ipv4() {
-        true => TcpSocket::new_v4()?,
-        false => TcpSocket::new_v6()?,
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()?
+    } else {
+        TcpSocket::new_v6()?
     };
     if let Some(bytes) = receive_buffer_bytes {
         // Before connecting: the window is agreed on then.
@@ -69,9 +70,10 @@ pub(crate) async fn connect(
 pub(crate) fn bind(address: SocketAddr, options: BindOptions) -> io::Result<Box<dyn BoundSocket>> {
     let bind = |address| bind_exactly(address, options);
     let ip = address.ip();
-    let socket = match options.dual_stack && ip.is_ipv4() && ip.is_unspecified() {
-        true => bind_both_families(address, bind)?,
-        false => bind(address)?,
+    let socket = if options.dual_stack && ip.is_ipv4() && ip.is_unspecified() {
+        bind_both_families(address, bind)?
+    } else {
+        bind(address)?
     };
     Ok(Box::new(Bound { socket, ip }))
 }

@@ -178,9 +178,10 @@ impl Log {
         let mut placed = Few::from_elem((active.size(), header, &first.bytes()[..]), 1);
         // The first batch of a segment sets the clock by which the next one may have to roll, and each batch may take
         // an entry in the indexes.
-        let most = match others.is_empty() || active.size() == 0 {
-            true => 1,
-            false => (active.offset_index.room()).min(active.time_index.room()),
+        let most = if others.is_empty() || active.size() == 0 {
+            1
+        } else {
+            (active.offset_index.room()).min(active.time_index.room())
         };
         for batch in others.iter().take(most.clamp(1, MAX_BATCHES_PER_WRITE) - 1) {
             let (position, previous, bytes) = placed[placed.len() - 1];

@@ -41,9 +41,10 @@ impl Log {
 
     /// `offset` as a checkpoint is to have it: not beyond an [expected truncation](Self::expect_truncation).
     pub(crate) fn for_checkpoint(&self, offset: i64) -> i64 {
-        match self.is_closed.load(Ordering::Acquire) {
-            true => offset,
-            false => offset.min(self.expected_end_offset.load(Ordering::SeqCst)),
+        if self.is_closed.load(Ordering::Acquire) {
+            offset
+        } else {
+            offset.min(self.expected_end_offset.load(Ordering::SeqCst))
         }
     }
 

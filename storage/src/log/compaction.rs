@@ -70,11 +70,13 @@ impl Log {
             let dirty_from = segment.base_offset().max(first_dirty_offset);
             let is_dirty =
                 dirty_from < first_uncleanable_offset.min(segments.end_offset_of(index, i64::MAX));
-            let clean = match segment.base_offset() < first_dirty_offset {
+            let clean = if segment.base_offset() >= first_dirty_offset {
+                0
+            } else if is_dirty {
                 // The map of keys was full inside this segment.
-                true if is_dirty => bytes_before(segment, first_dirty_offset, size)?,
-                true => size,
-                false => 0,
+                bytes_before(segment, first_dirty_offset, size)?
+            } else {
+                size
             };
             clean_bytes += u64::from(clean);
             if is_dirty {

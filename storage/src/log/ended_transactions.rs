@@ -55,10 +55,11 @@ pub(super) fn end_compacted_transactions(
                 return;
             };
             doubtful.remove(&id);
-            let is_ended_by_replay = match header.is_control() {
-                true => header.records_count > 0,
+            let is_ended_by_replay = if header.is_control() {
+                header.records_count > 0
+            } else {
                 // A batch of this transaction keeps its marker in the log; a later one may be of the next.
-                false => header.base_offset < snapshot_offset,
+                header.base_offset < snapshot_offset
             };
             if !is_ended_by_replay && compacted_below > first_offset {
                 producers.forget_transaction(id);

@@ -317,9 +317,10 @@ fn load_snapshot(
     replay: &Replay<'_>,
     first_offset: i64,
 ) -> Result<i64, StorageError> {
-    let snapshots = match replay.may_have_snapshots {
-        true => snapshot_file::list_snapshots(replay.dir)?,
-        false => Vec::new(),
+    let snapshots = if replay.may_have_snapshots {
+        snapshot_file::list_snapshots(replay.dir)?
+    } else {
+        Vec::new()
     };
     for (offset, path) in snapshots.into_iter().rev() {
         if offset > replay.end_offset {

@@ -265,9 +265,12 @@ fn replace_if_changed(
     segment
         .offset_index
         .complete(known_offsets.as_deref(), offsets)
-        .and_then(|()| match times_fit {
-            true => Ok(()),
-            false => segment.time_index.complete(known_times, times),
+        .and_then(|()| {
+            if times_fit {
+                Ok(())
+            } else {
+                segment.time_index.complete(known_times, times)
+            }
         })
         .map_err(|error| StorageError::io("build the indexes of", segment.path(), error))
 }

@@ -61,12 +61,13 @@ pub(super) fn rename_away(
         return Ok(());
     }
     // At once: later, and above all after a restart, the link's target may hold another log.
-    let emptied = match to.is_symlink() && to.is_dir() {
-        true => log_dir.sync_names().and_then(|()| {
+    let emptied = if to.is_symlink() && to.is_dir() {
+        log_dir.sync_names().and_then(|()| {
             remove_log_files(&to)
                 .map_err(|error| StorageError::io("remove the files in", &to, error))
-        }),
-        false => Ok(()),
+        })
+    } else {
+        Ok(())
     };
     log_dir.unlink_later(vec![to], delay_ms);
     emptied

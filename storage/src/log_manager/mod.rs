@@ -281,9 +281,10 @@ impl LogManager {
 
     /// The directories in which a partition's log may be.
     fn dirs_for(&self, topic_partition: &TopicPartition) -> &[Arc<LogDir>] {
-        match *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
-            true => &self.dirs,
-            false => self.data_dirs(),
+        if *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
+            &self.dirs
+        } else {
+            self.data_dirs()
         }
     }
 

@@ -79,9 +79,10 @@ impl LogManager {
             path == log_dir || std::path::absolute(path).is_ok_and(|path| path == log_dir)
         };
         let Some(target) = self.data_dirs().iter().find(|dir| is_named(dir.path())) else {
-            return Err(match self.unusable.iter().any(|dir| is_named(&dir.path)) {
-                true => MoveError::UnusableLogDir(log_dir.to_owned()),
-                false => MoveError::UnknownLogDir,
+            return Err(if self.unusable.iter().any(|dir| is_named(&dir.path)) {
+                MoveError::UnusableLogDir(log_dir.to_owned())
+            } else {
+                MoveError::UnknownLogDir
             });
         };
         if *topic_partition.topic == *CLUSTER_METADATA_TOPIC {

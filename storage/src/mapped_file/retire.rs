@@ -27,10 +27,12 @@ pub(super) struct Fate {
 
 impl Fate {
     pub(super) fn check_path(&self) -> io::Result<()> {
-        match self.is_retired.load(Ordering::SeqCst) {
-            false => Ok(()),
-            true if self.is_abandoned.load(Ordering::SeqCst) => Err(io::ErrorKind::NotFound.into()),
-            true => Err(io::Error::new(io::ErrorKind::Interrupted, Retired)),
+        if !self.is_retired.load(Ordering::SeqCst) {
+            Ok(())
+        } else if self.is_abandoned.load(Ordering::SeqCst) {
+            Err(io::ErrorKind::NotFound.into())
+        } else {
+            Err(io::Error::new(io::ErrorKind::Interrupted, Retired))
         }
     }
 

@@ -94,9 +94,10 @@ impl MappedFile {
             let file = with_room(|| fs::open_with(temporary, &options))?;
             let file = Counted::new(Arc::new(file), &UNSYNCED_FILES);
             fs::write_all(&file.0, bytes)?;
-            match are_too_many_unsynced() {
-                true => fs::finish_writeback(&file.0).map(|()| None),
-                false => Ok(Some(file)),
+            if are_too_many_unsynced() {
+                fs::finish_writeback(&file.0).map(|()| None)
+            } else {
+                Ok(Some(file))
             }
         };
         let written = write();

@@ -46,9 +46,10 @@ pub enum TxnCheck {
 impl TxnCheck {
     /// The check of a marker of this transaction version.
     pub fn for_marker(transaction_version: i16) -> Self {
-        match transaction_version >= EPOCH_BUMP_FROM {
-            true => Self::BumpedMarker,
-            false => Self::None,
+        if transaction_version >= EPOCH_BUMP_FROM {
+            Self::BumpedMarker
+        } else {
+            Self::None
         }
     }
 }
@@ -128,9 +129,10 @@ impl Verifications {
             )));
         };
         // An unknown producer may start anywhere, but not past a batch that it is going to retry.
-        let first_sequence = match bumps_epoch {
-            true => 0,
-            false => verification.lowest_sequence,
+        let first_sequence = if bumps_epoch {
+            0
+        } else {
+            verification.lowest_sequence
         };
         if entry.is_none() && header.base_sequence > first_sequence {
             return Err(AppendError::OutOfOrderSequence(format!(

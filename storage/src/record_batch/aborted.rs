@@ -55,10 +55,12 @@ impl AbortedTransactions {
             self.aborting.insert(producer);
         }
         if !header.is_control() {
-            return Ok(match header.is_transactional() {
-                false => BatchFate::Plain,
-                true if self.aborting.contains(&header.producer_id) => BatchFate::Aborted,
-                true => BatchFate::Committed,
+            return Ok(if !header.is_transactional() {
+                BatchFate::Plain
+            } else if self.aborting.contains(&header.producer_id) {
+                BatchFate::Aborted
+            } else {
+                BatchFate::Committed
             });
         }
         let Ok(Some(record)) = RecordReader::new(batch)?.next_record(1024) else {

@@ -266,9 +266,10 @@ pub(super) fn scan_records<S: RecordSource>(
     let count = usize::try_from(header.records_count).unwrap_or(0);
     for index in 0..count {
         // The short way does not compare sizes. Of an inflated payload it reads no record larger than the window.
-        let usual = match max_record_bytes >= WINDOW_BYTES {
-            true => source.usual_record(index),
-            false => Ok(None),
+        let usual = if max_record_bytes >= WINDOW_BYTES {
+            source.usual_record(index)
+        } else {
+            Ok(None)
         };
         let (timestamp_delta, has_key) = match usual {
             Ok(Some(record)) => Ok(record),

@@ -60,9 +60,10 @@ impl<'a> RecordStream<'a> {
         let codec = header.compression()?;
         // Nobody compresses the records of a batch that compaction has emptied.
         let source: Box<dyn RecordSource> =
-            match codec == Compression::None || header.records_count == 0 {
-                true => Box::new(SliceSource::new(payload)),
-                false => Box::new(InflatingSource::new(Inflater::new(codec, payload, limits)?)),
+            if codec == Compression::None || header.records_count == 0 {
+                Box::new(SliceSource::new(payload))
+            } else {
+                Box::new(InflatingSource::new(Inflater::new(codec, payload, limits)?))
             };
         Ok(Self {
             source,

@@ -180,9 +180,10 @@ impl Segment {
         // A write behind the end of a shortened file would fill the gap with zeros.
         self.check_readable()?;
         let mut write = || self.log.write_at(u64::from(self.size()), parts);
-        let written = match self.is_reserving.load(Ordering::Relaxed) {
-            true => highwater_host::aside::run(write),
-            false => write(),
+        let written = if self.is_reserving.load(Ordering::Relaxed) {
+            highwater_host::aside::run(write)
+        } else {
+            write()
         };
         written.map_err(|error| StorageError::io("append to", self.path(), error))
     }

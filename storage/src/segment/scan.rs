@@ -227,9 +227,10 @@ impl Segment {
         let is_short = !reads_records
             && end - start <= TAIL_BYTES
             && start >= self.indexed_position(i64::MAX, end);
-        let map = match is_short {
-            true => self.map(end)?,
-            false => self.map_for_walk(start, end)?,
+        let map = if is_short {
+            self.map(end)?
+        } else {
+            self.map_for_walk(start, end)?
         };
         let mut batches = Batches::new(map.get(start as usize..end as usize));
         loop {

@@ -65,12 +65,13 @@ pub(super) fn range(text: &str) -> Option<(i64, i64)> {
 
 /// Writes `0-9,12`, each range with its own ending.
 pub(super) fn ranges(ranges: impl IntoIterator<Item = ((i64, i64), impl Display)>) -> String {
-    let ranges = ranges
-        .into_iter()
-        .map(|((first, last), ending)| match first == last {
-            true => format!("{first}{ending}"),
-            false => format!("{first}-{last}{ending}"),
-        });
+    let ranges = ranges.into_iter().map(|((first, last), ending)| {
+        if first == last {
+            format!("{first}{ending}")
+        } else {
+            format!("{first}-{last}{ending}")
+        }
+    });
     Vec::from_iter(ranges).join(",")
 }
 

@@ -25,9 +25,10 @@ impl GroupScript {
 
     /// Begins an empty topology, or with the word `counting` the [`counting_topology`] of the group's own topic.
     pub(super) fn topology(&mut self, step: &mut Step) -> String {
-        self.topology = match step.flag("counting") {
-            true => counting_topology(&self.group, &self.group),
-            false => Topology::default(),
+        self.topology = if step.flag("counting") {
+            counting_topology(&self.group, &self.group)
+        } else {
+            Topology::default()
         };
         String::new()
     }

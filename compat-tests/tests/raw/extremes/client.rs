@@ -155,9 +155,12 @@ impl Client {
         if self.has_ended {
             return;
         }
-        let open = || match self.logs_in {
-            true => log_in(self.address, super::USER),
-            false => Connection::open(self.address).expect("the broker accepts connections"),
+        let open = || {
+            if self.logs_in {
+                log_in(self.address, super::USER)
+            } else {
+                Connection::open(self.address).expect("the broker accepts connections")
+            }
         };
         let connection = self.connections[member].get_or_insert_with(open);
         // The broker may close the connection at the first bytes of a request.

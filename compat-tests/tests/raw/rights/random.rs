@@ -47,9 +47,10 @@ impl Random {
         let user = self.pick(&[USERS[0], USERS[1], "*"]);
         let acl =
             make(user, operation, resource_type, self.pick(&NAMES)).with_host(s(self.pick(&HOSTS)));
-        match self.pick(&[true, false]) {
-            true => acl.with_resource_pattern_type(PREFIXED),
-            false => acl,
+        if self.pick(&[true, false]) {
+            acl.with_resource_pattern_type(PREFIXED)
+        } else {
+            acl
         }
     }
 }

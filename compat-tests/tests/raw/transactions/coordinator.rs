@@ -104,9 +104,10 @@ pub(super) fn ask(session: &mut Session) {
     for (name, versions, usual, request) in REQUESTS {
         for version in versions {
             let protocol = PROTOCOLS[usize::from(version >= usual[1])];
-            let states: &[&str] = match usual.contains(&version) {
-                true => &["Empty", "Ongoing", "CompleteCommit", "CompleteAbort"],
-                false => &["Ongoing"],
+            let states: &[&str] = if usual.contains(&version) {
+                &["Empty", "Ongoing", "CompleteCommit", "CompleteAbort"]
+            } else {
+                &["Ongoing"]
             };
             for state in states {
                 session.question = format!("{name} v{version} in {state}");

@@ -22,13 +22,12 @@ impl Hosts {
         if host == WILDCARD {
             return Self::All;
         }
-        let subnet = match host.contains('/') {
-            true => subnet(host).ok(),
-            false => {
-                let address = host.parse().ok();
-                let address = address.filter(|address| host_text(*address) == host);
-                address.map(|address| (address, width(address)))
-            }
+        let subnet = if host.contains('/') {
+            subnet(host).ok()
+        } else {
+            let address = host.parse().ok();
+            let address = address.filter(|address| host_text(*address) == host);
+            address.map(|address| (address, width(address)))
         };
         subnet.map_or(Self::None, |(address, bits)| Self::Subnet { address, bits })
     }
@@ -86,9 +85,12 @@ pub(super) fn subnet(text: &str) -> Result<(IpAddr, u32), String> {
     let (Some(octets @ [_, _, _, _]), Some(bits)) = (octets.as_deref(), number(bits, 2)) else {
         return Err(unreadable(text, ""));
     };
-    let up_to = |value: u32, max: u32| match value <= max {
-        true => Ok(value),
-        false => Err(format!("Value [{value}] not in range [0,{max}]")),
+    let up_to = |value: u32, max: u32| {
+        if value <= max {
+            Ok(value)
+        } else {
+            Err(format!("Value [{value}] not in range [0,{max}]"))
+        }
     };
     let address = octets.iter().try_fold(0, |high, octet| {
         up_to(*octet, 255).map(|low| high << 8 | low)

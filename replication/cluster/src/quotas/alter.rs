@@ -35,9 +35,10 @@ pub fn alter_client_quotas(
         let mut keys = BTreeSet::new();
         let is_repeated = decided.contains_key(&change.entity)
             || !change.values.iter().all(|(key, _)| keys.insert(key));
-        let result = match is_repeated {
-            true => Err(format!("Ignoring duplicate entity {}", change.entity)),
-            false => alter(quotas, change),
+        let result = if is_repeated {
+            Err(format!("Ignoring duplicate entity {}", change.entity))
+        } else {
+            alter(quotas, change)
         };
         decided.insert(&change.entity, result);
     }

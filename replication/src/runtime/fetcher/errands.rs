@@ -94,9 +94,12 @@ impl Fetcher {
         let _turn = self.disk_turn.lock().await;
         let (all, followed) = (Arc::clone(&self.followed), Arc::clone(&answered.followed));
         // A partition that was added again, even in the same leader epoch, may have acknowledged records since.
-        let done = task::spawn_blocking(move || match all.has(&followed) {
-            true => work(&followed.partition),
-            false => Err(FollowError::Stale),
+        let done = task::spawn_blocking(move || {
+            if all.has(&followed) {
+                work(&followed.partition)
+            } else {
+                Err(FollowError::Stale)
+            }
         });
         // The panic hook has told where; the log is in an unknown state.
         (done.await).unwrap_or_else(|error| Err(FollowError::Corrupt(error.to_string())))

@@ -101,9 +101,10 @@ fn log_end(log: &Log) -> LogEnd {
     let log_start = log.log_start_offset();
     let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
         // An older copy has set the high watermark back too. If no record is missing, the others lose nothing to this log.
-        let committed = match log.lacks_records() {
-            true => log.high_watermark(),
-            false => log.log_end_offset(),
+        let committed = if log.lacks_records() {
+            log.high_watermark()
+        } else {
+            log.log_end_offset()
         };
         end_offset_in_election(hole.start, committed)
     });

@@ -48,9 +48,10 @@ impl DiskSpace {
             self.store.reserve(bytes)?;
             Ok(self.log.reserve_space(bytes + STEP_BYTES)?)
         };
-        let reserved = match may_use_reserve {
-            true => self.reserve.lock().write_when_full(take),
-            false => take(),
+        let reserved = if may_use_reserve {
+            self.reserve.lock().write_when_full(take)
+        } else {
+            take()
         };
         reserved.inspect_err(|_| self.room.set(false))
     }

@@ -52,9 +52,10 @@ pub(super) async fn stand_for_elections(raft: Raft, node: Arc<Node>) {
             sleep_until(lease_end(&raft, &node) + random_up_to(lease / 2)).await;
         }
         let last_log_id = node.store.last_log_id();
-        let outcome = match vetoed != Some(last_log_id) && may_stand(&node, last_log_id) {
-            true => pre_vote(&node, &mut clients, last_log_id, started).await,
-            false => PreVote::Refused,
+        let outcome = if vetoed != Some(last_log_id) && may_stand(&node, last_log_id) {
+            pre_vote(&node, &mut clients, last_log_id, started).await
+        } else {
+            PreVote::Refused
         };
         if outcome == PreVote::Vetoed {
             vetoed = Some(last_log_id);

@@ -49,9 +49,10 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
         threads.wait_while_stuck().await;
         let now = metrics.borrow().clone();
         let is_new_term = std::mem::replace(&mut term, now.current_term) != term;
-        unanswered = match is_new_term || !node.lease_left().is_zero() {
-            true => 0,
-            false => unanswered + 1,
+        unanswered = if is_new_term || !node.lease_left().is_zero() {
+            0
+        } else {
+            unanswered + 1
         };
         // A round later, since a disk that all nodes share has filled for the others too.
         let can_write = node.disk_space.has_room();

@@ -205,9 +205,10 @@ impl LogFile {
     fn check_header(&self) -> Result<(), MetadataError> {
         let mut header = [0; HEADER_BYTES as usize];
         fs::read_exact_at(&self.file, &mut header, 0).map_err(self.failed("read"))?;
-        match &header == HEADER {
-            true => Ok(()),
-            false => Err(self.corrupt("it is no quorum's log, or of another release".to_owned())),
+        if &header == HEADER {
+            Ok(())
+        } else {
+            Err(self.corrupt("it is no quorum's log, or of another release".to_owned()))
         }
     }
 

@@ -138,9 +138,10 @@ pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
         Record::Applied(applied) => details_of(applied.membership.membership()),
         _ => DetailsById::new(),
     };
-    let encoded = match details.is_empty() {
-        true => postcard::to_stdvec(record),
-        false => postcard::to_stdvec(&(record, details)),
+    let encoded = if details.is_empty() {
+        postcard::to_stdvec(record)
+    } else {
+        postcard::to_stdvec(&(record, details))
     };
     encoded.map_err(|error| corrupt(format!("a record cannot be encoded: {error}")))
 }

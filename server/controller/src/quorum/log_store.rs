@@ -153,9 +153,10 @@ impl LogStore {
     /// more is applied again.
     pub(super) fn set_applied(&self, applied: AppliedState) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
-        match inner.contents.applied == applied {
-            true => Ok(()),
-            false => inner.write(vec![Record::Applied(applied)]),
+        if inner.contents.applied == applied {
+            Ok(())
+        } else {
+            inner.write(vec![Record::Applied(applied)])
         }
     }
 
@@ -281,9 +282,10 @@ impl Inner {
         // The file must have no gap.
         self.write_pending_purge()?;
         self.write(entries.into_iter().map(Record::Entry).collect())?;
-        match has_request {
-            true => self.file.sync(),
-            false => self.sync_unless_lazy(),
+        if has_request {
+            self.file.sync()
+        } else {
+            self.sync_unless_lazy()
         }
     }
 }

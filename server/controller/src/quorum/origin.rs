@@ -231,17 +231,18 @@ fn check_settings(
     if listed.is_empty() || listed == voters {
         return Ok(());
     }
-    match is_dynamic(membership) {
-        true => tracing::warn!(
+    if is_dynamic(membership) {
+        tracing::warn!(
             ?voters,
             ?listed,
             "controller.quorum.voters does not change the voters since add-controller or remove-controller was used"
-        ),
-        false => tracing::info!(
+        )
+    } else {
+        tracing::info!(
             ?voters,
             ?listed,
             "the voters change once all listed controllers run with this controller.quorum.voters"
-        ),
+        )
     }
     Ok(())
 }

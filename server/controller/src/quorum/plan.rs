@@ -219,9 +219,10 @@ impl Situation {
             let is_named = (is_by_list && has_list(learner))
                 || old.is_some_and(|old| old.directory_id == new.directory_id);
             // A voter at another address may only be restarting. A list has one address for both.
-            let is_gone = match is_by_list || old.is_none_or(|old| old.address == new.address) {
-                true => self.silent.contains(&voter),
-                false => self.expired.contains(&voter),
+            let is_gone = if is_by_list || old.is_none_or(|old| old.address == new.address) {
+                self.silent.contains(&voter)
+            } else {
+                self.expired.contains(&voter)
             };
             let goal = &voters ^ &[voter, learner].into();
             (is_named && is_gone && self.against_voters(&goal).is_none()).then_some(goal)

@@ -123,9 +123,10 @@ pub(super) fn decide(own: &Standing, round: &Round) -> Admission {
     if may_join && round.answers.iter().any(|other| other.knows_asker) {
         return Admission::Join;
     }
-    let seat = match best.has_entries() {
-        true => resume(own, &best.voters, &all, round),
-        false => found(own, &all, round),
+    let seat = if best.has_entries() {
+        resume(own, &best.voters, &all, round)
+    } else {
+        found(own, &all, round)
     };
     match seat {
         Ok((id, _)) if round.answers.iter().any(|it| it.is_seated && it.id == id) => {
@@ -153,9 +154,10 @@ fn found(own: &Standing, all: &[&Standing], round: &Round) -> SeatAndFloor {
     let missing = node_ids(voters.filter(|id| !present.contains(id)));
     // Without a list, a log begins with voters only if its directory was formatted for a new cluster of them.
     let is_declared_new = round.listed.is_empty();
-    match missing.is_empty() || (is_declared_new && is_majority(&own.voters, &present)) {
-        true => Ok((id, None)),
-        false => Err(Awaited::Founders(missing)),
+    if missing.is_empty() || (is_declared_new && is_majority(&own.voters, &present)) {
+        Ok((id, None))
+    } else {
+        Err(Awaited::Founders(missing))
     }
 }
 
@@ -173,11 +175,14 @@ fn resume(own: &Standing, sets: &[Ids], all: &[&Standing], round: &Round) -> Sea
         return Err(Awaited::Leader);
     }
     // An observer claims no seat. It may have entries that were never committed, which must not raise the floor.
-    let claim = |it: &Standing| match it.is_seated {
-        true => held.get(&it.id).copied(),
-        false => (it.stored_seat.filter(|id| voters.contains(id)))
-            .or_else(|| one_of_two(it, sets))
-            .filter(|id| !held.contains(id)),
+    let claim = |it: &Standing| {
+        if it.is_seated {
+            held.get(&it.id).copied()
+        } else {
+            (it.stored_seat.filter(|id| voters.contains(id)))
+                .or_else(|| one_of_two(it, sets))
+                .filter(|id| !held.contains(id))
+        }
     };
     let claims = Vec::from_iter(all.iter().filter_map(|it| Some((claim(it)?, it))));
     let claimed = Ids::from_iter(claims.iter().map(|(id, _)| *id));

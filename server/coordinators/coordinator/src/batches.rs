@@ -130,12 +130,15 @@ mod tests {
     fn only_the_first_batch_can_be_refused() {
         let error = ResponseError::NotEnoughReplicas;
         let refusing = |refused| {
-            let append = |batch: Range<usize>| match batch.start == refused {
-                true => Err(error),
-                false => Ok(Appended {
-                    base_offset: 10 + batch.start as i64,
-                    commit: None,
-                }),
+            let append = |batch: Range<usize>| {
+                if batch.start == refused {
+                    Err(error)
+                } else {
+                    Ok(Appended {
+                        base_offset: 10 + batch.start as i64,
+                        commit: None,
+                    })
+                }
             };
             let appended = append_batches(vec![0..1, 1..2], &append)?;
             let committed = appended.commit.and_then(FutureExt::now_or_never);

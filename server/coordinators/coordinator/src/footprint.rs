@@ -44,9 +44,10 @@ fn allocation(bytes: usize) -> usize {
 }
 
 fn sum<'a, T: Footprint + 'a>(values: impl IntoIterator<Item = &'a T>) -> usize {
-    match needs_drop::<T>() {
-        true => values.into_iter().map(T::heap_bytes).sum(),
-        false => 0,
+    if needs_drop::<T>() {
+        values.into_iter().map(T::heap_bytes).sum()
+    } else {
+        0
     }
 }
 

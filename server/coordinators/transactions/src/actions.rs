@@ -194,9 +194,10 @@ mod tests {
         let send = move |partitions: &[u32]| {
             Vec::from_iter(partitions.iter().map(|partition| {
                 sender.send(*partition).unwrap();
-                match sick.contains(partition) {
-                    true => future::pending().boxed(),
-                    false => future::ready(()).boxed(),
+                if sick.contains(partition) {
+                    future::pending().boxed()
+                } else {
+                    future::ready(()).boxed()
                 }
             }))
         };

@@ -41,9 +41,10 @@ impl CoordinatorLog<TransactionShard> for TransactionLog {
                 tracing::error!(%error, "a batch of transaction records cannot be built");
                 ResponseError::UnknownServerError
             })?;
-            match is_growth {
-                true => self.0.append(partition, leader_epoch, &batch, now_ms),
-                false => (self.0).append_of_any_size(partition, leader_epoch, &batch, now_ms),
+            if is_growth {
+                self.0.append(partition, leader_epoch, &batch, now_ms)
+            } else {
+                (self.0).append_of_any_size(partition, leader_epoch, &batch, now_ms)
             }
         })
     }

@@ -60,9 +60,10 @@ pub(crate) fn authorizer_config(
 
 fn super_users(text: &str) -> Result<BTreeSet<String>, ConfigError> {
     let principals = text.split(';').map(str::trim);
-    let checked = |principal: &str| match principal.contains(':') {
-        true => Ok(principal.to_owned()),
-        false => {
+    let checked = |principal: &str| {
+        if principal.contains(':') {
+            Ok(principal.to_owned())
+        } else {
             let expected = format!("User:{principal} is expected in place of '{principal}'");
             Err(ConfigError::invalid(SUPER_USERS, text, expected))
         }

@@ -69,12 +69,13 @@ pub(crate) fn check(
             || entries(stored).any(|stored| stored == entry)
     };
     let missing = Vec::from_iter(entries(value).filter(|entry| !is_known(entry)));
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(format!(
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(format!(
             "All entries in {CORDONED_LOG_DIRS} must be present in log.dirs or log.dir. Missing entries : {}",
             missing.join(", ")
-        )),
+        ))
     }
 }
 

@@ -194,9 +194,12 @@ impl StaticConfig {
                 });
             for entry in entries.filter(|entry| !entry.is_empty()) {
                 let topic = InitialTopic::parse(read.len() + 1, entry, is_optional);
-                let topic = topic.and_then(|topic| match names.insert(topic.name.clone()) {
-                    true => Ok(topic),
-                    false => Err(topic.refusal("an earlier entry has this name")),
+                let topic = topic.and_then(|topic| {
+                    if names.insert(topic.name.clone()) {
+                        Ok(topic)
+                    } else {
+                        Err(topic.refusal("an earlier entry has this name"))
+                    }
                 });
                 read.push((
                     is_optional,

@@ -141,9 +141,10 @@ impl ListenerKeys<'_> {
         for end_point in &end_points {
             let protocol = self.protocol(&protocols, &end_point.name)?;
             let listener = self.advertise(end_point, protocol, &advertised, &host_name)?;
-            match self.is_controller(&end_point.name) {
-                true => controller.push(listener),
-                false => broker.push(listener),
+            if self.is_controller(&end_point.name) {
+                controller.push(listener)
+            } else {
+                broker.push(listener)
             }
         }
         let place = |listener: &ListenerConfig| {

@@ -93,9 +93,10 @@ impl Property {
         let words = text.split(' ').map(|word| {
             let bare = word.trim_matches('\'');
             let is_part = !bare.is_empty() && bare != word && resolved.contains(bare);
-            match is_part || !alphanumeric_runs(word).is_disjoint(&secret) {
-                true => "(hidden)",
-                false => word,
+            if is_part || !alphanumeric_runs(word).is_disjoint(&secret) {
+                "(hidden)"
+            } else {
+                word
             }
         });
         words.collect::<Vec<_>>().join(" ")

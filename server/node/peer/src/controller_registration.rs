@@ -44,16 +44,17 @@ pub async fn keep_registered(
         };
         let is_due =
             is_known && is_one_of_several && !is_registered(&controller.image(), &registration);
-        let failure = match is_due {
-            false => None,
-            true => match channel.call(&request).await {
+        let failure = if !is_due {
+            None
+        } else {
+            match channel.call(&request).await {
                 Ok(response) if response.error_code == 0 => {
                     tracing::info!("registered this controller with the active one");
                     None
                 }
                 Ok(response) => Some(error_text(response.error_code)),
                 Err(error) => Some(error.to_string()),
-            },
+            }
         };
         let Some(reason) = failure else {
             backoff = FIRST_BACKOFF;

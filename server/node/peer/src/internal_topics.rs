@@ -165,11 +165,13 @@ impl ClusterSize {
     /// The registered brokers, once no others are expected to be starting beside this one.
     pub(super) fn settled(&self, config: &BrokerConfig) -> Option<usize> {
         let patience_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
-        let patience = match config.quorum.is_quorum_of_one() {
-            true if config.controller_listeners.is_empty() => Duration::ZERO,
+        let patience = if !config.quorum.is_quorum_of_one() {
+            Duration::from_millis(patience_ms.into())
+        } else if config.controller_listeners.is_empty() {
+            Duration::ZERO
+        } else {
             // Most such nodes stay alone, and their clients must not wait for long.
-            true => STARTUP_WINDOW,
-            false => Duration::from_millis(patience_ms.into()),
+            STARTUP_WINDOW
         };
         (clock::now() >= self.started + patience).then(|| self.metadata.image().brokers().len())
     }

@@ -180,9 +180,10 @@ impl Refusals {
                 .compare_exchange(last, now_ms, Relaxed, Relaxed)
                 .is_ok();
         let reason = reason.as_str();
-        match is_due {
-            true => tracing::info!(reason, %what, %who, %error, "refused"),
-            false => tracing::debug!(reason, %what, %who, %error, "refused"),
+        if is_due {
+            tracing::info!(reason, %what, %who, %error, "refused")
+        } else {
+            tracing::debug!(reason, %what, %who, %error, "refused")
         }
     }
 

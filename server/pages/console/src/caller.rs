@@ -184,11 +184,12 @@ impl<'a> Caller<'a> {
 
     /// A node that is only a controller has neither a listener nor a login by which to reach brokers.
     pub(crate) fn check_is_broker(&self) -> Result<()> {
-        match self.console.listener_name.is_empty() {
-            true => Err(Failure::forbidden(
+        if self.console.listener_name.is_empty() {
+            Err(Failure::forbidden(
                 "This node is only a controller, and asks no broker. Open a broker's console.",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

@@ -185,12 +185,12 @@ fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) ->
         ));
     }
     let mut listeners = config.http_listeners.iter();
-    match config.http_security.needs_login() || listeners.any(|own| is_own_host(headers, &own.host))
-    {
-        true => Ok(()),
-        false => Err(Failure::forbidden(
+    if config.http_security.needs_login() || listeners.any(|own| is_own_host(headers, &own.host)) {
+        Ok(())
+    } else {
+        Err(Failure::forbidden(
             "Under this host name the console needs a login. Use localhost or the IP address, or set http.password.",
-        )),
+        ))
     }
 }
 

@@ -387,12 +387,13 @@ async fn idle_group(caller: &Caller<'_>, group: &str, topic: &str) -> Result<Gro
     caller.permit(ApiKey::OffsetCommit, Resource::Group(group))?;
     caller.permit(ApiKey::OffsetCommit, Resource::Topic(topic))?;
     let group = groups::named(&Caller::of_node(caller.console), group).await?;
-    match group.has_members() {
-        true => Err(Failure::new(
+    if group.has_members() {
+        Err(Failure::new(
             StatusCode::CONFLICT,
             "The group has members. Stop its consumers first.",
-        )),
-        false => Ok(group),
+        ))
+    } else {
+        Ok(group)
     }
 }
 

@@ -198,9 +198,10 @@ fn controller_address(image: &ClusterImage, voter: &QuorumVoter) -> Option<Strin
 
 /// `host:port`, with an IPv6 address in brackets.
 pub fn address(host: &str, port: u16) -> String {
-    match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
     }
 }
 

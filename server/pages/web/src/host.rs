@@ -23,9 +23,10 @@ pub(super) enum AllowedHosts {
 
 impl AllowedHosts {
     pub(super) fn of_listener(configured: &str, bound: IpAddr) -> Self {
-        match bound.to_canonical().is_loopback() {
-            true => Self::Local(configured.to_owned()),
-            false => Self::Any,
+        if bound.to_canonical().is_loopback() {
+            Self::Local(configured.to_owned())
+        } else {
+            Self::Any
         }
     }
 

@@ -84,12 +84,13 @@ impl WebSecurity {
         let token = self.config.token_file.as_ref().map(|path| {
             let text = read_text(path).map_err(|error| format!("{KEY}: {error}"))?;
             let token = text.trim();
-            match !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
-                true => Ok(token.to_owned()),
-                false => Err(format!(
+            if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
+                Ok(token.to_owned())
+            } else {
+                Err(format!(
                     "{KEY}: {} must hold one word of ASCII",
                     path.display()
-                )),
+                ))
             }
         });
         let login = Login::new(self.config.basic.as_deref(), token.transpose()?.as_deref());

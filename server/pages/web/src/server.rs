@@ -142,9 +142,12 @@ impl WebServer {
 
     /// The bound addresses, each with `http://` or `https://` before it.
     pub fn urls(&self) -> Vec<String> {
-        let url = |(index, address)| match self.security.is_https(index) {
-            true => format!("https://{address}"),
-            false => format!("http://{address}"),
+        let url = |(index, address)| {
+            if self.security.is_https(index) {
+                format!("https://{address}")
+            } else {
+                format!("http://{address}")
+            }
         };
         self.addresses.iter().enumerate().map(url).collect()
     }

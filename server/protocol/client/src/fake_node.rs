@@ -130,9 +130,10 @@ impl FakeNode {
         Self::raw(move |received| {
             let (versions, answer) = (versions.clone(), Arc::clone(&answer));
             async move {
-                match received.is(ApiKey::ApiVersions) {
-                    true => received.answer(&versions),
-                    false => answer(received).await,
+                if received.is(ApiKey::ApiVersions) {
+                    received.answer(&versions)
+                } else {
+                    answer(received).await
                 }
             }
         })

@@ -234,10 +234,11 @@ impl Client {
                 Ok(session)
             }
             Err(error) => {
-                attempts.failures = match error.is_authentication() {
+                attempts.failures = if error.is_authentication() {
                     // It will not pass soon: the longest backoff.
-                    true => u32::MAX,
-                    false => attempts.failures.saturating_add(1),
+                    u32::MAX
+                } else {
+                    attempts.failures.saturating_add(1)
                 };
                 let backoff = self
                     .endpoint

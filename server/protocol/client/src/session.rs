@@ -91,9 +91,10 @@ impl Session {
                 Err(error) => self.connection.close(&format!("no new login: {error}")),
             }
         }
-        match self.connection.is_closed() {
-            true => Sent::No(request),
-            false => Sent::Yes(self.connection.send(Some(turn), request).await),
+        if self.connection.is_closed() {
+            Sent::No(request)
+        } else {
+            Sent::Yes(self.connection.send(Some(turn), request).await)
         }
     }
 

@@ -66,11 +66,14 @@ pub(crate) async fn secured(
             if let Some(tls) = &layers.tls {
                 awaited = "no TLS handshake";
                 let shaken = tls.connect(host, stream).await;
-                let shaken = shaken.map_err(|error| match error.is_fatal() {
-                    true => endpoint.refusal(AuthenticationFailure::Tls, &error.to_string()),
-                    false => endpoint.connect_error(&format!(
-                        "the TLS handshake broke off ({error}); the listener may not have TLS"
-                    )),
+                let shaken = shaken.map_err(|error| {
+                    if error.is_fatal() {
+                        endpoint.refusal(AuthenticationFailure::Tls, &error.to_string())
+                    } else {
+                        endpoint.connect_error(&format!(
+                            "the TLS handshake broke off ({error}); the listener may not have TLS"
+                        ))
+                    }
                 })?;
                 stream = while_trusted(shaken, &endpoint.config.security, layers);
             }

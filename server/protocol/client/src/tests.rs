@@ -70,9 +70,10 @@ fn numbered(received: &Received) -> BrokerHeartbeatResponse {
 async fn requests_go_in_the_highest_version_that_both_know() {
     let node = node(|received| {
         let version = received.version;
-        match received.is(ApiKey::Fetch) {
-            true => received.answer(&FetchResponse::default().with_session_id(version.into())),
-            false => received.answer(&BrokerHeartbeatResponse::default().with_error_code(version)),
+        if received.is(ApiKey::Fetch) {
+            received.answer(&FetchResponse::default().with_session_id(version.into()))
+        } else {
+            received.answer(&BrokerHeartbeatResponse::default().with_error_code(version))
         }
     })
     .await;

@@ -33,9 +33,10 @@ pub(crate) struct Audit {
 
 impl Audit {
     pub(crate) fn record(&self, asked: &Question<'_>, rule: Rule<'_>) {
-        match rule.allows() {
-            true => tracing::debug!(target: TARGET, "{}", text(asked, rule)),
-            false => self.deny(asked, rule),
+        if rule.allows() {
+            tracing::debug!(target: TARGET, "{}", text(asked, rule))
+        } else {
+            self.deny(asked, rule)
         }
     }
 

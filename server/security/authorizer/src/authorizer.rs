@@ -199,9 +199,10 @@ impl Enabled {
     }
 
     fn denial(&self, resource: Resource<'_>) -> ResponseError {
-        match self.is_loaded() {
-            true => resource.denial(),
-            false => ResponseError::NotController,
+        if self.is_loaded() {
+            resource.denial()
+        } else {
+            ResponseError::NotController
         }
     }
 
@@ -210,9 +211,10 @@ impl Enabled {
             let right = line.for_request(ctx.listener.kind, ctx.api_version);
             right.is_none_or(|right| self.has(ctx, right, Resource::Cluster, Logged::Yes))
         });
-        match is_admitted {
-            true => Ok(()),
-            false => Err(self.denial(Resource::Cluster)),
+        if is_admitted {
+            Ok(())
+        } else {
+            Err(self.denial(Resource::Cluster))
         }
     }
 

@@ -85,9 +85,10 @@ impl Step {
 pub(crate) fn for_log(text: &str) -> String {
     let mut line = String::new();
     for character in text.chars().take(MAX_LOGGED_CHARS) {
-        match character.is_control() {
-            true => line.extend(character.escape_default()),
-            false => line.push(character),
+        if character.is_control() {
+            line.extend(character.escape_default())
+        } else {
+            line.push(character)
         }
     }
     line

@@ -84,9 +84,10 @@ impl Verifier {
                     .iter()
                     .map(ToString::to_string)
                     .collect();
-                let names = match names.is_empty() {
-                    true => "none".to_owned(),
-                    false => name::for_log(&names.join(", ")),
+                let names = if names.is_empty() {
+                    "none".to_owned()
+                } else {
+                    name::for_log(&names.join(", "))
                 };
                 Err(Refusal {
                     error: CertificateError::NotValidForName.into(),

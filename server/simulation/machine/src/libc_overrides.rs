@@ -126,9 +126,10 @@ fn read_clock(clock: clockid_t) -> i64 {
 
 /// The end of a wait for `time`, or until `time` of the monotonic clock, rounded up.
 fn deadline_ms(time: &timespec, is_absolute: bool) -> u64 {
-    let origin = match is_absolute {
-        true => -MONOTONIC_START_MS,
-        false => now_ms() as i64,
+    let origin = if is_absolute {
+        -MONOTONIC_START_MS
+    } else {
+        now_ms() as i64
     };
     let fraction = (time.tv_nsec + 999_999) / 1_000_000;
     let whole = time.tv_sec.saturating_mul(1000);
@@ -157,8 +158,9 @@ unsafe fn futex(
     if current != value {
         return Err(libc::EAGAIN);
     }
-    match wait(event, timeout.map(|time| deadline_ms(time, is_absolute))) {
-        true => Ok(0),
-        false => Err(libc::ETIMEDOUT),
+    if wait(event, timeout.map(|time| deadline_ms(time, is_absolute))) {
+        Ok(0)
+    } else {
+        Err(libc::ETIMEDOUT)
     }
 }

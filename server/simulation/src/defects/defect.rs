@@ -82,9 +82,10 @@ impl Edit {
             Some(function) => body_of(function, source)?,
             None => 0..source.len(),
         };
-        let range = match self.old.is_empty() {
-            true => scope.start..scope.start,
-            false => find(&self.old, source, scope)?,
+        let range = if self.old.is_empty() {
+            scope.start..scope.start
+        } else {
+            find(&self.old, source, scope)?
         };
         let new = self.new.replace("$old", &source[range.clone()]);
         source.replace_range(range, &new);

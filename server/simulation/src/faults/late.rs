@@ -106,9 +106,10 @@ pub(super) fn any_message(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     };
     let call = one_of(rng, calls);
     let is_answer = rng.u8(..3) == 0;
-    let restarted = match call.follows_start {
-        true => Some(stage.claim(rng, |node| node.is_broker)?),
-        false => None,
+    let restarted = if call.follows_start {
+        Some(stage.claim(rng, |node| node.is_broker)?)
+    } else {
+        None
     };
     if let Some(node) = &restarted {
         stop_or_kill(node, rng);
@@ -326,12 +327,11 @@ fn restart_with_loss(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) {
     let before = active_epoch();
     node.kill();
     if stage.may_damage(node.plan) {
-        match node.plan.is_broker && rng.bool() {
-            true => remove_files(stage, node, rng),
-            false => {
-                stage.damage(node.plan, Loss::Unsynced);
-                power_cycle(stage, node, rng);
-            }
+        if node.plan.is_broker && rng.bool() {
+            remove_files(stage, node, rng)
+        } else {
+            stage.damage(node.plan, Loss::Unsynced);
+            power_cycle(stage, node, rng);
         }
     }
     node.start();

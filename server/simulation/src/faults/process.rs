@@ -39,10 +39,7 @@ fn strike(node: &Node, rng: &mut Rng) {
 
 /// Ends a node's run, in order or not.
 pub(super) fn stop_or_kill(node: &Node, rng: &mut Rng) {
-    match rng.bool() {
-        true => node.stop(),
-        false => node.kill(),
-    }
+    if rng.bool() { node.stop() } else { node.kill() }
 }
 
 /// The machine of a node that has ended loses its page cache, and answers nothing for a while.

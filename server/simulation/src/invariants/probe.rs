@@ -201,9 +201,10 @@ impl Probe {
         let Some(sample) = sampler.sample(partition, metadata_offset)? else {
             return Ok(());
         };
-        let wake_at_offset = match sample.view.is_leader() {
-            true => sample.status.high_watermark + 1,
-            false => i64::MAX,
+        let wake_at_offset = if sample.view.is_leader() {
+            sample.status.high_watermark + 1
+        } else {
+            i64::MAX
         };
         let watch = partition.high_watermark_watch();
         *registration = Some(watch.register(wake_at_offset, Arc::clone(&self.wake)));

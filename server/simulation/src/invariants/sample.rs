@@ -142,9 +142,10 @@ impl Contents {
                 markers.insert(batch.producer_id, batch.decision()?);
                 return None;
             }
-            let decision = match batch.is_transactional() {
-                true => *markers.get(&batch.producer_id).unwrap_or(&Decision::Open),
-                false => Decision::Committed,
+            let decision = if batch.is_transactional() {
+                *markers.get(&batch.producer_id).unwrap_or(&Decision::Open)
+            } else {
+                Decision::Committed
             };
             Some((&**batch, decision))
         })

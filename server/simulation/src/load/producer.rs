@@ -267,9 +267,10 @@ impl Producer {
                     let is_first_again = queue.is_retried && sequence.number == 0;
                     let may_be_gone = partition.topic.cleanup.is_compacted()
                         || (is_first_again && history.may_lie_below(sequence, log_start, lost));
-                    match queue.pending.len() > 1 && may_be_gone {
-                        true => Ok(()),
-                        false => history.on_out_of_order(sequence, answer, lost),
+                    if queue.pending.len() > 1 && may_be_gone {
+                        Ok(())
+                    } else {
+                        history.on_out_of_order(sequence, answer, lost)
                     }
                 });
                 // KIP-360: go on in a new epoch.

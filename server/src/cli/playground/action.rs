@@ -117,9 +117,12 @@ impl Action {
     /// # Errors
     /// A sentence that says what is wrong.
     pub(super) fn check(&self) -> Result<(), String> {
-        let broker = |id: i32| match BROKERS.contains(&id) {
-            true => Ok(()),
-            false => Err(format!("there is no broker {id}")),
+        let broker = |id: i32| {
+            if BROKERS.contains(&id) {
+                Ok(())
+            } else {
+                Err(format!("there is no broker {id}"))
+            }
         };
         let node = |id: i32| if id == CONTROLLER { Ok(()) } else { broker(id) };
         let acks = |acks: i16| match acks {

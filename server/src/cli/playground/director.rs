@@ -186,9 +186,10 @@ impl World {
 
     fn topic(&self) -> Result<String, String> {
         let topic = self.state.lock().topic.clone();
-        match topic.is_empty() {
-            true => Err("the topic is not there yet".to_owned()),
-            false => Ok(topic),
+        if topic.is_empty() {
+            Err("the topic is not there yet".to_owned())
+        } else {
+            Ok(topic)
         }
     }
 

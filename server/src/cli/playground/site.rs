@@ -79,9 +79,10 @@ impl Handler for PlaygroundSite {
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         let query = request.uri().query().unwrap_or_default();
         if let Err(reason) = self.gate.check(request.headers(), query) {
-            let refusal = match request.uri().path().starts_with(api::PREFIX) {
-                true => api::refusal(StatusCode::FORBIDDEN, reason, None),
-                false => text(StatusCode::FORBIDDEN, format!("{reason}\n")),
+            let refusal = if request.uri().path().starts_with(api::PREFIX) {
+                api::refusal(StatusCode::FORBIDDEN, reason, None)
+            } else {
+                text(StatusCode::FORBIDDEN, format!("{reason}\n"))
             };
             return Box::pin(std::future::ready(refusal));
         }

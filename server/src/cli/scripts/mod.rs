@@ -64,8 +64,9 @@ pub(super) fn named_by_program(program: &OsStr) -> Option<OsString> {
     let name = Path::new(program).file_name()?.to_str()?;
     let name = name.strip_prefix("kafka-")?;
     let name = name.strip_suffix(".sh").unwrap_or(name);
-    match NodeScript::has_subcommand(name) {
-        true => Some(name.into()),
-        false => tools::named_by_program(program),
+    if NodeScript::has_subcommand(name) {
+        Some(name.into())
+    } else {
+        tools::named_by_program(program)
     }
 }

@@ -71,9 +71,10 @@ impl SecurityArguments {
             _ => bail!("{TLS_VARIABLE}: true or false is expected"),
         };
         let of_variable = variable(SASL_VARIABLE, !self.sasl.is_empty())?;
-        let (source, texts): (_, Vec<&str>) = match self.sasl.is_empty() {
-            true => (SASL_VARIABLE, of_variable.split_whitespace().collect()),
-            false => ("--sasl", self.sasl.iter().map(String::as_str).collect()),
+        let (source, texts): (_, Vec<&str>) = if self.sasl.is_empty() {
+            (SASL_VARIABLE, of_variable.split_whitespace().collect())
+        } else {
+            ("--sasl", self.sasl.iter().map(String::as_str).collect())
         };
         let mut users: Vec<User> = Vec::new();
         for text in texts {

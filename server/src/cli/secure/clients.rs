@@ -30,12 +30,13 @@ fn text(path: PathBuf) -> String {
 /// A path as one word of a shell.
 fn quoted(path: PathBuf) -> String {
     let path = text(path);
-    match path
+    if path
         .chars()
         .all(|c| c.is_alphanumeric() || "/._-".contains(c))
     {
-        true => path,
-        false => format!("'{}'", path.replace('\'', "'\\''")),
+        path
+    } else {
+        format!("'{}'", path.replace('\'', "'\\''"))
     }
 }
 

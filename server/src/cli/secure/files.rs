@@ -36,9 +36,10 @@ pub(in crate::cli) fn write(
 
 /// As [`write`], unless the file holds that already.
 pub(super) fn update(path: &Path, bytes: impl AsRef<[u8]>, mode: Mode) -> anyhow::Result<()> {
-    match std::fs::read(path).is_ok_and(|old| old == bytes.as_ref()) {
-        true => Ok(()),
-        false => write(path, bytes, mode),
+    if std::fs::read(path).is_ok_and(|old| old == bytes.as_ref()) {
+        Ok(())
+    } else {
+        write(path, bytes, mode)
     }
 }
 

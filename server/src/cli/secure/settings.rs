@@ -168,9 +168,12 @@ fn listeners(
             .any(|key| key.starts_with("listener.name.plaintext."))
         && !given.contains_key("early.start.listeners")
         && all.iter().all(|listener| listener.name != protocol);
-    let renamed = |name: &str| match renames && name.eq_ignore_ascii_case(PLAINTEXT) {
-        true => protocol.to_owned(),
-        false => name.to_ascii_uppercase(),
+    let renamed = |name: &str| {
+        if renames && name.eq_ignore_ascii_case(PLAINTEXT) {
+            protocol.to_owned()
+        } else {
+            name.to_ascii_uppercase()
+        }
     };
     let mut names: Vec<String> = config
         .listeners
@@ -192,9 +195,12 @@ fn listeners(
     let bound = all.iter().map(
         |ListenerConfig {
              name, host, port, ..
-         }| match host.contains(':') {
-            true => format!("{}://[{host}]:{port}", renamed(name)),
-            false => format!("{}://{host}:{port}", renamed(name)),
+         }| {
+            if host.contains(':') {
+                format!("{}://[{host}]:{port}", renamed(name))
+            } else {
+                format!("{}://{host}:{port}", renamed(name))
+            }
         },
     );
     entries.push(("listeners", bound.collect::<Vec<_>>().join(",")));

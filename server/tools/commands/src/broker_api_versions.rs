@@ -86,9 +86,10 @@ fn line(key: i16, name: &str, served: Option<(i16, i16)>, known: (i16, i16)) -> 
 }
 
 fn range_text((min, max): (i16, i16)) -> String {
-    match min == max {
-        true => min.to_string(),
-        false => format!("{min} to {max}"),
+    if min == max {
+        min.to_string()
+    } else {
+        format!("{min} to {max}")
     }
 }
 

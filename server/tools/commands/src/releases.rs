@@ -115,9 +115,10 @@ pub fn dependencies(feature: &str) -> Result<String> {
     if !(0..=highest).contains(&level) {
         bail!("No feature:{name} with feature level {level}");
     }
-    Ok(match name == ELR_FEATURE && level > 0 {
-        true => format!("{name}={level} requires:\n    {}", named(ELR_REQUIRES)?),
-        false => format!("{name}={level} has no dependencies."),
+    Ok(if name == ELR_FEATURE && level > 0 {
+        format!("{name}={level} requires:\n    {}", named(ELR_REQUIRES)?)
+    } else {
+        format!("{name}={level} has no dependencies.")
     })
 }
 

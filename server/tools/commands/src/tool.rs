@@ -221,11 +221,14 @@ pub fn named_by_program(program: &OsStr) -> Option<OsString> {
 /// Makes the options of the tools take what Kafka's take: a value may begin with a dash (`--time -1`), and there is
 /// `--version`.
 pub fn with_kafka_values(command: clap::Command) -> clap::Command {
-    command.mut_subcommands(|command| match is_tool(OsStr::new(command.get_name())) {
-        true => take_hyphen_values(command)
-            .version(env!("CARGO_PKG_VERSION"))
-            .arg_required_else_help(true),
-        false => command,
+    command.mut_subcommands(|command| {
+        if is_tool(OsStr::new(command.get_name())) {
+            take_hyphen_values(command)
+                .version(env!("CARGO_PKG_VERSION"))
+                .arg_required_else_help(true)
+        } else {
+            command
+        }
     })
 }
 

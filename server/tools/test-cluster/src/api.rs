@@ -57,9 +57,10 @@ pub fn check_origin(headers: &HeaderMap, port: u16) -> std::result::Result<(), &
     let is_own = |origin: &hyper::header::HeaderValue| {
         hosts.iter().any(|own| *origin == format!("http://{own}"))
     };
-    match headers.get_all(ORIGIN).iter().all(is_own) {
-        true => Ok(()),
-        false => Err("this origin is not served here"),
+    if headers.get_all(ORIGIN).iter().all(is_own) {
+        Ok(())
+    } else {
+        Err("this origin is not served here")
     }
 }
 

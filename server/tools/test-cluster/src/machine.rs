@@ -98,9 +98,10 @@ impl Machine {
     }
 
     fn alive(&self) -> io::Result<System> {
-        match self.is_killed() {
-            true => Err(io::Error::other("the test cluster has killed this node")),
-            false => Ok(System),
+        if self.is_killed() {
+            Err(io::Error::other("the test cluster has killed this node"))
+        } else {
+            Ok(System)
         }
     }
 

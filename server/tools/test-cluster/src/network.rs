@@ -101,10 +101,9 @@ impl Links {
                 node_name(node).replace('-', " ")
             }
         };
-        let link = |&(from, to): &Direction, is_both_ways: bool| match is_both_ways {
-            true if from > to => None,
-            true => Some(format!("{} ↔ {}", name(from), name(to))),
-            false => Some(format!("{} → {}", name(from), name(to))),
+        let link = |&(from, to): &Direction, is_both_ways: bool| {
+            let arrow = if is_both_ways { '↔' } else { '→' };
+            (!is_both_ways || from <= to).then(|| format!("{} {arrow} {}", name(from), name(to)))
         };
         let cut = self
             .cut

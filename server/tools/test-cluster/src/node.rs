@@ -244,9 +244,10 @@ impl Run {
         };
         let served = served.await;
         // Also a killed node goes through its stop, which ends its threads. The machine sees to it that nothing else comes of it.
-        let stopped = match self.machine.is_killed() {
-            true => running.stop_without_handover().await,
-            false => running.stop().await,
+        let stopped = if self.machine.is_killed() {
+            running.stop_without_handover().await
+        } else {
+            running.stop().await
         };
         served.and(stopped.map_err(Into::into))
     }

@@ -28,9 +28,12 @@ pub struct ProcessStats {
 impl ProcessStats {
     /// Asks the system.
     pub fn read() -> Self {
-        let proc = |path| match use_linux() {
-            true => fs::read_to_string(path).unwrap_or_default(),
-            false => String::new(),
+        let proc = |path| {
+            if use_linux() {
+                fs::read_to_string(path).unwrap_or_default()
+            } else {
+                String::new()
+            }
         };
         let status = proc("/proc/self/status");
         let descriptors = fs::read_dir(if use_linux() {

@@ -56,9 +56,10 @@ fn a_lack_of_descriptors_is_no_damage() {
     struct NoIndexes;
     impl highwater_host::Host for NoIndexes {
         fn open(&self, path: &Path, options: &OpenOptions) -> io::Result<File> {
-            match path.to_string_lossy().ends_with("index") {
-                true => Err(rustix::io::Errno::MFILE.into()),
-                false => options.open(path),
+            if path.to_string_lossy().ends_with("index") {
+                Err(rustix::io::Errno::MFILE.into())
+            } else {
+                options.open(path)
             }
         }
     }
@@ -124,9 +125,10 @@ fn busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback() {
             self.check_writeback(file)
         }
         fn check_writeback(&self, _: &File) -> io::Result<()> {
-            match self.fails.load(Ordering::Relaxed) {
-                true => Err(rustix::io::Errno::IO.into()),
-                false => Ok(()),
+            if self.fails.load(Ordering::Relaxed) {
+                Err(rustix::io::Errno::IO.into())
+            } else {
+                Ok(())
             }
         }
     }

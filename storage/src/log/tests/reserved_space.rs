@@ -12,9 +12,10 @@ use crate::log_manager::MoveStep;
 
 /// Of all files below `path`, also of those that wait to be unlinked.
 fn reserved(path: &Path) -> u64 {
-    match path.is_dir() {
-        true => files(path, "").iter().map(|path| reserved(path)).sum(),
-        false => fs::reserved_bytes(path).expect("a file"),
+    if path.is_dir() {
+        files(path, "").iter().map(|path| reserved(path)).sum()
+    } else {
+        fs::reserved_bytes(path).expect("a file")
     }
 }
 
@@ -99,9 +100,10 @@ fn a_disk_that_fills_up_gets_all_space_back() {
         let Some(node) = busy() else { return };
         assert!(node.logs.log_dirs()[0].usable_bytes > (1 << 30) + (100 << 10));
         let full = StorageError::io("write", "", std::io::ErrorKind::StorageFull);
-        match has_refused {
-            true => node.log.location().log_dir.note_error(&full),
-            false => machine.is_nearly_full.store(true, Relaxed),
+        if has_refused {
+            node.log.location().log_dir.note_error(&full)
+        } else {
+            machine.is_nearly_full.store(true, Relaxed)
         }
         node.produce(10);
         assert_eq!(reserved(node.root.path()), 0);

@@ -109,9 +109,10 @@ fn a_flush_that_fails_at_the_start_stays_owed() {
     struct OutOfDescriptors;
     impl highwater_host::Host for OutOfDescriptors {
         fn open(&self, path: &Path, options: &OpenOptions) -> io::Result<File> {
-            match path.is_dir() {
-                true => Err(rustix::io::Errno::MFILE.into()),
-                false => options.open(path),
+            if path.is_dir() {
+                Err(rustix::io::Errno::MFILE.into())
+            } else {
+                options.open(path)
             }
         }
     }

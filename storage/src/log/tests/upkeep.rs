@@ -55,9 +55,10 @@ impl Host for Machine {
 
     fn reserve_ahead(&self, file: &File, range: Range<u64>) -> io::Result<()> {
         self.reservations.fetch_add(1, Relaxed);
-        match self.cannot_reserve.load(Relaxed) {
-            true => Err(io::ErrorKind::Unsupported.into()),
-            false => fs::reserve(file, range.end),
+        if self.cannot_reserve.load(Relaxed) {
+            Err(io::ErrorKind::Unsupported.into())
+        } else {
+            fs::reserve(file, range.end)
         }
     }
 

@@ -196,11 +196,11 @@ fn cancellation_and_deletion_leave_no_copy() {
                 .to_string_lossy()
                 .ends_with("-future")
         );
-        match is_deleted {
-            true => logs.delete(&tp("t", 0), NOW_MS).expect("deleted"),
-            false => logs
-                .move_log(&tp("t", 0), disks.path(0))
-                .expect("cancelled"),
+        if is_deleted {
+            logs.delete(&tp("t", 0), NOW_MS).expect("deleted")
+        } else {
+            logs.move_log(&tp("t", 0), disks.path(0))
+                .expect("cancelled")
         }
         assert_eq!(logs.future_replicas(), []);
         assert_eq!(

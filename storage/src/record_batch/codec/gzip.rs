@@ -53,9 +53,10 @@ pub(super) fn size_bound(payload: &[u8]) -> usize {
     let may_have_more_members = starts.fold(false, |found, ((a, b), method)| {
         found | ((*a == MEMBER_MAGIC[0]) & (*b == MEMBER_MAGIC[1]) & (*method == 8))
     });
-    match may_have_more_members {
-        true => most,
-        false => most.min(UNDECLARED_BYTES.max(u32::from_le_bytes(*size) as usize)),
+    if may_have_more_members {
+        most
+    } else {
+        most.min(UNDECLARED_BYTES.max(u32::from_le_bytes(*size) as usize))
     }
 }
 

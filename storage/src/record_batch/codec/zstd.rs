@@ -176,9 +176,10 @@ impl Read for ZstdReader<'_> {
 }
 
 fn error_of(code: zstd_safe::ErrorCode) -> io::Error {
-    match code.wrapping_neg() == ZSTD_ErrorCode::ZSTD_error_memory_allocation as usize {
-        true => io::ErrorKind::OutOfMemory.into(),
-        false => io::Error::other(zstd_safe::get_error_name(code)),
+    if code.wrapping_neg() == ZSTD_ErrorCode::ZSTD_error_memory_allocation as usize {
+        io::ErrorKind::OutOfMemory.into()
+    } else {
+        io::Error::other(zstd_safe::get_error_name(code))
     }
 }
 

@@ -162,9 +162,10 @@ pub fn compact_batch(
     }
     if header.is_control() {
         let sets_horizon = is_spent_marker && header.delete_horizon_ms().is_none();
-        return match sets_horizon {
-            false => Ok(CompactedBatch::Kept),
-            true => rewrite(header, batch, rules, Some(rules.new_horizon()), &|_| true),
+        return if !sets_horizon {
+            Ok(CompactedBatch::Kept)
+        } else {
+            rewrite(header, batch, rules, Some(rules.new_horizon()), &|_| true)
         };
     }
 

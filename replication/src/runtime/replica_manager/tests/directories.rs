@@ -383,9 +383,10 @@ fn a_log_that_met_a_passing_error_at_its_opening_or_creation_is_tried_again() {
     struct Refusing(i32);
     impl highwater_host::Host for Refusing {
         fn open(&self, path: &Path, options: &OpenOptions) -> io::Result<File> {
-            match path.parent().is_some_and(|dir| dir.ends_with("t-0")) {
-                true => Err(io::Error::from_raw_os_error(self.0)),
-                false => options.open(path),
+            if path.parent().is_some_and(|dir| dir.ends_with("t-0")) {
+                Err(io::Error::from_raw_os_error(self.0))
+            } else {
+                options.open(path)
             }
         }
     }

@@ -36,9 +36,10 @@ fn throttled(rate: i64, as_leader: bool) -> ReplicaSettings {
         replica_lag_time_max_ms: 10_000,
         ..ReplicaSettings::default()
     };
-    match as_leader {
-        true => settings.leader_throttle = throttle,
-        false => settings.follower_throttle = throttle,
+    if as_leader {
+        settings.leader_throttle = throttle
+    } else {
+        settings.follower_throttle = throttle
     }
     settings
 }

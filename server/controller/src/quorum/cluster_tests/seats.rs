@@ -38,9 +38,10 @@ fn a_deposed_leader_decides_nothing_with_an_emptied_or_restored_voter() {
         });
         cluster.kill(complete);
         cluster.kill(lost);
-        match is_restored {
-            true => cluster.restore(lost, backup),
-            false => cluster.wipe(lost),
+        if is_restored {
+            cluster.restore(lost, backup)
+        } else {
+            cluster.wipe(lost)
         }
         cluster.restart(lost);
         cluster.heal();

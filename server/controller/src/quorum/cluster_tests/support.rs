@@ -163,10 +163,11 @@ fn copy(from: &Path, to: &Path) {
     for entry in std::fs::read_dir(from).expect("listed") {
         let path = entry.expect("an entry").path();
         let to = to.join(path.file_name().expect("a name"));
-        match path.is_dir() {
-            true => copy(&path, &to),
+        if path.is_dir() {
+            copy(&path, &to)
+        } else {
             // Files may go away meanwhile, as under a crash.
-            false => drop(std::fs::copy(&path, &to)),
+            drop(std::fs::copy(&path, &to))
         }
     }
 }
@@ -176,9 +177,12 @@ fn names(dir: &Path) -> BTreeSet<PathBuf> {
     let entries = std::fs::read_dir(dir).expect("listed");
     entries
         .map(|entry| entry.expect("an entry").path())
-        .flat_map(|path| match path.is_dir() {
-            true => names(&path),
-            false => BTreeSet::from([path]),
+        .flat_map(|path| {
+            if path.is_dir() {
+                names(&path)
+            } else {
+                BTreeSet::from([path])
+            }
         })
         .collect()
 }

@@ -57,9 +57,10 @@ impl Acknowledgement {
         let mut first_offset = self.first_offset;
         let alike = self.types.chunk_by(|one, next| one == next);
         alike.map(move |alike| {
-            let last_offset = match alike.len() == self.types.len() {
-                true => self.last_offset,
-                false => first_offset + (alike.len() as i64 - 1),
+            let last_offset = if alike.len() == self.types.len() {
+                self.last_offset
+            } else {
+                first_offset + (alike.len() as i64 - 1)
             };
             let stretch = (first_offset, last_offset, alike[0]);
             first_offset = last_offset.saturating_add(1);

@@ -69,9 +69,10 @@ impl SharePartition {
             if left <= 0 || first_offset > self.last_deliverable() {
                 break;
             }
-            let last_offset = match run.has_range {
-                true => run.range.1,
-                false => run.last_offset.min(first_offset.saturating_add(left - 1)),
+            let last_offset = if run.has_range {
+                run.range.1
+            } else {
+                run.last_offset.min(first_offset.saturating_add(left - 1))
             };
             add(first_offset, last_offset);
             left -= run.last_offset - first_offset + 1;
@@ -116,9 +117,10 @@ impl SharePartition {
                 break;
             };
             if batch.first_offset > first_offset || batch.is_aborted {
-                let last_offset = match batch.is_aborted {
-                    true => batch.last_offset.min(run.last_offset),
-                    false => (batch.first_offset - 1).min(run.last_offset),
+                let last_offset = if batch.is_aborted {
+                    batch.last_offset.min(run.last_offset)
+                } else {
+                    (batch.first_offset - 1).min(run.last_offset)
                 };
                 self.archive(first_offset, last_offset, Run::is_available);
                 // However long, a gap is one range of the state.
@@ -221,9 +223,10 @@ impl Taking {
             return None;
         }
         self.suspects = suspects;
-        let asked = match demand.is_record_limit || (left <= 0 && !is_same_range) {
-            true => left,
-            false => i64::MAX,
+        let asked = if demand.is_record_limit || (left <= 0 && !is_same_range) {
+            left
+        } else {
+            i64::MAX
         };
         let allowed = match suspects {
             None => i64::MAX,

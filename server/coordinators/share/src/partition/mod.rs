@@ -41,17 +41,19 @@ pub struct Limits {
 impl Limits {
     /// The state of a record that is rejected or has had all its deliveries.
     fn given_up(&self) -> DeliveryState {
-        match self.has_dead_letters {
-            true => DeliveryState::Archiving,
-            false => DeliveryState::Archived,
+        if self.has_dead_letters {
+            DeliveryState::Archiving
+        } else {
+            DeliveryState::Archived
         }
     }
 
     /// The state of a record that comes back from its member.
     fn released(&self, delivery_count: i16) -> DeliveryState {
-        match delivery_count < self.delivery_count_limit {
-            true => DeliveryState::Available,
-            false => self.given_up(),
+        if delivery_count < self.delivery_count_limit {
+            DeliveryState::Available
+        } else {
+            self.given_up()
         }
     }
 }

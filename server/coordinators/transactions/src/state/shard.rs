@@ -86,9 +86,12 @@ impl TransactionShard {
         if metadata.state.is_prepared() {
             return Err(ResponseError::ConcurrentTransactions);
         }
-        let verify = |partition| match metadata.partitions.contains(partition) {
-            true => Ok(()),
-            false => Err(ResponseError::TransactionAbortable),
+        let verify = |partition| {
+            if metadata.partitions.contains(partition) {
+                Ok(())
+            } else {
+                Err(ResponseError::TransactionAbortable)
+            }
         };
         Ok(partitions.iter().map(verify).collect())
     }

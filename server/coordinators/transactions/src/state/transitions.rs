@@ -195,9 +195,10 @@ fn end_txn(
         producer == current.producer
     };
     if is_retry && current.producer.epoch != i16::MAX && current.state.is_complete() {
-        return match is_commit == (current.state == CompleteCommit) {
-            true => Ok(Decision::Answer(Ok(current.producer))),
-            false => Err(ResponseError::InvalidTxnState),
+        return if is_commit == (current.state == CompleteCommit) {
+            Ok(Decision::Answer(Ok(current.producer)))
+        } else {
+            Err(ResponseError::InvalidTxnState)
         };
     }
     check_producer(current, producer)?;

@@ -144,9 +144,10 @@ fn quorum_message(broker: &Broker, ctx: &RequestContext, mut frame: Bytes) -> Di
     let is_admitted = broker.authorizer.admit(ctx).is_ok();
     let ctx = ctx.clone();
     Dispatched::Running(Box::pin(async move {
-        let answered = match is_admitted {
-            true => server.handle(ctx.api_version, &frame).await,
-            false => QuorumServer::unauthorized(ctx.session.principal()),
+        let answered = if is_admitted {
+            server.handle(ctx.api_version, &frame).await
+        } else {
+            QuorumServer::unauthorized(ctx.session.principal())
         };
         match answered {
             Ok(answer) => {
@@ -242,9 +243,10 @@ impl RequestHandler for Broker {
         }
         let weight = request_shape::weight(frame, limit);
         // Records weigh nothing, so a large Produce for a few partitions is no heavier than a small one.
-        match is_of(ApiKey::Produce) && weight <= MAX_LIGHT_WEIGHT.min(limit) {
-            true => 0,
-            false => weight,
+        if is_of(ApiKey::Produce) && weight <= MAX_LIGHT_WEIGHT.min(limit) {
+            0
+        } else {
+            weight
         }
     }
 

@@ -21,14 +21,15 @@ fn allowed(bytes: usize, image: &ClusterImage) -> usize {
         SHARE_GROUP_STATE_TOPIC,
     ];
     let mut topics = names.into_iter().filter_map(|name| image.topic(name));
-    match topics.any(|topic| {
+    if topics.any(|topic| {
         topic
             .partitions
             .iter()
             .any(|it| it.replicas.len() > 1 + it.adding_replicas.len())
     }) {
-        true => 0,
-        false => bytes,
+        0
+    } else {
+        bytes
     }
 }
 

@@ -215,11 +215,12 @@ async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
         // A controlled shutdown ends with being fenced.
         if is_expired != was_expired && *lifecycle.state().borrow() == BrokerState::Running {
             was_expired = is_expired;
-            match is_expired {
-                true => tracing::warn!(
+            if is_expired {
+                tracing::warn!(
                     "this broker is fenced, or no heartbeat was answered for a session: others may lead what this broker led, it stops serving it"
-                ),
-                false => tracing::info!("heartbeats are answered again"),
+                )
+            } else {
+                tracing::info!("heartbeats are answered again")
             }
         }
         tokio::select! {

@@ -101,9 +101,10 @@ impl RunningBroker {
             publisher.close();
             replicas.finish_deletions(clock::now_ms());
             let logs = replicas.logs();
-            match is_catching_up {
-                true => logs.close_unloaded(),
-                false => LogManager::close(logs, broker_epoch.0),
+            if is_catching_up {
+                logs.close_unloaded()
+            } else {
+                LogManager::close(logs, broker_epoch.0)
             }
         });
         match closed.await {

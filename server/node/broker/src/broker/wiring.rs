@@ -74,9 +74,10 @@ pub(super) fn recover_metadata(
         log_config,
         now_ms(),
     )?;
-    let opened = match config.quorum.is_quorum_of_one() {
-        true => MetadataReplica::open(log, cluster_id),
-        false => MetadataReplica::open_or_rewind(log, cluster_id),
+    let opened = if config.quorum.is_quorum_of_one() {
+        MetadataReplica::open(log, cluster_id)
+    } else {
+        MetadataReplica::open_or_rewind(log, cluster_id)
     };
     let opened = opened.and_then(|mut replica| {
         if config.quorum.roles.controller

@@ -197,9 +197,10 @@ pub fn open(
         if settings.is_metadata_dir(&path) {
             metadata_directory_id = properties.directory_id;
         }
-        match settings.log_dirs.contains(&path) {
-            true => directory_ids.push(properties.directory_id),
-            false => separate::write_log_directory_ids(&path, &directory_ids)?,
+        if settings.log_dirs.contains(&path) {
+            directory_ids.push(properties.directory_id)
+        } else {
+            separate::write_log_directory_ids(&path, &directory_ids)?
         }
     }
     Ok(LogDirs {

@@ -88,9 +88,10 @@ impl NodeSecurity {
         let (mut loaded, errors) = security.load(&current.security, |_| true);
         // No falling back to `configured`: its trust store may vouch for an authority that was removed since.
         first_of(errors).map_err(|error| {
-            match security.load(configured, |_| true).1.contains(&error) {
-                true => error,
-                false => format!("{error}; {SET_AT_RUN_TIME}"),
+            if security.load(configured, |_| true).1.contains(&error) {
+                error
+            } else {
+                format!("{error}; {SET_AT_RUN_TIME}")
             }
         })?;
         first_of(security.prepare(&mut loaded).await)?;

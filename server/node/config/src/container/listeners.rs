@@ -32,12 +32,10 @@ pub(super) fn replace_old_keys(given: &mut Entries) {
 pub(super) fn defaults(given: &Entries) -> Entries {
     let mut defaults = Entries::new();
     let mut add = |key: &str, value: &str| defaults.insert(key.to_owned(), value.to_owned());
-    let implies_controller = match given.contains_key(LISTENERS) {
-        true => {
-            has_listener(given, LISTENERS, CONTROLLER)
-                && !has_listener(given, ADVERTISED, CONTROLLER)
-        }
-        false => list(given, VOTERS).count() > 1,
+    let implies_controller = if given.contains_key(LISTENERS) {
+        has_listener(given, LISTENERS, CONTROLLER) && !has_listener(given, ADVERTISED, CONTROLLER)
+    } else {
+        list(given, VOTERS).count() > 1
     };
     let mut controller = list(given, CONTROLLER_NAMES).next();
     if implies_controller && !given.contains_key(CONTROLLER_NAMES) {

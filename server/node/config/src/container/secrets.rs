@@ -44,14 +44,15 @@ pub(super) fn resolve(
             continue;
         };
         let path = folder.join(file.trim());
-        let value = match key.ends_with("password") {
+        let value = if key.ends_with("password") {
             // People write the password itself there, so the error does not show the file's name.
-            true => read_text(&path).map(|text| text.trim().to_owned()).map_err(|_| {
+            read_text(&path).map(|text| text.trim().to_owned()).map_err(|_| {
                 let variable = name.replace('.', "_").to_ascii_uppercase();
                 let folder = folder.display();
                 ConfigError::Conflict(format!("KAFKA_{variable} must name a readable file in {folder} that holds the password"))
-            })?,
-            false => path.display().to_string(),
+            })?
+        } else {
+            path.display().to_string()
         };
         entries.insert(key.to_owned(), value);
     }

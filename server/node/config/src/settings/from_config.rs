@@ -75,9 +75,10 @@ impl BrokerConfig {
             self.replica_selector_class.as_deref() == Some(RACK_AWARE_REPLICA_SELECTOR);
         ReplicaSettings {
             replica_lag_time_max_ms: self.replica_lag_time_max_ms,
-            replica_selector: match is_rack_aware {
-                true => ReplicaSelector::RackAware,
-                false => ReplicaSelector::Leader,
+            replica_selector: if is_rack_aware {
+                ReplicaSelector::RackAware
+            } else {
+                ReplicaSelector::Leader
             },
             num_replica_fetchers: positive(self.num_replica_fetchers),
             replica_fetch_max_bytes: self.replica_fetch_max_bytes,
@@ -118,9 +119,10 @@ impl BrokerConfig {
 
     /// The settings of the quorum of controllers. `own` is this node as it listens.
     pub fn quorum_settings(&self, own: QuorumVoter) -> QuorumSettings {
-        let voters = match self.quorum.voters.len() == 1 {
-            true => vec![own.clone()],
-            false => self.quorum.voters.clone(),
+        let voters = if self.quorum.voters.len() == 1 {
+            vec![own.clone()]
+        } else {
+            self.quorum.voters.clone()
         };
         QuorumSettings {
             node_id: self.node_id,

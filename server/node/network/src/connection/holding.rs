@@ -131,10 +131,12 @@ impl Connection {
         if needs_room && self.holdings.frame.granted().is_none() {
             return Poll::Pending;
         }
-        Poll::Ready(match memory.received.is_above(7) {
-            true => missing + READ_AHEAD_BYTES.min(memory.unreported_bytes()),
-            false if is_large => usize::MAX,
-            false => MAX_BATCH_BYTES,
+        Poll::Ready(if memory.received.is_above(7) {
+            missing + READ_AHEAD_BYTES.min(memory.unreported_bytes())
+        } else if is_large {
+            usize::MAX
+        } else {
+            MAX_BATCH_BYTES
         })
     }
 

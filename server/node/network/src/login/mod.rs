@@ -273,9 +273,10 @@ impl Login {
                     now.instant
                         .checked_add(Duration::from_millis(ms.unsigned_abs()))
                 };
-                let proof = match by_token {
-                    true => Proof::DelegationToken,
-                    false => Proof::Sasl,
+                let proof = if by_token {
+                    Proof::DelegationToken
+                } else {
+                    Proof::Sasl
                 };
                 let session = Session::new(&principal, proof);
                 self.state = State::Done;

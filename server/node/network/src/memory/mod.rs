@@ -236,9 +236,10 @@ impl Memory {
 
     /// The most that a draft may take which cannot be divided. For a list, the state has left room.
     fn max_large_draft(&self, is_list: bool) -> usize {
-        let most = match is_list {
-            true => self.bytes / 2,
-            false => (self.bytes / 8 * 3).saturating_sub(self.lent() / 2),
+        let most = if is_list {
+            self.bytes / 2
+        } else {
+            (self.bytes / 8 * 3).saturating_sub(self.lent() / 2)
         };
         most.max(self.drafts.limit.load(Relaxed).saturating_mul(3))
     }
@@ -246,9 +247,10 @@ impl Memory {
     /// How much of each kind a connection may hold without reporting it.
     #[inline]
     pub(crate) fn unreported_bytes(&self) -> usize {
-        match self.is_crowded.load(Relaxed) {
-            true => CROWDED_UNREPORTED_BYTES,
-            false => UNREPORTED_BYTES,
+        if self.is_crowded.load(Relaxed) {
+            CROWDED_UNREPORTED_BYTES
+        } else {
+            UNREPORTED_BYTES
         }
     }
 }

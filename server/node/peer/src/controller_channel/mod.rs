@@ -213,9 +213,10 @@ impl ControllerChannel {
                     "asking the controller again"
                 );
             }
-            let retry_at = match active.borrow().is_some() {
-                true => deadline.min(clock::now() + RETRY_BACKOFF),
-                false => deadline,
+            let retry_at = if active.borrow().is_some() {
+                deadline.min(clock::now() + RETRY_BACKOFF)
+            } else {
+                deadline
             };
             match timeout_at(retry_at, active.changed()).await {
                 Ok(Ok(())) => {}

@@ -213,9 +213,10 @@ impl RequestHandler for OwnController {
         ctx.api_version = i16::from_be_bytes([frame[2], frame[3]]);
         let response = BrokerHeartbeatResponse::default().with_error_code(ctx.api_version);
         let body = ctx.encode(&response);
-        match self.parks {
-            true => Dispatched::Done(Reply::Parked(Box::pin(ready(body)))),
-            false => Dispatched::Running(Box::pin(ready(body.into()))),
+        if self.parks {
+            Dispatched::Done(Reply::Parked(Box::pin(ready(body))))
+        } else {
+            Dispatched::Running(Box::pin(ready(body.into())))
         }
     }
 }

@@ -186,14 +186,12 @@ impl Lifecycle {
     /// The controller registered this run.
     pub fn on_registered(&mut self, broker_epoch: i64, now_ms: i64) {
         self.broker_epoch = Some(broker_epoch);
-        self.last_success_ms = Some(match self.in_flight {
-            true => self.sent_ms,
-            false => now_ms,
-        });
+        self.last_success_ms = Some(if self.in_flight { self.sent_ms } else { now_ms });
         self.settle();
-        self.due_ms = match self.has_seen_registration() {
-            true => now_ms,
-            false => now_ms + self.settings.heartbeat_interval_ms,
+        self.due_ms = if self.has_seen_registration() {
+            now_ms
+        } else {
+            now_ms + self.settings.heartbeat_interval_ms
         };
     }
 
@@ -274,9 +272,10 @@ impl Lifecycle {
             BrokerState::PendingControlledShutdown => true,
             BrokerState::ShuttingDown => false,
         };
-        self.polls = match waits_for_more && self.state == before {
-            true => self.polls.saturating_add(1),
-            false => u32::from(waits_for_more),
+        self.polls = if waits_for_more && self.state == before {
+            self.polls.saturating_add(1)
+        } else {
+            u32::from(waits_for_more)
         };
         let first_rest = match self.state {
             BrokerState::PendingControlledShutdown => FIRST_SHUTDOWN_POLL_MS,
@@ -301,10 +300,7 @@ impl Lifecycle {
             self.failures,
             self.settings.heartbeat_interval_ms,
         );
-        self.due_ms = match is_news {
-            true => now_ms,
-            false => now_ms + backoff,
-        };
+        self.due_ms = if is_news { now_ms } else { now_ms + backoff };
     }
 
     /// The controller knows this run no more: another process has registered under this id, or the broker was taken out

@@ -60,9 +60,10 @@ impl Controller {
                 })
                 .is_ok();
             let response = BrokerRegistrationResponse::default();
-            return received.answer(&match is_refused {
-                true => response.with_error_code(DUPLICATE_BROKER_REGISTRATION),
-                false => response.with_broker_epoch(EPOCH),
+            return received.answer(&if is_refused {
+                response.with_error_code(DUPLICATE_BROKER_REGISTRATION)
+            } else {
+                response.with_broker_epoch(EPOCH)
             });
         }
         let request = received.body::<BrokerHeartbeatRequest>();

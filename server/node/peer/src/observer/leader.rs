@@ -47,9 +47,10 @@ impl Quorum {
     /// Nobody is known to lead; the newest epoch known is `epoch`.
     pub(super) fn new(voters: Vec<QuorumVoter>, servers: Vec<(String, u16)>, epoch: i32) -> Self {
         let address = |(host, port)| Address { host, port };
-        let bootstrap = match voters.is_empty() {
-            true => servers.into_iter().map(address).collect(),
-            false => voters.iter().map(Address::of).collect(),
+        let bootstrap = if voters.is_empty() {
+            servers.into_iter().map(address).collect()
+        } else {
+            voters.iter().map(Address::of).collect()
         };
         Quorum {
             voters,

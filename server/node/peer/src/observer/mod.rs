@@ -223,9 +223,10 @@ impl Observer {
             }
             Err(error) => {
                 tracing::debug!(%error, "no answer from a controller");
-                let backoff = match error.is_authentication() {
-                    true => FAILURE_BACKOFF,
-                    false => self.settings.retry_backoff,
+                let backoff = if error.is_authentication() {
+                    FAILURE_BACKOFF
+                } else {
+                    self.settings.retry_backoff
                 };
                 self.ask_another(backoff).await;
                 return Ok(());

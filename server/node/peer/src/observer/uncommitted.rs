@@ -180,9 +180,10 @@ impl Uncommitted {
             Some(batch) => (batch.epoch, batch.next_offset),
             None => (self.committed_epoch, self.committed_end),
         };
-        let offset = match own_epoch == epoch {
-            true => own_end.min(end_offset),
-            false => own_end,
+        let offset = if own_epoch == epoch {
+            own_end.min(end_offset)
+        } else {
+            own_end
         };
         if offset < self.committed_end || own_epoch > epoch {
             return Err(CommittedLost {

@@ -96,9 +96,10 @@ fn handle_later(
             // Topics that are still unknown get their error below.
             let _ = tokio::time::timeout(METADATA_LAG, known).await;
         }
-        let checks = match transactional::is_transactional(&request) {
-            true => transactional::verify(&part, &ctx, &request).await,
-            false => denials(&part, &ctx, &request),
+        let checks = if transactional::is_transactional(&request) {
+            transactional::verify(&part, &ctx, &request).await
+        } else {
+            denials(&part, &ctx, &request)
         };
         let mut appending = Appending::new(&request, checks);
         let expensive = appending.go_on(&part, &ctx, &request);
@@ -170,13 +171,13 @@ fn running_bytes(request: &ProduceRequest, record_errors: usize) -> usize {
 }
 
 fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
-    request
-        .topic_data
-        .iter()
-        .any(|topic| match topic.topic_id.is_nil() {
-            true => image.topic(&topic.name).is_some(),
-            false => image.topic_by_id(TopicId(topic.topic_id)).is_some(),
-        })
+    request.topic_data.iter().any(|topic| {
+        if topic.topic_id.is_nil() {
+            image.topic(&topic.name).is_some()
+        } else {
+            image.topic_by_id(TopicId(topic.topic_id)).is_some()
+        }
+    })
 }
 
 /// The reply when every entry is appended or refused.

@@ -86,12 +86,11 @@ pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
                 guarded.letters = Letters::LeftToSuccessor;
             });
         }
-        match error.is_transient {
-            true => tokio::time::sleep(PAUSE_AFTER_PASSING_FAILURE).await,
+        if error.is_transient {
+            tokio::time::sleep(PAUSE_AFTER_PASSING_FAILURE).await
+        } else {
             // Either end of the wait leads to the next attempt.
-            false => drop(
-                tokio::time::timeout(PAUSE_FOR_OPERATOR, led.letters_are_urgent.notified()).await,
-            ),
+            drop(tokio::time::timeout(PAUSE_FOR_OPERATOR, led.letters_are_urgent.notified()).await)
         }
     }
 }
@@ -102,9 +101,10 @@ fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
         (given_up.first_offset..=given_up.last_offset).map(move |offset| DeadLetter {
             offset,
             delivery_count: given_up.delivery_count,
-            cause: match given_up.is_rejected {
-                true => DeadLetterCause::Rejected,
-                false => DeadLetterCause::OverLimit,
+            cause: if given_up.is_rejected {
+                DeadLetterCause::Rejected
+            } else {
+                DeadLetterCause::OverLimit
             },
             key: None,
             value: None,
@@ -176,9 +176,10 @@ async fn attempt(
         topic: &topic_partition.topic,
         partition: led.key.partition,
     };
-    let failed = match letters.is_empty() {
-        true => None,
-        false => part.dead_letters.write(topic, source, &letters).await.err(),
+    let failed = if letters.is_empty() {
+        None
+    } else {
+        part.dead_letters.write(topic, source, &letters).await.err()
     };
     let written = failed.as_ref().map_or(letters.len(), |error| error.written);
     part.counts.lock().dead_letters_written += written as u64;

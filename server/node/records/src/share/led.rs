@@ -405,9 +405,10 @@ impl Led {
     fn on_write_failed(&self, part: &SharePart, failure: Failure) -> Failure {
         let is_passing = failure.error == ResponseError::CoordinatorNotAvailable;
         self.log_failure(part, "stored", &failure);
-        let failure = match is_passing {
-            true => failure,
-            false => for_members(failure),
+        let failure = if is_passing {
+            failure
+        } else {
+            for_members(failure)
         };
         if !is_passing || self.is_retired() {
             self.close(part, &for_members(failure.clone()));
@@ -420,13 +421,10 @@ impl Led {
         let (group_id, topic_partition) = (&*self.key.group_id, self.partition.topic_partition());
         let is_expected = for_members(failure.clone()).error != ResponseError::UnknownServerError
             || failure.error == ResponseError::InvalidRequest;
-        match is_expected || part.records.stop.is_set() {
-            true => {
-                tracing::debug!(group_id, %topic_partition, failure.message, "share state is not {done}")
-            }
-            false => {
-                tracing::warn!(group_id, %topic_partition, failure.message, "share state cannot be {done}")
-            }
+        if is_expected || part.records.stop.is_set() {
+            tracing::debug!(group_id, %topic_partition, failure.message, "share state is not {done}")
+        } else {
+            tracing::warn!(group_id, %topic_partition, failure.message, "share state cannot be {done}")
         }
     }
 }

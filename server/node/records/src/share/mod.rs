@@ -200,9 +200,10 @@ impl SharePart {
                 is_renew_enabled: group.is_renew_enabled,
                 has_dead_letters: dead_letter_topic.is_some(),
             },
-            isolation: match group.is_read_committed {
-                true => ReadIsolation::LastStable,
-                false => ReadIsolation::HighWatermark,
+            isolation: if group.is_read_committed {
+                ReadIsolation::LastStable
+            } else {
+                ReadIsolation::HighWatermark
             },
             offset_reset: group.offset_reset,
             dead_letter_topic,

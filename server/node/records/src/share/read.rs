@@ -202,9 +202,10 @@ impl Led {
                     let cause = "The records cannot be read from the disk.";
                     return Err(Failure::new(ResponseError::KafkaStorageError, cause));
                 }
-                return Ok(match read.batches.is_empty() {
-                    true => Found::Nothing,
-                    false => Found::Batches(read),
+                return Ok(if read.batches.is_empty() {
+                    Found::Nothing
+                } else {
+                    Found::Batches(read)
                 });
             }
             bytes = bytes.saturating_mul(4);

@@ -337,12 +337,11 @@ impl<'a> Reader<'a> {
         let stable = self
             .fetch_at(READ_COMMITTED, partition, offset, max_bytes)
             .await?;
-        match offset < stable.end {
-            true => Ok(stable),
-            false => {
-                self.fetch_at(READ_UNCOMMITTED, partition, offset, max_bytes)
-                    .await
-            }
+        if offset < stable.end {
+            Ok(stable)
+        } else {
+            self.fetch_at(READ_UNCOMMITTED, partition, offset, max_bytes)
+                .await
         }
     }
 

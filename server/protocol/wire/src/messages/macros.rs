@@ -40,9 +40,10 @@ macro_rules! structs {
             #[allow(unused_mut, unused_variables, reason = "few structs have tagged fields")]
             fn read(input: &mut Input<'_>) -> anyhow::Result<Self> {
                 let mut value = Self {
-                    $($field: match structs!(@has input $($versions)?) {
-                        true => Field::read(input)?,
-                        false => structs!(@default $($default)?),
+                    $($field: if structs!(@has input $($versions)?) {
+                        Field::read(input)?
+                    } else {
+                        structs!(@default $($default)?)
                     },)*
                     $($($tagged: structs!(@default $($tagged_default)?),)*)?
                 };

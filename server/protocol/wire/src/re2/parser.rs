@@ -78,9 +78,10 @@ pub(super) fn parse(regex: &str) -> Result<Hir, Re2Error> {
         // For RE2/J also after a brace that stands for itself.
         follows_repetition = counts.is_some() || is_brace;
     }
-    match parser.outer.is_empty() {
-        true => Ok(parser.group.close().hir),
-        false => Err(Re2Error::UnclosedGroup),
+    if parser.outer.is_empty() {
+        Ok(parser.group.close().hir)
+    } else {
+        Err(Re2Error::UnclosedGroup)
     }
 }
 
@@ -107,9 +108,10 @@ impl<'a> Parser<'a> {
 
     fn grow(&mut self, size: usize) -> Result<(), Re2Error> {
         self.group.size += size;
-        match self.outer_size + self.group.size > MAX_SIZE {
-            true => Err(Re2Error::TooLarge),
-            false => Ok(()),
+        if self.outer_size + self.group.size > MAX_SIZE {
+            Err(Re2Error::TooLarge)
+        } else {
+            Ok(())
         }
     }
 
@@ -349,12 +351,13 @@ impl<'a> Parser<'a> {
         let ignores_case = self.group.ignores_case;
         let (class, is_negated) = match (self.next(), self.next()) {
             (Some('\\'), Some(letter @ ('p' | 'P'))) => {
-                let name = match self.eat("{") {
-                    true => self.until("}"),
-                    false => self.rest.split_at_checked(1).map(|(name, rest)| {
+                let name = if self.eat("{") {
+                    self.until("}")
+                } else {
+                    self.rest.split_at_checked(1).map(|(name, rest)| {
                         self.rest = rest;
                         name
-                    }),
+                    })
                 };
                 let (name, has_caret) = without_caret(name.ok_or(Re2Error::InvalidRange)?);
                 let class = classes::unicode(name).ok_or(Re2Error::InvalidRange)?;

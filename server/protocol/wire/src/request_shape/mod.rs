@@ -196,9 +196,10 @@ impl<'a> Walk<'a> {
             return Ok(());
         }
         let text = decode_lossy(bytes)?;
-        let length = match self.is_flexible {
-            true => encode_varint(text.len() + 1),
-            false => (text.len() as u16).to_be_bytes().to_vec(),
+        let length = if self.is_flexible {
+            encode_varint(text.len() + 1)
+        } else {
+            (text.len() as u16).to_be_bytes().to_vec()
         };
         self.replace(position, [&length, text.as_bytes()].concat());
         Ok(())

@@ -31,9 +31,12 @@ pub fn refusal(mut frame: &[u8], error: ResponseError, message: &str) -> Option<
         return None;
     }
     let is_flexible = api.is_flexible(version);
-    let put_length = |out: &mut Vec<u8>, length: usize, width: usize| match is_flexible {
-        true => out.extend(encode_varint(length + 1)),
-        false => out.put_uint(length as u64, width),
+    let put_length = |out: &mut Vec<u8>, length: usize, width: usize| {
+        if is_flexible {
+            out.extend(encode_varint(length + 1))
+        } else {
+            out.put_uint(length as u64, width)
+        }
     };
     let mut writer = ResponseWriter::new(correlation_id, api.response_header_version(version), 0);
     let out = writer.buffer();

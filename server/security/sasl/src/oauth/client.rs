@@ -61,14 +61,17 @@ impl OAuthClient {
                 return Err(jaas::missing(Mechanism::OAuthBearer, options));
             }
         };
-        let extension = |(key, value): (&str, &str)| match message::is_extension(key, value) {
-            true => Ok((key.to_owned(), value.to_owned())),
-            false => Err(SaslError::new(
-                JAAS_CONFIG,
-                format!(
-                    "{prefix}{key} needs a name of letters other than auth, and a value in ASCII"
-                ),
-            )),
+        let extension = |(key, value): (&str, &str)| {
+            if message::is_extension(key, value) {
+                Ok((key.to_owned(), value.to_owned()))
+            } else {
+                Err(SaslError::new(
+                    JAAS_CONFIG,
+                    format!(
+                        "{prefix}{key} needs a name of letters other than auth, and a value in ASCII"
+                    ),
+                ))
+            }
         };
         let extensions = options(prefix).map(extension).collect::<Result<_, _>>()?;
         Ok(Self { source, extensions })

@@ -157,9 +157,10 @@ impl Renewal {
     fn after_ms(&self, life_ms: i64, chance: f64) -> i64 {
         let life_ms = life_ms as f64;
         let share = life_ms * (self.factor + self.jitter * chance).min(1.0);
-        let after_ms = match self.min_period_ms + self.buffer_ms <= life_ms {
-            true => share.min(life_ms - self.buffer_ms).max(self.min_period_ms),
-            false => share,
+        let after_ms = if self.min_period_ms + self.buffer_ms <= life_ms {
+            share.min(life_ms - self.buffer_ms).max(self.min_period_ms)
+        } else {
+            share
         };
         after_ms.round() as i64
     }

@@ -36,9 +36,10 @@ impl UnsecuredValidator {
         }
         jwt.check_past("iat", now_ms, self.skew_ms)?;
         let bearer = jwt.bearer(&self.principal_claim, now_ms, self.skew_ms)?;
-        match jwt.time_ms("iat")? >= jwt.time_ms("exp")? {
-            true => Err("the token expires before it is issued".to_owned()),
-            false => Ok(bearer),
+        if jwt.time_ms("iat")? >= jwt.time_ms("exp")? {
+            Err("the token expires before it is issued".to_owned())
+        } else {
+            Ok(bearer)
         }
     }
 

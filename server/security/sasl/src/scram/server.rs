@@ -123,14 +123,13 @@ impl ScramServer {
             return (Step::other_identity(&first.user), None);
         }
         let made_up = MadeUp::current(&mut self.made_up.lock(), self.algorithm, credentials);
-        let claim = match first.by_token {
-            true => (credentials.token(&first.user)).map_or(Claim::UnknownToken, |token| {
+        let claim = if first.by_token {
+            (credentials.token(&first.user)).map_or(Claim::UnknownToken, |token| {
                 let keys = made_up.place_for(&token);
                 Claim::Token(token, keys)
-            }),
-            false => {
-                (credentials.scram(&first.user, mechanism)).map_or(Claim::Other, Claim::Stored)
-            }
+            })
+        } else {
+            (credentials.scram(&first.user, mechanism)).map_or(Claim::Other, Claim::Stored)
         };
         let made_up_salt = made_up.salt(&first.user, first.by_token);
         let (salt, iterations) = match &claim {

@@ -127,9 +127,10 @@ impl TlsStream {
 
     /// Pending while a read is known to find nothing. A read after `Ready` may still be pending.
     pub fn poll_read_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.session.is_readable() {
-            true => Poll::Ready(Ok(())),
-            false => self.socket.poll_read_ready(cx),
+        if self.session.is_readable() {
+            Poll::Ready(Ok(()))
+        } else {
+            self.socket.poll_read_ready(cx)
         }
     }
 

@@ -234,9 +234,10 @@ impl Fabric {
     fn spring_trap(&mut self, id: EndId, bytes: &[u8]) {
         let is_answer = id & 1 == 1;
         let requests = &mut self.end(id & !1).requests;
-        let api_key = match is_answer {
-            true => requests.last_api_key(),
-            false => requests.on_written(bytes),
+        let api_key = if is_answer {
+            requests.last_api_key()
+        } else {
+            requests.on_written(bytes)
         };
         let to = self.ends.get_mut(&(id ^ 1)).expect("one end is open");
         let Some(api_key) = api_key.filter(|_| to.held_after.is_none()) else {
@@ -365,9 +366,10 @@ impl Fabric {
     }
 
     pub(super) fn close(&mut self, id: EndId) {
-        let last = match self.end(id).received.is_empty() {
-            true => Segment::Fin,
-            false => Segment::Reset,
+        let last = if self.end(id).received.is_empty() {
+            Segment::Fin
+        } else {
+            Segment::Reset
         };
         self.close_with(id, Some(last));
     }

@@ -67,9 +67,10 @@ pub(crate) fn wait(event: Event, deadline_ms: Option<u64>) -> bool {
 
 /// Milliseconds since the simulation began; 0 outside of one.
 pub fn now_ms() -> u64 {
-    match is_simulated() {
-        true => with_world(|world| world.queue.now_ms()),
-        false => 0,
+    if is_simulated() {
+        with_world(|world| world.queue.now_ms())
+    } else {
+        0
     }
 }
 

@@ -120,9 +120,10 @@ impl<'a> Bystander<'a> {
     /// Retries until the records are acknowledged, and returns how long that has taken.
     async fn write(&self, index: usize, bytes: usize, connection: &mut Connection) -> u64 {
         let is_touched = (self.struck).is_some_and(|id| self.partitions[index].contains(&id));
-        let (invariant, limit_ms) = match is_touched {
-            true => ("a fail-over ends", MAX_FAIL_OVER_MS),
-            false => ("a bystander does not pause", MAX_PAUSE_MS),
+        let (invariant, limit_ms) = if is_touched {
+            ("a fail-over ends", MAX_FAIL_OVER_MS)
+        } else {
+            ("a bystander does not pause", MAX_PAUSE_MS)
         };
         let began_ms = now_ms();
         let retries = async {

@@ -100,9 +100,10 @@ fn distance(cluster: &Cluster, rng: &mut Rng) {
     let links = cluster.plan.links();
     cluster.network.with_link_fault(&links, fault, || {
         bystander.writes_during(|| {
-            match rng.bool() {
-                true => node.stop(),
-                false => node.kill(),
+            if rng.bool() {
+                node.stop()
+            } else {
+                node.kill()
             }
             sleep(Duration::from_millis(rng.u64(..3000)));
             node.start();

@@ -117,9 +117,10 @@ impl Election {
                 || (is_destroyed && self.is_outranked(holder))
                 || self.is_lesser_evil(missing, holder)
         };
-        let excuse = match holders.iter().copied().any(is_waited_for) {
-            true => Excuse::WaitEnded,
-            false => Excuse::Destroyed,
+        let excuse = if holders.iter().copied().any(is_waited_for) {
+            Excuse::WaitEnded
+        } else {
+            Excuse::Destroyed
         };
         holders.iter().all(is_passed_over).then_some(excuse)
     }

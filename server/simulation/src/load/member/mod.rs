@@ -183,9 +183,10 @@ impl Member {
             self.ensure_active().await?;
             self.leave().await.map(|()| true)
         };
-        match attempt.await.inspect_err(|failure| self.recover(failure))? {
-            true => Ok(()),
-            false => Err(Failure::Error(ResponseError::RebalanceInProgress)),
+        if attempt.await.inspect_err(|failure| self.recover(failure))? {
+            Ok(())
+        } else {
+            Err(Failure::Error(ResponseError::RebalanceInProgress))
         }
     }
 

@@ -112,9 +112,10 @@ impl Identity {
             .with_index(partition.index)
             .with_records(Some(batch));
         let topic = TopicProduceData::default().with_partition_data(vec![data]);
-        let (version, topic) = match self.is_version_2 {
-            true => (13, topic.with_topic_id(partition.topic_id)),
-            false => (11, topic.with_name(partition.topic.wire_name())),
+        let (version, topic) = if self.is_version_2 {
+            (13, topic.with_topic_id(partition.topic_id))
+        } else {
+            (11, topic.with_name(partition.topic.wire_name()))
         };
         Call {
             operation: "produce in transaction",

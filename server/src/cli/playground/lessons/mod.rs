@@ -82,9 +82,10 @@ pub(super) enum Check {
 
 /// Done with `seen` when it is so, else waiting for `wanted`.
 fn when(is_so: bool, seen: impl FnOnce() -> String, wanted: &str) -> Check {
-    match is_so {
-        true => Check::Done(seen()),
-        false => Check::Wait(wanted.to_owned()),
+    if is_so {
+        Check::Done(seen())
+    } else {
+        Check::Wait(wanted.to_owned())
     }
 }
 

@@ -123,10 +123,12 @@ pub(super) fn format(
         levels::bootstrap_metadata(&features)
     )?;
     for dir in &dirs.formatted {
-        let kind = match settings.is_metadata_dir(dir) {
-            true if arguments.standalone || is_listed => "dynamic metadata voter",
-            true => "metadata",
-            false => "data",
+        let kind = if !settings.is_metadata_dir(dir) {
+            "data"
+        } else if arguments.standalone || is_listed {
+            "dynamic metadata voter"
+        } else {
+            "metadata"
         };
         let dir = dir.display();
         writeln!(

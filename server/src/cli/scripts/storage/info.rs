@@ -13,9 +13,10 @@ pub(super) fn info(mut dirs: Vec<PathBuf>, out: &mut dyn Write) -> io::Result<Ex
     for dir in &dirs {
         let name = dir.display();
         if !dir.is_dir() {
-            problems.push(match dir.exists() {
-                true => format!("{name} is not a directory"),
-                false => format!("{name} does not exist"),
+            problems.push(if dir.exists() {
+                format!("{name} is not a directory")
+            } else {
+                format!("{name} does not exist")
             });
             continue;
         }
@@ -42,9 +43,10 @@ pub(super) fn info(mut dirs: Vec<PathBuf>, out: &mut dyn Write) -> io::Result<Ex
         )?;
     }
     list("problem", "problems", &problems, out)?;
-    Ok(match problems.is_empty() {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    Ok(if problems.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     })
 }
 

@@ -46,12 +46,11 @@ pub(super) fn resolvable(nodes: Vec<(String, u16)>) -> Result<Vec<(String, u16)>
         has_address
     };
     let nodes: Vec<_> = nodes.into_iter().filter(has_address).collect();
-    match nodes.is_empty() {
-        false => Ok(nodes),
-        true => {
-            let text = "No resolvable bootstrap urls given in bootstrap.servers";
-            Err(KafkaError::config(text))
-        }
+    if !nodes.is_empty() {
+        Ok(nodes)
+    } else {
+        let text = "No resolvable bootstrap urls given in bootstrap.servers";
+        Err(KafkaError::config(text))
     }
 }
 

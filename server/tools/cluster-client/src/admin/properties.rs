@@ -191,9 +191,12 @@ impl ClientProperties {
     ) -> Result<(), KafkaError> {
         let (known, refused) = ([known, KNOWN].concat(), [refused, REFUSED].concat());
         let is_refused = |key: &str| {
-            refused.iter().any(|name| match name.ends_with('.') {
-                true => key.starts_with(name),
-                false => key == *name,
+            refused.iter().any(|name| {
+                if name.ends_with('.') {
+                    key.starts_with(name)
+                } else {
+                    key == *name
+                }
             })
         };
         let mut unknown: Vec<&str> = self
@@ -239,9 +242,10 @@ impl ClientProperties {
             return Ok(default);
         };
         let wrong = |reason: String| self.invalid(key, &reason);
-        let (of_type, most) = match LONGS.contains(&key) {
-            true => ("LONG", i64::MAX),
-            false => ("INT", i64::from(i32::MAX)),
+        let (of_type, most) = if LONGS.contains(&key) {
+            ("LONG", i64::MAX)
+        } else {
+            ("INT", i64::from(i32::MAX))
         };
         let no_number = || wrong(format!("Not a number of type {of_type}"));
         let number: i64 = value.parse().map_err(|_| no_number())?;

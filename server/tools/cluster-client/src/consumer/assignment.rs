@@ -18,9 +18,10 @@ impl Consumer {
             None => self.assign_alone().await,
             Some(Protocol::Consumer(_)) => self.reconcile().await,
             Some(Protocol::Classic(membership)) => {
-                let outcome = match self.has_joined {
-                    true => membership.beat().await?,
-                    false => HeartbeatOutcome::Evicted,
+                let outcome = if self.has_joined {
+                    membership.beat().await?
+                } else {
+                    HeartbeatOutcome::Evicted
                 };
                 match outcome {
                     HeartbeatOutcome::Fine => return Ok(()),

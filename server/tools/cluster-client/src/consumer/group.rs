@@ -133,9 +133,10 @@ impl Membership {
         KafkaError::check(joined.error_code, None)?;
         self.member_id = joined.member_id.clone();
         self.generation = joined.generation_id;
-        let assignments = match joined.leader == joined.member_id {
-            true => self.assign(&joined).await?,
-            false => Vec::new(),
+        let assignments = if joined.leader == joined.member_id {
+            self.assign(&joined).await?
+        } else {
+            Vec::new()
         };
         let request = SyncGroupRequest::default()
             .with_group_id(self.group_id())

@@ -90,10 +90,11 @@ async fn nodes() -> (FakeNode, FakeNode) {
     let ports = Arc::new(Mutex::new(vec![(2, silent.port)]));
     let known = Arc::clone(&ports);
     let quick = FakeNode::serving(&VERSIONS, move |request| {
-        let answer = match request.is(ApiKey::FindCoordinator) {
+        let answer = if request.is(ApiKey::FindCoordinator) {
             // As if there was no coordinator: an answer that says so would be asked for again.
-            true => None,
-            false => answer(&request, &metadata(&known.lock())),
+            None
+        } else {
+            answer(&request, &metadata(&known.lock()))
         };
         async move { answer }
     })

@@ -99,9 +99,10 @@ impl Producer {
             }));
             return Ok(());
         }
-        let most = match self.answered.contains(&leader) {
-            true => self.config.max_in_flight,
-            false => 1,
+        let most = if self.answered.contains(&leader) {
+            self.config.max_in_flight
+        } else {
+            1
         };
         for _ in in_flight..most {
             let batches = self

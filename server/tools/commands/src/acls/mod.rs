@@ -74,9 +74,10 @@ async fn add(arguments: &AclsArguments, cluster: &Cluster, out: &mut dyn Write) 
 
 async fn remove(arguments: &AclsArguments, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     for (filter, entries) in &plan::bindings(arguments)? {
-        let what = match entries.is_empty() {
-            true => "delete all ACLs for".to_owned(),
-            false => format!("remove ACLs: \n {} from", lines(entries)),
+        let what = if entries.is_empty() {
+            "delete all ACLs for".to_owned()
+        } else {
+            format!("remove ACLs: \n {} from", lines(entries))
         };
         if arguments.force || confirm(&format!("{what} resource filter `{filter}`"), out)? {
             requests::delete(cluster, filter, entries).await?;

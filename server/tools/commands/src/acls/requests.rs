@@ -87,9 +87,10 @@ pub(super) async fn delete(
                     .code(),
             )
     };
-    let filters = match entries.is_empty() {
-        true => vec![selecting(None)],
-        false => entries.iter().map(Some).map(selecting).collect(),
+    let filters = if entries.is_empty() {
+        vec![selecting(None)]
+    } else {
+        entries.iter().map(Some).map(selecting).collect()
     };
     let request = DeleteAclsRequest::default().with_filters(filters);
     let response = cluster.call_controller("deleteAcls", &request).await?;

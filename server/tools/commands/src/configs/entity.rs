@@ -232,9 +232,10 @@ fn chosen(options: &EntityOptions) -> Result<(Vec<String>, Vec<String>)> {
             "--entity-{{type,name,default}} should not be used in conjunction with specific entity flags"
         );
     }
-    Ok(match is_general {
-        true => (options.entity_type.clone(), options.names.0.clone()),
-        false => special.into_iter().unzip(),
+    Ok(if is_general {
+        (options.entity_type.clone(), options.names.0.clone())
+    } else {
+        special.into_iter().unzip()
     })
 }
 

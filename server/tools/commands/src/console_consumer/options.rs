@@ -98,9 +98,10 @@ impl ConsoleOptions {
 
     /// How many records are wanted after so many. Any negative number but -1 asks for none, as in Kafka.
     pub(super) fn still_wanted(&self, count: u64) -> u64 {
-        match self.has_limit() {
-            true => u64::try_from(self.max_messages).map_or(0, |most| most.saturating_sub(count)),
-            false => u64::MAX,
+        if self.has_limit() {
+            u64::try_from(self.max_messages).map_or(0, |most| most.saturating_sub(count))
+        } else {
+            u64::MAX
         }
     }
 

@@ -58,10 +58,13 @@ impl Operation {
     fn upgrade_type(self) -> i8 {
         match self {
             Self::Upgrade => UPGRADE,
-            Self::Downgrade { is_unsafe } | Self::Disable { is_unsafe } => match is_unsafe {
-                true => UNSAFE_DOWNGRADE,
-                false => SAFE_DOWNGRADE,
-            },
+            Self::Downgrade { is_unsafe } | Self::Disable { is_unsafe } => {
+                if is_unsafe {
+                    UNSAFE_DOWNGRADE
+                } else {
+                    SAFE_DOWNGRADE
+                }
+            }
         }
     }
 }
@@ -144,17 +147,19 @@ pub(super) async fn update(
         .with_validate_only(options.dry_run);
     let attempt = async || {
         let response = cluster.call_controller("updateFeatures", &request).await?;
-        match response.error_code == ResponseError::NotController.code() {
-            true => Err(KafkaError::new(response.error_code, None)),
-            false => Ok(response),
+        if response.error_code == ResponseError::NotController.code() {
+            Err(KafkaError::new(response.error_code, None))
+        } else {
+            Ok(response)
         }
     };
     let response = cluster.retry("updateFeatures", attempt).await?;
 
     let verb = operation.verb();
-    let (was, could) = match options.dry_run {
-        true => ("can be", "Can"),
-        false => ("was", "Could"),
+    let (was, could) = if options.dry_run {
+        ("can be", "Can")
+    } else {
+        ("was", "Could")
     };
     let mut failures = 0;
     for (name, level) in &levels {

@@ -65,9 +65,10 @@ impl<'a> Reset<'a> {
         cluster: &Cluster,
         current: impl AsyncFn() -> Result<Offsets>,
     ) -> Result<BTreeSet<TopicPartition>> {
-        let partitions = match self.options.all_topics {
-            true => current().await?.into_keys().collect(),
-            false => named_partitions(self.options, cluster).await?,
+        let partitions = if self.options.all_topics {
+            current().await?.into_keys().collect()
+        } else {
+            named_partitions(self.options, cluster).await?
         };
         check_leaders(cluster, &partitions).await?;
         Ok(partitions)
@@ -133,13 +134,14 @@ impl<'a> Reset<'a> {
         plans: &BTreeMap<String, Offsets>,
         out: &mut dyn Write,
     ) -> Result<()> {
-        match self.options.export {
-            true => writeln!(out, "{}", csv::write(plans, self.options.group.len() == 1))?,
-            false => write!(
+        if self.options.export {
+            writeln!(out, "{}", csv::write(plans, self.options.group.len() == 1))?
+        } else {
+            write!(
                 out,
                 "{}",
                 tables::new_offsets(plans, tables::Padding::Fitted)
-            )?,
+            )?
         }
         Ok(())
     }

@@ -95,9 +95,12 @@ pub(super) async fn remove(
         let is_no_voter = |error: &KafkaError| {
             error.is_unsupported() || error.code == ResponseError::VoterNotFound.code()
         };
-        removed.map_err(|error| match unregister && is_no_voter(&error) {
-            true => still_registered("remove KRaft voter", id, &error),
-            false => error.into(),
+        removed.map_err(|error| {
+            if unregister && is_no_voter(&error) {
+                still_registered("remove KRaft voter", id, &error)
+            } else {
+                error.into()
+            }
         })?;
     }
     writeln!(
@@ -142,11 +145,12 @@ fn controller_id(properties: &ClientProperties) -> Result<i32> {
         return Err(invalid("node.id was negative in configuration file"));
     }
     let roles = properties.get("process.roles").unwrap_or_default();
-    match roles.split(',').any(|role| role.trim() == "controller") {
-        true => Ok(id),
-        false => Err(invalid(
+    if roles.split(',').any(|role| role.trim() == "controller") {
+        Ok(id)
+    } else {
+        Err(invalid(
             "process.roles did not contain 'controller' in configuration file",
-        )),
+        ))
     }
 }
 

@@ -77,9 +77,10 @@ impl Quorum {
 
 /// An IPv6 address in brackets, any other host as it is.
 pub(super) fn bracketed(host: &str) -> String {
-    match host.contains(':') {
-        true => format!("[{host}]"),
-        false => host.to_owned(),
+    if host.contains(':') {
+        format!("[{host}]")
+    } else {
+        host.to_owned()
     }
 }
 

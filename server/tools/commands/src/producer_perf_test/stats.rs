@@ -99,10 +99,7 @@ impl Stats {
         let is_first = self.all.count == self.window.count;
         let line = (!self.is_silent).then(|| {
             let (records, mib, mean) = self.window.rates(now);
-            let start = match self.is_steady_state && is_first {
-                true => "In steady state.\n",
-                false => "",
-            };
+            let start = if self.is_steady_state && is_first { "In steady state.\n" } else { "" };
             format!(
                 "{start}{} records sent, {} records/sec ({} MB/sec), {} ms avg latency, {} ms max latency.",
                 self.window.count,

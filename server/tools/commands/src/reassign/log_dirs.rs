@@ -60,9 +60,10 @@ pub(super) async fn replica_dirs(
                 }
                 let place = replica_dirs.entry(replica).or_default();
                 let directory = Some(directory.log_dir.to_string());
-                match found.is_future_key {
-                    true => place.future = directory,
-                    false => place.current = directory,
+                if found.is_future_key {
+                    place.future = directory
+                } else {
+                    place.current = directory
                 }
             }
         }

@@ -62,10 +62,12 @@ impl<'a> Progress<'a> {
         }
         let is_due =
             |(at, moved): (Instant, u64)| moved < done.partitions || at.elapsed() >= LINE_INTERVAL;
-        let written = match self.is_terminal {
-            true => write!(self.out, "\r{} {text}\x1b[K", bar(done, self.all)),
-            false if self.shown.is_none_or(is_due) => writeln!(self.out, "{text}"),
-            false => return Ok(()),
+        let written = if self.is_terminal {
+            write!(self.out, "\r{} {text}\x1b[K", bar(done, self.all))
+        } else if self.shown.is_none_or(is_due) {
+            writeln!(self.out, "{text}")
+        } else {
+            return Ok(());
         };
         self.shown = Some((Instant::now(), done.partitions));
         written.and_then(|()| self.out.flush()).map_err(unwritable)

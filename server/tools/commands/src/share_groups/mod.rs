@@ -63,9 +63,10 @@ async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) ->
 }
 
 async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
-    let wanted = match options.all_groups {
-        true => states(cluster).await?.into_keys().collect(),
-        false => options.named_groups(),
+    let wanted = if options.all_groups {
+        states(cluster).await?.into_keys().collect()
+    } else {
+        options.named_groups()
     };
     let mut described = Vec::new();
     for id in &wanted {
@@ -75,9 +76,10 @@ async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write
         let shown = cell(id);
         if !options.members && options.state.is_none() {
             let progress = requests::progress(cluster, id).await.map_err(bare)?;
-            match progress.is_empty() {
-                true => writeln!(out, "\nShare group '{shown}' has no offset information.")?,
-                false => write!(out, "{}", tables::offsets(id, &progress, options.verbose))?,
+            if progress.is_empty() {
+                writeln!(out, "\nShare group '{shown}' has no offset information.")?
+            } else {
+                write!(out, "{}", tables::offsets(id, &progress, options.verbose))?
             }
             continue;
         }
@@ -105,9 +107,10 @@ async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write
 async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     // The request would delete a group of another type as well.
     let states = states(cluster).await?;
-    let mut wanted = match options.all_groups {
-        true => states.keys().cloned().collect(),
-        false => options.named_groups(),
+    let mut wanted = if options.all_groups {
+        states.keys().cloned().collect()
+    } else {
+        options.named_groups()
     };
     hash_map_order(&mut wanted, DEFAULT_CAPACITY, |id| id);
     let mut results = Vec::new();

@@ -26,9 +26,10 @@ pub(super) async fn run(
     let listed = group_admin::list(cluster, KIND, &[])
         .await
         .map_err(wrapped)?;
-    let mut wanted = match options.all_groups {
-        true => listed.iter().map(|it| it.group_id.to_string()).collect(),
-        false => options.named_groups(),
+    let mut wanted = if options.all_groups {
+        listed.iter().map(|it| it.group_id.to_string()).collect()
+    } else {
+        options.named_groups()
     };
     if wanted.is_empty() {
         return Ok(writeln!(

@@ -77,9 +77,10 @@ impl Group {
         cluster: &Cluster,
         with_repartition: bool,
     ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
-        let topics = match with_repartition {
-            true => self.subtopologies().iter().flat_map(read_by).collect(),
-            false => self.input_topics(),
+        let topics = if with_repartition {
+            self.subtopologies().iter().flat_map(read_by).collect()
+        } else {
+            self.input_topics()
         };
         let mut committed = cluster.committed(self.id()).await?;
         committed.retain(|partition, _| topics.contains(partition.topic.as_str()));

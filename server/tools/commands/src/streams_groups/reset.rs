@@ -41,9 +41,10 @@ pub(super) async fn run(
     let mut plans = BTreeMap::new();
     for (id, found) in groups {
         let state = found.as_ref().map_or("Dead", Group::state);
-        let offsets = match committed::is_inactive(&id, state, out)? {
-            true => plan(arguments, &reset, cluster, (&id, &found), out).await?,
-            false => None,
+        let offsets = if committed::is_inactive(&id, state, out)? {
+            plan(arguments, &reset, cluster, (&id, &found), out).await?
+        } else {
+            None
         };
         // Without its state, an application that goes on at its old offsets would compute wrong results.
         if let Some(offsets) = offsets.as_ref().filter(|_| options.execute) {
@@ -54,9 +55,10 @@ pub(super) async fn run(
         }
         plans.insert(id, offsets.unwrap_or_default());
     }
-    match options.export {
-        true => reset.print(&plans, out),
-        false => Ok(write!(out, "{}", new_offsets(&plans, Padding::Fixed))?),
+    if options.export {
+        reset.print(&plans, out)
+    } else {
+        Ok(write!(out, "{}", new_offsets(&plans, Padding::Fixed))?)
     }
 }
 
@@ -132,9 +134,10 @@ async fn delete_internal_topics(
     out: &mut dyn Write,
 ) -> Result<()> {
     let named = arguments.delete_internal_topic.iter().map(String::as_str);
-    let topics = match arguments.delete_all_internal_topics {
-        true => internal_topics::all(group, out)?,
-        false => &internal_topics::own(group) & &named.collect(),
+    let topics = if arguments.delete_all_internal_topics {
+        internal_topics::all(group, out)?
+    } else {
+        &internal_topics::own(group) & &named.collect()
     };
     if topics.is_empty() {
         return Ok(());

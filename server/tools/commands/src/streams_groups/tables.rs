@@ -81,17 +81,23 @@ pub(super) fn members(group: &Group, is_verbose: bool) -> String {
     }
     table.fitted("MEMBER", 15, |member| member.member_id.as_str());
     if is_verbose {
-        table.fixed("MEMBER-PROTOCOL", 15, |member| match member.is_classic {
-            true => "classic",
-            false => "streams",
+        table.fixed("MEMBER-PROTOCOL", 15, |member| {
+            if member.is_classic {
+                "classic"
+            } else {
+                "streams"
+            }
         });
         table.fixed("MEMBER-EPOCH", 15, |member| member.member_epoch);
     }
     table.fitted("PROCESS", 15, |member| member.process_id.as_str());
     table.fitted("CLIENT-ID", 15, |member| member.client_id.as_str());
-    table.fixed("ASSIGNMENTS", 0, |member| match is_verbose {
-        true => tasks("", &member.assignment) + &tasks("TARGET-", &member.target_assignment),
-        false => tasks("", &member.assignment),
+    table.fixed("ASSIGNMENTS", 0, |member| {
+        if is_verbose {
+            tasks("", &member.assignment) + &tasks("TARGET-", &member.target_assignment)
+        } else {
+            tasks("", &member.assignment)
+        }
     });
     table.text("", "\n")
 }

@@ -81,9 +81,10 @@ impl Cluster {
             let can_commit = now.leader == partition.leader
                 && now.isr.len() >= needed
                 && now.isr.iter().all(is_following);
-            Some(match can_commit {
-                true => log_end_offset,
-                false => log_end_offset.min(log.high_watermark()),
+            Some(if can_commit {
+                log_end_offset
+            } else {
+                log_end_offset.min(log.high_watermark())
             })
         };
         let has_caught_up = |id: &BrokerId| {

@@ -346,12 +346,13 @@ impl Cluster {
     ) -> Result<&'a PartitionImage> {
         let partition = partition_of(image, topic, index)?;
         self.check_broker("broker", id)?;
-        match partition.replicas.contains(&BrokerId(id)) {
-            true => Ok(partition),
-            false => Err(CallError::invalid(
+        if partition.replicas.contains(&BrokerId(id)) {
+            Ok(partition)
+        } else {
+            Err(CallError::invalid(
                 "broker",
                 format!("broker {id} has no replica of {topic}-{index}"),
-            )),
+            ))
         }
     }
 

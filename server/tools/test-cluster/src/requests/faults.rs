@@ -159,9 +159,10 @@ impl Faults {
 
     /// Returns whether that is a change. Fetches that are being handled end first.
     pub(crate) fn set_held(&self, hold: Hold, is_held: bool) -> bool {
-        match is_held {
-            true => self.holds.write().insert(hold),
-            false => self.holds.write().remove(&hold),
+        if is_held {
+            self.holds.write().insert(hold)
+        } else {
+            self.holds.write().remove(&hold)
         }
     }
 

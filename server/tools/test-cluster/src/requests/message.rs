@@ -168,9 +168,10 @@ impl Encoding {
                 value => self.write_one(field, value, out),
             }
         }
-        match self.is_flexible && message.tags.is_empty() {
-            true => out.push(0),
-            false => out.extend_from_slice(&message.tags),
+        if self.is_flexible && message.tags.is_empty() {
+            out.push(0)
+        } else {
+            out.extend_from_slice(&message.tags)
         }
     }
 

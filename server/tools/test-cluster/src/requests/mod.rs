@@ -174,11 +174,12 @@ pub struct LoggedRequest {
 }
 
 pub(crate) fn check_delay(delay: Duration) -> Result {
-    match delay <= MAX_DELAY {
-        true => Ok(()),
-        false => Err(CallError::invalid(
+    if delay <= MAX_DELAY {
+        Ok(())
+    } else {
+        Err(CallError::invalid(
             "ms",
             format!("at most {} is expected", MAX_DELAY.as_millis()),
-        )),
+        ))
     }
 }

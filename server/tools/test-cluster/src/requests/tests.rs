@@ -20,9 +20,12 @@ fn sample(fields: &'static [Field], version: i16, place: u8) -> Struct {
         kind if field.role == Role::Partition => Value::number(place.into(), kind.width().unwrap()),
         kind => Value::number(1, kind.width().unwrap()),
     };
-    let value = |field: &'static Field| match field.is_array {
-        true => Value::Array(vec![one(field, 0), one(field, 1)]),
-        false => one(field, place),
+    let value = |field: &'static Field| {
+        if field.is_array {
+            Value::Array(vec![one(field, 0), one(field, 1)])
+        } else {
+            one(field, place)
+        }
     };
     let fields = fields.iter().filter(|field| field.is_in(version));
     Struct {

@@ -15,9 +15,10 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
     while began.elapsed() < duration {
         let running = cluster.running();
         let active = cluster.active();
-        let node = match active.is_empty() {
-            true => running[random.usize(..running.len())],
-            false => active[random.usize(..active.len())],
+        let node = if active.is_empty() {
+            running[random.usize(..running.len())]
+        } else {
+            active[random.usize(..active.len())]
         };
         let name = format!("topic-{number:05}");
         number += 1;

@@ -197,9 +197,10 @@ impl Change<'_> {
         if self.assignment_due_in_ms(&settings.timing) == Some(0) {
             let tasks = self.tasks_to_assign(settings);
             let mut targets = self.group.stored.streams().targets.values();
-            let growth = match targets.any(|target| !target.active.is_empty()) {
-                true => Growth::Change,
-                false => Growth::New,
+            let growth = if targets.any(|target| !target.active.is_empty()) {
+                Growth::Change
+            } else {
+                Growth::New
             };
             if !self
                 .shard

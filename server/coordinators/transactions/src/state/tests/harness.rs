@@ -143,11 +143,12 @@ impl Harness {
         }
         for append in effects.appends {
             assert!(append.records().count() > 0);
-            match self.refuses_appends {
-                true => self.run(|shard, now| {
+            if self.refuses_appends {
+                self.run(|shard, now| {
                     shard.on_appended(append, Err(ResponseError::NotEnoughReplicas), now)
-                }),
-                false => self.uncommitted.push_back(append),
+                })
+            } else {
+                self.uncommitted.push_back(append)
             }
         }
         for action in effects.actions {

@@ -126,9 +126,10 @@ impl Refusable for ElectLeadersRequest {
         });
         let response =
             ElectLeadersResponse::default().with_replica_election_results(topics.collect());
-        match version >= ERROR_CODE_FROM {
-            true => response.with_error_code(refusal.code()),
-            false => response,
+        if version >= ERROR_CODE_FROM {
+            response.with_error_code(refusal.code())
+        } else {
+            response
         }
     }
 }

@@ -39,9 +39,10 @@ pub(super) async fn remove(
     request: &RemoveRaftVoterRequest,
 ) -> Result<RemoveRaftVoterResponse, Refusal> {
     let (id, directory_id) = (request.voter_id, request.voter_directory_id);
-    let change = match id >= 0 {
-        true => Ok(VoterChange::Remove { id, directory_id }),
-        false => Err(invalid_voter()),
+    let change = if id >= 0 {
+        Ok(VoterChange::Remove { id, directory_id })
+    } else {
+        Err(invalid_voter())
     };
     let cluster_id = request.cluster_id.as_deref();
     submit(part, ctx, cluster_id, change, MAX_WAIT, true).await?;

@@ -51,10 +51,12 @@ async fn update(
         .map(|update| FeatureUpdate {
             name: update.feature.to_string(),
             level: update.max_version_level,
-            upgrade_type: match api_version < UPGRADE_TYPE_FROM {
-                true if update.allow_downgrade => UpgradeType::SafeDowngrade,
-                true => UpgradeType::Upgrade,
-                false => UpgradeType::from_id(update.upgrade_type),
+            upgrade_type: if api_version >= UPGRADE_TYPE_FROM {
+                UpgradeType::from_id(update.upgrade_type)
+            } else if update.allow_downgrade {
+                UpgradeType::SafeDowngrade
+            } else {
+                UpgradeType::Upgrade
             },
         })
         .collect();

@@ -91,9 +91,10 @@ pub(super) async fn alter_configs(
     let mut refusals = vec![None; changes.len()];
     let (mut places, mut checked) = (Vec::new(), Vec::new());
     for (place, change) in changes.into_iter().enumerate() {
-        let result = match repeated.contains(&(change.resource_type, change.name.clone())) {
-            true => Err(invalid("Each resource must appear at most once.")),
-            false => check(part, ctx, change, validate_only),
+        let result = if repeated.contains(&(change.resource_type, change.name.clone())) {
+            Err(invalid("Each resource must appear at most once."))
+        } else {
+            check(part, ctx, change, validate_only)
         };
         match result {
             Ok(Some(change)) => {
@@ -257,9 +258,10 @@ fn check_broker_change(
     if is_unscreened {
         check_unscreened(part, name, &change.keys())?;
     }
-    let scope = match name.is_empty() {
-        true => DynamicScope::AllBrokers,
-        false => DynamicScope::Broker,
+    let scope = if name.is_empty() {
+        DynamicScope::AllBrokers
+    } else {
+        DynamicScope::Broker
     };
     if !name.is_empty() && node_id(name)? != own && !any_broker {
         return Err(invalid(format!(

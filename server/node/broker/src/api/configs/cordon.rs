@@ -19,16 +19,17 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Judges a change that a client has sent to a controller's listener, so that the broker has not seen it.
 pub(super) fn check_unscreened(before: &ConfigMap, after: &ConfigMap) -> Result<(), Refusal> {
     let [before, after] = [before, after].map(|it| it.get(CORDONED_LOG_DIRS).map(String::as_str));
-    match only_uncordons(after, before) {
-        true => Ok(()),
-        false => Err(Refusal::new(
+    if only_uncordons(after, before) {
+        Ok(())
+    } else {
+        Err(Refusal::new(
             ResponseError::InvalidConfig,
             // The two blanks are Kafka's.
             format!(
                 "When updating {CORDONED_LOG_DIRS} via controllers,  the new value must be a subset of the current \
-                 configuration value."
+             configuration value."
             ),
-        )),
+        ))
     }
 }
 

@@ -35,9 +35,12 @@ pub(super) async fn answers(
             && is_single(change)
     };
     let check = |change: &ResourceChange| check(part, ctx, change.clone(), validate_only).map(drop);
-    let refusal = |change: &ResourceChange| match is_screened(change) {
-        true => check(change).err(),
-        false => None,
+    let refusal = |change: &ResourceChange| {
+        if is_screened(change) {
+            check(change).err()
+        } else {
+            None
+        }
     };
     let publisher = part.controller.publisher();
     let all_pass = publisher.wait_for(|_| changes.iter().all(|change| refusal(change).is_none()));

@@ -36,9 +36,10 @@ pub(super) async fn handle(
         offline_log_dirs: request.offline_log_dirs.clone(),
     };
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
-    let cordoned = match ctx.api_version >= CORDONS {
-        true => request.cordoned_log_dirs.clone(),
-        false => Some(Vec::new()),
+    let cordoned = if ctx.api_version >= CORDONS {
+        request.cordoned_log_dirs.clone()
+    } else {
+        Some(Vec::new())
     };
 
     let controller_epoch = active_epoch(&part.controller)?;

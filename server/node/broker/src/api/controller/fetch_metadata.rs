@@ -42,9 +42,10 @@ pub(super) fn handle(
     if let Err(error) = check_cluster_id(part, request.cluster_id.as_ref()) {
         return refuse(ctx, error).into();
     }
-    let replica_id = match ctx.api_version < REPLICA_STATE_FROM {
-        true => request.replica_id.0,
-        false => request.replica_state.replica_id.0,
+    let replica_id = if ctx.api_version < REPLICA_STATE_FROM {
+        request.replica_id.0
+    } else {
+        request.replica_state.replica_id.0
     };
     let partition = match request.topics.as_slice() {
         [topic] if ctx.api_version >= TOPIC_IDS_FROM && is_metadata_topic(topic.topic_id) => {
@@ -316,9 +317,10 @@ fn compare_once(
         None => {}
     }
     let (end_epoch, end_offset) = end_of_epoch(log.log(), epoch);
-    match end_epoch != epoch || end_offset < fetch_offset {
-        true => Ok(Compared::Diverging(end_epoch, end_offset)),
-        false => Ok(Compared::Same),
+    if end_epoch != epoch || end_offset < fetch_offset {
+        Ok(Compared::Diverging(end_epoch, end_offset))
+    } else {
+        Ok(Compared::Same)
     }
 }
 

@@ -35,9 +35,10 @@ pub(super) async fn handle(
         return Err(ResponseError::InvalidRequest.into());
     };
     let is_metadata = *topic.name.0 == *CLUSTER_METADATA_TOPIC && asked.partition == 0;
-    let read = match is_metadata {
-        true => read(part, request.max_bytes, asked).await,
-        false => Err(ResponseError::UnknownTopicOrPartition),
+    let read = if is_metadata {
+        read(part, request.max_bytes, asked).await
+    } else {
+        Err(ResponseError::UnknownTopicOrPartition)
     };
     let leader = Leader::of(part);
     let mut partition = PartitionSnapshot::default()
@@ -108,8 +109,9 @@ async fn read(
             return Err(ResponseError::UnknownServerError);
         }
     };
-    match position < slice.size_in_bytes {
-        true => Ok(slice),
-        false => Err(ResponseError::PositionOutOfRange),
+    if position < slice.size_in_bytes {
+        Ok(slice)
+    } else {
+        Err(ResponseError::PositionOutOfRange)
     }
 }

@@ -54,9 +54,10 @@ impl Leader {
         if current_leader_epoch > self.epoch {
             return Err(ResponseError::UnknownLeaderEpoch);
         }
-        match part.controller.is_active() {
-            true => Ok(()),
-            false => Err(ResponseError::NotLeaderOrFollower),
+        if part.controller.is_active() {
+            Ok(())
+        } else {
+            Err(ResponseError::NotLeaderOrFollower)
         }
     }
 }

@@ -150,11 +150,14 @@ fn every_refusal_has_an_encoding() {
         let topic = create_topics_request::CreatableTopic::default().with_name(name());
         CreateTopicsRequest::default().with_topics(vec![topic])
     });
-    check_refusals(|version| match version >= 6 {
-        true => DeleteTopicsRequest::default().with_topics(vec![
-            delete_topics_request::DeleteTopicState::default().with_name(Some(name())),
-        ]),
-        false => DeleteTopicsRequest::default().with_topic_names(vec![name()]),
+    check_refusals(|version| {
+        if version >= 6 {
+            DeleteTopicsRequest::default().with_topics(vec![
+                delete_topics_request::DeleteTopicState::default().with_name(Some(name())),
+            ])
+        } else {
+            DeleteTopicsRequest::default().with_topic_names(vec![name()])
+        }
     });
     check_refusals(|_| {
         let topic = create_partitions_request::CreatePartitionsTopic::default().with_name(name());

@@ -48,9 +48,10 @@ pub(super) fn handle(
         SHARE => SHARE_GROUP_STATE_TOPIC,
         _ => return respond(part, ctx, request).into(),
     };
-    let keys = match ctx.api_version < BATCH {
-        true => std::slice::from_ref(&request.key),
-        false => &request.coordinator_keys[..],
+    let keys = if ctx.api_version < BATCH {
+        std::slice::from_ref(&request.key)
+    } else {
+        &request.coordinator_keys[..]
     };
     let mut resources = keys
         .iter()

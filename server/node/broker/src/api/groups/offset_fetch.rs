@@ -212,11 +212,12 @@ fn asked_partitions(
     let mut repeats = Repeats::default();
     for topic in topics {
         let indexes = &topic.partition_indexes;
-        let name = match ctx.api_version >= TOPIC_IDS {
-            true => image
+        let name = if ctx.api_version >= TOPIC_IDS {
+            image
                 .topic_by_id(TopicId(topic.topic_id))
-                .map(|found| &*found.name),
-            false => Some(topic.name.as_str()),
+                .map(|found| &*found.name)
+        } else {
+            Some(topic.name.as_str())
         };
         let allowed = name
             .ok_or(ResponseError::UnknownTopicId)
@@ -286,14 +287,11 @@ fn all_partitions(
                 .map(|(partition, committed)| {
                     offsets.response(ctx, name, *partition, Some(committed))
                 });
-            Some(match by_id {
-                true => {
-                    let id = image.topic(name)?.id.0;
-                    offsets.topic(current).map(|topic| topic.with_topic_id(id))
-                }
-                false => {
-                    (offsets.topic(current)).map(|topic| topic.with_name(TopicName(text(name))))
-                }
+            Some(if by_id {
+                let id = image.topic(name)?.id.0;
+                offsets.topic(current).map(|topic| topic.with_topic_id(id))
+            } else {
+                (offsets.topic(current)).map(|topic| topic.with_name(TopicName(text(name))))
             })
         });
     topics

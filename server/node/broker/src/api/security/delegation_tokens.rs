@@ -31,9 +31,10 @@ const NO_TIME: i64 = -1;
 
 /// Tokens are for clients that have proved who they are, and not by a token. Only the broker that is asked sees how.
 fn check_login(ctx: &RequestContext) -> Result<(), ResponseError> {
-    match ctx.session.proof() == Proof::None || ctx.session.is_by_token() {
-        true => Err(ResponseError::DelegationTokenRequestNotAllowed),
-        false => Ok(()),
+    if ctx.session.proof() == Proof::None || ctx.session.is_by_token() {
+        Err(ResponseError::DelegationTokenRequestNotAllowed)
+    } else {
+        Ok(())
     }
 }
 

@@ -28,9 +28,10 @@ pub(super) async fn handle(
     request: &DeleteTopicsRequest,
 ) -> Result<DeleteTopicsResponse, Refusal> {
     if !part.config.current().delete_topic_enable {
-        let error = match ctx.api_version < DELETION_DISABLED_FROM {
-            true => ResponseError::InvalidRequest,
-            false => ResponseError::TopicDeletionDisabled,
+        let error = if ctx.api_version < DELETION_DISABLED_FROM {
+            ResponseError::InvalidRequest
+        } else {
+            ResponseError::TopicDeletionDisabled
         };
         return Err(error.into());
     }

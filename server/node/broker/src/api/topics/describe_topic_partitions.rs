@@ -50,9 +50,12 @@ pub(super) fn handle(
         topics: Vec::new(),
         next_cursor: None,
     };
-    let first_partition = |name: &str| match name == cursor_topic {
-        true => cursor_partition as usize,
-        false => 0,
+    let first_partition = |name: &str| {
+        if name == cursor_topic {
+            cursor_partition as usize
+        } else {
+            0
+        }
     };
     if all_topics {
         let is_seen = |name| {

@@ -257,11 +257,12 @@ impl View<'_> {
     }
 
     fn with_operations(&self, name: &str, topic: MetadataResponseTopic) -> MetadataResponseTopic {
-        match self.with_operations {
-            true => topic.with_topic_authorized_operations(
+        if self.with_operations {
+            topic.with_topic_authorized_operations(
                 self.authorizer.operations(self.ctx, Resource::Topic(name)),
-            ),
-            false => topic,
+            )
+        } else {
+            topic
         }
     }
 

@@ -44,8 +44,9 @@ pub(super) fn throttle<'a>(
     mut errors: impl Iterator<Item = &'a ClusterError>,
 ) -> i32 {
     let is_refusal = |error| matches!(error, &ClusterError::ThrottlingQuotaExceeded);
-    match ctx.api_version < refusals_from || errors.any(is_refusal) {
-        true => ctx.throttle(&[KIND]),
-        false => 0,
+    if ctx.api_version < refusals_from || errors.any(is_refusal) {
+        ctx.throttle(&[KIND])
+    } else {
+        0
     }
 }

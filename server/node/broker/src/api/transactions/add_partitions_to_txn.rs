@@ -76,9 +76,12 @@ fn add(
 ) -> Answer<Results> {
     let is_from_client = ctx.api_version < BATCH;
     // A broker has asked for its client's rights itself.
-    let check = |resource| match is_from_client {
-        true => part.authorizer.check(ctx, resource),
-        false => Ok(()),
+    let check = |resource| {
+        if is_from_client {
+            part.authorizer.check(ctx, resource)
+        } else {
+            Ok(())
+        }
     };
     let id = &transaction.transactional_id;
     if let Err(error) = check(Resource::TransactionalId(id)) {

@@ -132,9 +132,10 @@ impl Controllers {
         let node = FakeNode::serving(&served, move |received| {
             let (controllers, ports) = (controllers.clone(), Arc::clone(&known));
             async move {
-                match received.is(ApiKey::Fetch) {
-                    true => controllers.fetch(id, &received, &ports).await,
-                    false => controllers.fetch_snapshot(id, &received),
+                if received.is(ApiKey::Fetch) {
+                    controllers.fetch(id, &received, &ports).await
+                } else {
+                    controllers.fetch_snapshot(id, &received)
                 }
             }
         })
@@ -161,11 +162,12 @@ impl Controllers {
                 let mut quorum = self.quorum.lock();
                 answer(&mut quorum, id, asked)
             };
-            let timed_out = match is_worth_telling {
-                true => true,
-                false => tokio::time::timeout_at(deadline, changed.changed())
+            let timed_out = if is_worth_telling {
+                true
+            } else {
+                tokio::time::timeout_at(deadline, changed.changed())
                     .await
-                    .is_err(),
+                    .is_err()
             };
             if !timed_out {
                 continue;

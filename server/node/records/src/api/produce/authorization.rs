@@ -21,9 +21,10 @@ pub(super) fn denials(
         return denials;
     }
     for (topic, data) in request.topic_data.iter().enumerate() {
-        let checked = match ctx.api_version >= TOPIC_IDS_FROM {
-            true => check_topic_id(part, ctx, data.topic_id),
-            false => part.authorizer.check(ctx, Resource::Topic(&data.name)),
+        let checked = if ctx.api_version >= TOPIC_IDS_FROM {
+            check_topic_id(part, ctx, data.topic_id)
+        } else {
+            part.authorizer.check(ctx, Resource::Topic(&data.name))
         };
         if let Err(error) = checked {
             let entries = 0..data.partition_data.len();

@@ -103,9 +103,10 @@ impl Fetch {
             .flat_map(|notify| self.leds().map(|led| led.gather(notify)))
             .collect();
         loop {
-            let mut next = match is_over || self.has_min_bytes() {
-                true => self.look(false),
-                false => Next::Wait,
+            let mut next = if is_over || self.has_min_bytes() {
+                self.look(false)
+            } else {
+                Next::Wait
             };
             if next == Next::ReadFromDisk {
                 let read = task::spawn_blocking(move || (self.look(true), self)).await;

@@ -61,9 +61,10 @@ pub fn handle(
     let mut max_bytes = bytes(request.max_bytes.min(part.records.fetch_max_bytes));
     // Decided before anything is acquired, because what is acquired must be sent.
     if let Some(allowance) = &ctx.allowance {
-        max_bytes = match QUOTAS.iter().any(|kind| allowance.throttle_ms(*kind) > 0) {
-            true => 0,
-            false => max_bytes.min(allowance.max_fetch_bytes().max(1)),
+        max_bytes = if QUOTAS.iter().any(|kind| allowance.throttle_ms(*kind) > 0) {
+            0
+        } else {
+            max_bytes.min(allowance.max_fetch_bytes().max(1))
         };
     }
     let mut fetch = Fetch {

@@ -41,9 +41,10 @@ impl Generator {
     }
 
     fn length(&self, length: usize, classic_bytes: usize) -> Vec<u8> {
-        match self.is_flexible {
-            true => encode_varint(length + 1),
-            false => (length as u32).to_be_bytes()[4 - classic_bytes..].to_vec(),
+        if self.is_flexible {
+            encode_varint(length + 1)
+        } else {
+            (length as u32).to_be_bytes()[4 - classic_bytes..].to_vec()
         }
     }
 

@@ -7,6 +7,7 @@ use compat_tests::broker::{BrokerKind, BrokerOptions};
 use compat_tests::golden::Answers;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::{ApiKey, RequestKind, ShareFetchRequest};
+use regex::Regex;
 
 use super::acl::{self, TYPES, allow, deny};
 use super::replies::{summary, verdict};
@@ -22,24 +23,21 @@ type Right = (&'static str, &'static str);
 
 /// The rights of Kafka's APIs, by the page that the broker's table is printed to.
 fn table() -> Vec<(&'static str, Vec<Right>)> {
-    let mut table: Vec<(&str, Vec<Right>)> = Vec::new();
+    let right = Regex::new("([A-Z][A-Za-z]+) on ([A-Z][A-Za-z]+)").unwrap();
+    let mut table = Vec::new();
     let rows = include_str!("../../../../docs/rights.md").lines();
-    for row in rows.filter(|row| row.starts_with("| ")).skip(1) {
-        let cells = Vec::from_iter(row.split('|').map(str::trim));
-        let [_, api, operation, resource_type, on_cluster, ..] = cells[..] else {
-            panic!("{row}");
-        };
-        if operation == "none" || api == "QuorumMessage" {
-            continue;
-        }
-        if table.last().is_none_or(|(last, _)| *last != api) {
-            table.push((api, Vec::new()));
-        }
-        let (_, rights) = table.last_mut().unwrap();
-        for right in [(operation, resource_type), (on_cluster, "Cluster")] {
-            if !right.0.is_empty() && !rights.contains(&right) {
-                rights.push(right);
+    for row in rows.filter_map(|row| row.strip_prefix("| ")).skip(1) {
+        let (api, needs) = row.split_once(" | ").expect(row);
+        let mut rights = Vec::new();
+        for found in right.captures_iter(needs) {
+            let (_, [operation, resource_type]) = found.extract();
+            if !rights.contains(&(operation, resource_type)) {
+                rights.push((operation, resource_type));
             }
+        }
+        assert_eq!(rights.is_empty(), needs == "nothing |", "{row}");
+        if !rights.is_empty() && api != "QuorumMessage" {
+            table.push((api, rights));
         }
     }
     table

@@ -11,62 +11,65 @@ const REWRITE: &str = "HIGHWATER_REWRITE_DOCS";
 const HEAD: &str = "\
 # The rights of each API
 
-What a client needs when `authorizer.class.name` is set, as in Apache Kafka. An ACL that allows Read, Write, Delete or Alter also
-allows Describe, and one that allows AlterConfigs also allows DescribeConfigs.
+What a client needs when `authorizer.class.name` is set, as in Apache Kafka. A right is needed on each resource that the request names.
+Allowing Read, Write, Delete or Alter also allows Describe, and AlterConfigs also allows DescribeConfigs.
 
 A denial is the error for the type of resource, such as TOPIC_AUTHORIZATION_FAILED, whether or not the resource exists. A request
 for all topics, or by a regular expression, leaves out the topics that the client has no right on. The configurations of brokers,
 loggers and client metrics belong to the cluster. QuorumMessage is what Highwater's controllers send each other.
 
-This page is made from [the table that the broker checks by](../server/security/authorizer/src/table.rs):
-`HIGHWATER_REWRITE_DOCS=1 cargo test -p highwater-authorizer`.
+<!-- Generated from server/security/authorizer/src/table.rs: HIGHWATER_REWRITE_DOCS=1 cargo test -p highwater-authorizer -->
 
-| API | operation | on | or on the cluster | for |
-|---|---|---|---|---|
+| API | needs |
+|---|---|
 ";
 
-fn purpose(api: &str, right: &Right) -> String {
-    match (right.purpose, right.resource_type) {
+/// When a right is needed, unless that is always.
+fn condition(api: &str, right: &Right) -> Option<String> {
+    let text = match (right.purpose, right.resource_type) {
         (Purpose::FromVersion(first), _) => {
-            return format!("version {first} and later, in place of the others");
+            return Some(format!("from version {first}, in place of the others"));
         }
-        (Purpose::Request, _) => "the request",
-        (Purpose::OnController, _) => "the request on a controller's listener",
-        (Purpose::Entry, ResourceType::User) => "an owner other than the client",
+        (Purpose::OnController, _) => "at a controller's listener",
+        (Purpose::Entry, ResourceType::User) => "for an owner other than the client",
         (Purpose::Entry, ResourceType::Cluster) if right.operation == Operation::ClusterAction => {
-            "the coordinator of a share partition"
+            "for the coordinator of a share partition"
         }
-        (Purpose::Entry, _) => "each one that it is about",
-        (Purpose::See, _) => "being told of it in the response",
-        (Purpose::AutoCreate, _) => "creating a missing topic",
-        (Purpose::AsReplica, _) if api == "Fetch" => "a fetch with a replica id, in place of Read",
+        (Purpose::Request | Purpose::Entry, _) => return None,
+        (Purpose::See, _) => "to see it in the response",
+        (Purpose::AutoCreate, _) => "to create a missing topic",
+        (Purpose::AsReplica, _) if api == "Fetch" => "with a replica id, in place of Read",
         (Purpose::AsReplica, _) => {
-            "log levels on a controller's listener, in place of AlterConfigs"
+            "for log levels at a controller's listener, in place of AlterConfigs"
         }
-        (Purpose::AnyTopic, _) => "a producer without a transactional id; any one topic will do",
+        (Purpose::AnyTopic, _) => "without a transactional id; any one topic will do",
+    };
+    Some(text.to_owned())
+}
+
+/// `compat-tests/tests/raw/rights/table.rs` reads each `Operation on Type` back from the page.
+fn describe(api: &str, right: &Right) -> String {
+    let resource_type = type_name(right.resource_type);
+    let mut text = format!("{:?} on {resource_type}", right.operation);
+    if let Some(operation) = right.or_on_cluster {
+        text += &format!(" or {operation:?} on Cluster");
     }
-    .to_owned()
+    if let Some(condition) = condition(api, right) {
+        text += &format!(" ({condition})");
+    }
+    text
 }
 
 fn markdown() -> String {
     let mut text = HEAD.to_owned();
     for line in TABLE {
-        if line.rights.is_empty() {
-            text += &format!("| {} | none | | | |\n", line.api);
-        }
-        for right in line.rights {
-            let instead = right
-                .or_on_cluster
-                .map(|operation| format!("{operation:?} "));
-            text += &format!(
-                "| {} | {:?} | {} | {}| {} |\n",
-                line.api,
-                right.operation,
-                type_name(right.resource_type),
-                instead.unwrap_or_default(),
-                purpose(line.api, right)
-            );
-        }
+        let rights = Vec::from_iter(line.rights.iter().map(|right| describe(line.api, right)));
+        let needs = if rights.is_empty() {
+            "nothing".to_owned()
+        } else {
+            rights.join(", ")
+        };
+        text += &format!("| {} | {needs} |\n", line.api);
     }
     text
 }

@@ -183,7 +183,7 @@ impl Broker {
         self.node.kind()
     }
 
-    /// Whether this is Highwater: only for the known differences of `docs/compatibility.md`.
+    /// Whether this is Highwater: only for the known differences of `docs/differences.md` and `server/protocol/README.md`.
     #[must_use]
     pub fn is_highwater(&self) -> bool {
         self.kind() == BrokerKind::Highwater

@@ -21,7 +21,7 @@ def blocks(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.parametrize(("page", "tests"), [(PAGE, 6), (README, 1), (FRONT_PAGE, 1)], ids=["page", "readme", "front"])
+@pytest.mark.parametrize(("page", "tests"), [(PAGE, 4), (README, 3), (FRONT_PAGE, 1)], ids=["page", "readme", "front"])
 def test_the_python_examples_pass(pytester, page, tests):
     pytester.makepyfile("\n\n".join(blocks(page, "python")))
     pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)

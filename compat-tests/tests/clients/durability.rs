@@ -237,7 +237,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Only Highwater: Apache Kafka takes the directory offline and ends (see `docs/compatibility.md`).
+/// Only Highwater: Apache Kafka takes the directory offline and ends (see `docs/differences.md`).
 /// Needs root, for the mount; elsewhere than in CI it passes over a machine where that is not given.
 #[test]
 fn full_disk_refuses_writes_keeps_reads_and_recovers_without_a_restart() {

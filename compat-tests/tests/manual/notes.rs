@@ -13,11 +13,17 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/docker.md", "docker compose up ", "the same; `demonstrations` of the `docker` suite starts this cluster"),
     ("docs/docker.md", "docker run -d --name secured ", "the same; `images` of the `docker` suite gives a container these variables"),
     ("docs/docker.md", "docker exec secured ", "the same; that test runs this tool in the container"),
+    ("docs/groups.md", "highwater consumer-groups $group ", "it needs a Streams application; the `clients` suite follows these steps with one"),
+    ("docs/groups.md", "highwater streams-groups $group ", "the same"),
     ("docs/monitoring.md", "docker compose ", "it pulls images of other makers; `metrics` of the `cluster` suite runs Prometheus with these alerts"),
     ("docs/production.md", "useradd ", "it changes the machine; no suite runs it"),
     ("docs/production.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),
     ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
-    ("docs/test-cluster.md", "", "a build of the wheel; `python/check` makes it, and runs the page's other examples"),
+    ("docs/test-cluster.md", "python3 -m ", "a build of the wheel, which `python/check` makes and installs"),
+    ("docs/test-cluster.md", "highwater test-cluster ", "the block needs one shell; `python/check` runs it as it stands"),
+    ("docs/test-cluster.md", "until api=", "the same"),
+    ("docs/test-cluster.md", "curl ", "the same"),
+    ("docs/test-cluster.md", "kill $!", "the same"),
     ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];
 
@@ -98,14 +104,14 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/configuration.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
-    ("docs/consumer-groups.md", "highwater console-consumer ", After(BROKER_WITH_ORDERS)),
-
     // A node without a container stands in for the one that is not run.
     ("docs/docker.md", "docker cp ", After("HIGHWATER_TLS=true HIGHWATER_SASL=alice:secret highwater --override log.dirs=/var/lib/highwater")),
     ("docs/docker.md", "docker cp ", As("cp /var/lib/highwater/ca.pem .")),
 
     ("docs/from-apache-kafka.md", "mv bin ", After(SERVER_PROPERTIES)),
     ("docs/from-apache-kafka.md", "mv bin ", After("mkdir bin")),
+
+    ("docs/groups.md", "highwater console-consumer ", After(BROKER_WITH_ORDERS)),
 
     ("docs/monitoring.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --describe ", After("highwater")),
 
@@ -145,8 +151,6 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/security.md", "echo hello | kcat $alice -t orders -P\n", FailsWith("Topic authorization failed")),
     ("docs/security.md", "CLUSTER_ID=$ID ", After(SECURED_CLUSTER)),
 
-    ("docs/share-groups.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create --topic jobs", After("highwater")),
-
     ("docs/start.md", "highwater --topic ", With("--override http.listeners=127.0.0.1:9644")),
     ("docs/start.md", "echo ", With(DEFAULT_BROKER)),
     ("docs/start.md", "highwater consume ", With(DEFAULT_BROKER)),
@@ -158,14 +162,7 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater playground", With(NO_BROWSER)),
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
-    ("docs/streams-groups.md", "highwater configs ", After("highwater")),
-
     ("docs/tools.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create ", After("highwater")),
-    ("docs/tools.md", "highwater link-tools bin", After("^C")),
-    ("docs/tools.md", "highwater link-tools bin", After(SERVER_PROPERTIES)),
-    ("docs/tools.md", "highwater console-consumer --bootstrap-server 127.0.0.1:9092 --topic orders --group new ", After("highwater")),
-    // No transaction hangs on a healthy broker. The `tools` suite aborts one that does.
-    ("docs/tools.md", "highwater transactions --bootstrap-server 127.0.0.1:9092 abort ", FailsWith("Could not find any open transactions")),
     ("docs/tools.md", "highwater configs --alter --user alice --add-config 'SCRAM", After(SECURED_BROKER)),
     ("docs/tools.md", "highwater configs ", With(AS_ADMIN)),
     ("docs/tools.md", "highwater acls ", With(AS_ADMIN)),
@@ -173,9 +170,11 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/tools.md", "highwater delegation-tokens --create ", With("| tee token.txt")),
     ("docs/tools.md", "highwater delegation-tokens --expire ", After("HMAC=$(awk '/User:/ { print $2 }' token.txt | tail -1)")),
 
-    ("docs/transactions.md", "highwater transactions --bootstrap-server 127.0.0.1:9092 list", After(BROKER_WITH_ORDERS)),
-    ("docs/transactions.md", "highwater transactions --bootstrap-server 127.0.0.1:9092 list",
+    ("docs/transactions.md", "$transactions list", After(BROKER_WITH_ORDERS)),
+    ("docs/transactions.md", "$transactions list",
         After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -X transactional.id=orders-1")),
+    // No transaction hangs on a healthy broker. The `tools` suite aborts one that does.
+    ("docs/transactions.md", "$transactions abort ", FailsWith("Could not find any open transactions")),
 
     ("docs/troubleshooting.md", "highwater leader-election ", After(BROKER_WITH_ORDERS)),
     ("docs/troubleshooting.md", "highwater dump-log ", After("

@@ -187,9 +187,6 @@ partitions in a chart
     both    server/tests/limits/http.rs::a_chart_may_have_20_000_partitions
 ";
 
-/// The first heading of the one table that lists no limits.
-const TABLE_OF_WEIGHTS: &str = "part of the request";
-
 fn read(path: &str) -> Option<String> {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)).ok()
 }
@@ -206,11 +203,6 @@ fn rows(page: &str) -> Vec<String> {
     };
     let tables = lines.split(|line| !line.starts_with('|'));
     tables
-        .filter(|table| {
-            table
-                .first()
-                .is_some_and(|head| first_cell(head) != TABLE_OF_WEIGHTS)
-        })
         .flat_map(|table| table.iter().skip(2).map(first_cell))
         .collect()
 }
@@ -275,7 +267,7 @@ fn each_limit_has_a_test_of_both_sides() {
 
 #[test]
 fn a_missing_entry_row_side_or_test_is_noticed() {
-    let page = "| limit |\n|---|\n| `new` |\n| old one |\n\n| part of the request |\n|---|\n| a string |\n";
+    let page = "| limit |\n|---|\n| `new` |\n| old one |\n";
     let table = "old\n    served server/tests/limits/rows.rs::faults\ngone\n    both server/tests/limits/rows.rs::each_limit_has_a_test_of_both_sides\n";
     let expected = [
         "new: 0 entries",

@@ -180,7 +180,7 @@ fn offsets_last_from_the_classic_protocol_over_a_restart_of_static_members_and_b
     });
 }
 
-/// The steps of "Changing an application" in `docs/streams-groups.md`.
+/// The steps of "Changing an application" in `docs/groups.md`.
 #[test]
 fn a_changed_application_is_refused_until_its_offsets_are_carried_over_to_a_new_group() {
     for_each_broker_with(&BrokerOptions::new(), |broker| {

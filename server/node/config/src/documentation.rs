@@ -135,4 +135,41 @@ mod tests {
             "| `listeners` | list | `PLAINTEXT://127.0.0.1:9092` (Kafka: `PLAINTEXT://:9092`) |"
         ));
     }
+
+    /// The keys among `keys` that a section of the manual does not name in backticks. A `*` there stands for any text.
+    fn missing_in(
+        page: &str,
+        heading: &str,
+        keys: impl Iterator<Item = &'static ConfigKey>,
+    ) -> Vec<&'static str> {
+        let (_, rest) = page.split_once(heading).expect("the page has the heading");
+        let (section, _) = rest.split_once("\n## ").unwrap_or((rest, ""));
+        let is_named = |name: &str| {
+            let mut quoted = section.split('`').skip(1).step_by(2);
+            quoted.any(|text| match text.split_once('*') {
+                Some((start, end)) => name.starts_with(start) && name.ends_with(end),
+                None => text.split('=').next() == Some(name),
+            })
+        };
+        let names = Vec::from_iter(keys.map(|key| key.name));
+        assert!(!names.is_empty());
+        names.into_iter().filter(|name| !is_named(name)).collect()
+    }
+
+    #[test]
+    fn the_manual_lists_the_keys_that_kafka_lacks() {
+        let page = include_str!("../../../../docs/configuration.md");
+        let marks = ["Highwater's own key.", "Not in Apache Kafka."];
+        let own = keys::all().filter(|key| marks.iter().any(|mark| key.doc.ends_with(mark)));
+        let missing = missing_in(page, "## Highwater's own settings", own);
+        assert!(missing.is_empty(), "{missing:?}");
+    }
+
+    #[test]
+    fn the_manual_lists_the_defaults_that_differ() {
+        let page = include_str!("../../../../docs/differences.md");
+        let differing = keys::all().filter(|key| key.default != key.kafka_default);
+        let missing = missing_in(page, "## Defaults", differing);
+        assert!(missing.is_empty(), "{missing:?}");
+    }
 }

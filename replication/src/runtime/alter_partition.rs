@@ -1,5 +1,5 @@
-//! Asking the controller for other in-sync replicas: at most one request is in flight, and it
-//! carries everything that waits.
+//! Sends the leaders' ISR proposals to the controller. At most one AlterPartition request is in
+//! flight, and it carries the proposals of all partitions that wait.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,18 +18,17 @@ use crate::log_at;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::IsrProposal;
 
-/// How long to wait before what failed is sent again.
+/// The pause before failed proposals are sent again.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
-/// Kafka's code of UNKNOWN_SERVER_ERROR, for a partition that an answer leaves out.
+/// Stands for the result of a partition that the controller's reply leaves out.
 const UNKNOWN_SERVER_ERROR: i16 = -1;
 
 /// A proposal for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlterPartition {
     pub topic_id: TopicId,
-    /// The partition's number.
     pub partition: i32,
-    /// What its leader asks for. The leader recovery state is always RECOVERED.
+    /// The ISR that the leader asks for. The leader recovery state is always RECOVERED.
     pub proposal: IsrProposal,
 }
 
@@ -37,7 +36,6 @@ pub struct AlterPartition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlteredPartitionResponse {
     pub topic_id: TopicId,
-    /// The partition's number.
     pub partition: i32,
     /// The partition as it is now, or why nothing changed.
     pub result: Result<AlteredPartition, AlterPartitionError>,
@@ -49,9 +47,9 @@ pub struct AlteredPartitionResponse {
 #[error("{0}")]
 pub struct AlterPartitionChannelError(pub String);
 
-/// The way to the active controller.
+/// The connection to the active controller, for AlterPartition.
 ///
-/// The implementation adds this broker's id and the epoch of its present run.
+/// The implementation adds this broker's id and its current broker epoch to the request.
 pub trait AlterPartitionChannel: Send + Sync + fmt::Debug {
     /// Sends one AlterPartition request (v2 or later). At most one is in flight.
     ///
@@ -65,12 +63,13 @@ pub trait AlterPartitionChannel: Send + Sync + fmt::Debug {
 
 type Key = (TopicId, i32);
 
-/// A leader that proposes in-sync replicas.
+/// A partition that proposes ISR changes, as the queue sees it.
 pub trait Proposer: fmt::Debug + Send + Sync + 'static {
     /// Topic id and index of its partition.
     fn key(&self) -> (TopicId, i32);
 
-    /// The controller answered. Returns the proposal if it is to be sent again.
+    /// Hands the controller's reply to the partition. Returns the proposal if it is to be sent
+    /// again.
     fn on_reply(
         self: Arc<Self>,
         proposal: &IsrProposal,
@@ -106,8 +105,8 @@ struct Waiting {
 }
 
 impl AlterPartitionQueue {
-    /// Queues a proposal. It takes the place of an older one of the partition, whose answer would
-    /// be ignored.
+    /// Queues a proposal for the next request. It replaces an older queued proposal of the
+    /// partition, whose reply the leader would ignore.
     pub fn submit(&self, partition: Arc<impl Proposer>, proposal: IsrProposal) {
         let waiting = Waiting {
             partition,
@@ -122,7 +121,6 @@ impl AlterPartitionQueue {
         self.waiting.lock().len()
     }
 
-    /// Whether none waits.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -134,7 +132,8 @@ impl AlterPartitionQueue {
         waiting.get(&key).map(|waiting| waiting.proposal.clone())
     }
 
-    /// Sends what is queued, for ever; what fails is sent again. Ends when it is dropped.
+    /// Sends the queued proposals over `channel`, one request at a time, and retries those that
+    /// fail. Never returns: drop the future to stop it.
     pub async fn run(&self, channel: Arc<dyn AlterPartitionChannel>) {
         let mut outage = Outage::default();
         loop {
@@ -170,7 +169,8 @@ impl AlterPartitionQueue {
         }
     }
 
-    /// Tells the partitions; gives whether some proposals are to be sent again.
+    /// Hands each answer to its partition, and queues again the proposals that are to be retried.
+    /// Returns whether there are any.
     fn on_answers(
         &self,
         mut batch: BTreeMap<Key, Waiting>,

@@ -1,4 +1,5 @@
-//! The second half of a produce: waiting until it is committed, or with `acks=1` until the leader has flushed it.
+//! The second half of a produce: waiting until it is committed, or with `acks=1` until the leader
+//! has flushed it. Kafka calls this a delayed produce.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ pub struct CommitWait {
     partition: Arc<Partition>,
     led_since: LeaderEpoch,
     required_offset: i64,
-    /// Whether the leader's flush is all that it waits for.
+    /// Whether the wait is only for the leader's flush, not for the followers.
     is_for_flush: bool,
     notify: Arc<Notify>,
     _registration: Registration,
@@ -30,7 +31,8 @@ impl CommitWait {
         Self::register(partition, led_since, required_offset, false)
     }
 
-    /// As [`new`](Self::new), but it waits only until the leader has flushed the append, or owes no flush.
+    /// Like [`new`](Self::new), but waits only until the leader has flushed the append or needs no
+    /// flush. For `acks=1` under `flush.messages`.
     pub(super) fn for_flush(
         partition: Arc<Partition>,
         led_since: LeaderEpoch,
@@ -39,6 +41,8 @@ impl CommitWait {
         Self::register(partition, led_since, required_offset, true)
     }
 
+    /// Creates the wait and registers it with the watch that can end it: the partition's flushes if
+    /// `is_for_flush`, otherwise its high watermark.
     fn register(
         partition: Arc<Partition>,
         led_since: LeaderEpoch,
@@ -75,7 +79,8 @@ impl CommitWait {
     pub async fn committed(&self) -> Result<(), PartitionError> {
         let log = self.partition.log();
         loop {
-            // Before the status: if the leadership still lasts then, these offsets were those of this append.
+            // Read before the status: if the leadership still lasts afterwards, the log was not
+            // truncated, and these offsets were those of this append.
             let is_unflushed = log.synced_offset() < self.required_offset && log.is_flush_owed();
             if is_unflushed && let Some(error) = self.partition.flush_error() {
                 return Err(error.into());
@@ -84,7 +89,7 @@ impl CommitWait {
             let status = match self.partition.commit_status(led_since, required_offset)? {
                 status if !self.is_for_flush => status,
                 _ if is_unflushed => CommitStatus::Waiting,
-                // An only replica shows readers whatever it has acknowledged.
+                // A sole replica acknowledges only what consumers can read already.
                 CommitStatus::Waiting if !self.partition.leads_followers() => CommitStatus::Waiting,
                 _ => CommitStatus::Committed,
             };

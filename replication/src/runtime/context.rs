@@ -1,5 +1,5 @@
-//! What all partitions of a broker share: the latest metadata, the clock, and the way to the
-//! controller.
+//! What all partitions of a broker share: the latest metadata, the settings, the clock, the
+//! throttles, and the queues for the controller and for flushes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -25,7 +25,7 @@ pub struct ReplicaContext {
     local_broker: BrokerId,
     image: ArcSwap<ClusterImage>,
     settings: ArcSwap<ReplicaSettings>,
-    /// In ms after `started`.
+    /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
     started: Instant,
@@ -35,14 +35,15 @@ pub struct ReplicaContext {
     pub(super) traffic: TrafficByTopic,
     leader_throttle: Throttle,
     follower_throttle: Throttle,
-    /// Something may have changed in where replicas lie, or whether they can be used there.
+    /// Notified when a replica may have changed its log directory, or become usable or unusable.
     places: Notify,
-    /// False only while no partition is out of space.
+    /// Set when a partition finds its disk full, so that the periodic check for free space costs
+    /// nothing otherwise.
     pub(super) may_lack_space: AtomicBool,
 }
 
 impl ReplicaContext {
-    /// For this broker, which has heard of no metadata yet.
+    /// A context with default settings and empty metadata.
     #[must_use]
     pub fn new(local_broker: BrokerId) -> Self {
         Self {
@@ -67,7 +68,7 @@ impl ReplicaContext {
         self.local_broker
     }
 
-    /// Takes up newer metadata.
+    /// Replaces the metadata in which leaders look up the brokers' registrations.
     pub fn set_image(&self, image: Arc<ClusterImage>) {
         self.image.store(image);
     }
@@ -89,29 +90,31 @@ impl ReplicaContext {
         self.settings.load()
     }
 
-    /// Says until when the controller's last confirmation of this broker's session holds: from then
-    /// on others may lead its partitions. As leader of a partition with followers it refuses then
-    /// what it would answer for alone: appends without `acks=all`, and look-ups of the latest offset.
-    /// Until the first one is told of, nothing is refused.
+    /// Sets the time until which the controller has confirmed this broker's session. After it, the
+    /// controller may have fenced the broker and elected other leaders.
+    ///
+    /// A leader with followers then refuses what it would answer without them: appends without
+    /// `acks=all`, and look-ups of the latest offset. Nothing is refused before the first call.
     pub fn set_session_end(&self, end: Instant) {
         let end_ms = end.saturating_duration_since(self.started).as_millis();
         let end_ms = i64::try_from(end_ms).unwrap_or(i64::MAX);
         self.session_end_ms.store(end_ms, Ordering::Release);
     }
 
-    /// Whether this broker's session has expired as far as it knows. Looks at the clock: a process
-    /// that was stopped for a while finds out before it does anything else.
+    /// Whether the time given to [`set_session_end`](Self::set_session_end) has passed. It reads
+    /// the clock rather than a flag, so that a process that was paused finds out before it serves
+    /// anything.
     pub fn is_session_expired(&self) -> bool {
         self.now_ms() >= self.session_end_ms.load(Ordering::Acquire)
     }
 
-    /// Says in which run this broker is registered. Fetchers wait for it: a fetch that names an
-    /// earlier run, or none, might count for what that run had.
+    /// Sets the broker epoch with which this broker has registered. Fetchers wait for it, because a
+    /// leader could credit a fetch without the current epoch to the broker's previous run.
     pub fn set_broker_epoch(&self, broker_epoch: BrokerEpoch) {
         self.broker_epoch.send_replace(Some(broker_epoch));
     }
 
-    /// The present run of this broker, once it is registered.
+    /// The broker epoch of this run; `None` until the broker has registered.
     pub fn broker_epoch(&self) -> Option<BrokerEpoch> {
         *self.broker_epoch.borrow()
     }
@@ -127,7 +130,7 @@ impl ReplicaContext {
                 return broker_epoch;
             }
             if receiver.changed().await.is_err() {
-                // The sender is ours, so it lives.
+                // Unreachable: `self` owns the sender.
                 std::future::pending::<()>().await;
             }
         }
@@ -143,7 +146,6 @@ impl ReplicaContext {
         &self.flushes
     }
 
-    /// What partitions and fetchers count.
     pub fn metrics(&self) -> &ReplicationMetrics {
         &self.metrics
     }
@@ -158,23 +160,24 @@ impl ReplicaContext {
         &self.follower_throttle
     }
 
-    /// Has the [assignments of replicas to directories](super::replica_manager::ReplicaManager::wanted_assignments)
-    /// looked at again.
+    /// Signals that the [assignments of replicas to log
+    /// directories](super::replica_manager::ReplicaManager::wanted_assignments) may have changed.
     pub(super) fn on_places_changed(&self) {
         self.places.notify_one();
     }
 
-    /// Waits until where replicas lie may have changed since the last call.
+    /// Waits until a replica may have changed its log directory, or become usable or unusable,
+    /// since the last call. The controller may have to be told then.
     pub async fn places_changed(&self) {
         self.places.notified().await;
     }
 
-    /// A clock in ms that never goes back, whatever happens to the time of day.
+    /// The ms since this context was created. Unlike the time of day, this clock never goes back.
     pub fn now_ms(&self) -> i64 {
         i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// Runs `decide` with what is true now.
+    /// Calls `decide` with the current time, lag limit and broker registrations, as one snapshot.
     pub fn at_this_moment<T>(&self, decide: impl FnOnce(&Moment<'_>) -> T) -> T {
         let image = self.image();
         decide(&Moment {

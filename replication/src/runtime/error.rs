@@ -1,4 +1,4 @@
-//! What a partition refuses, and why.
+//! The errors with which a partition refuses a request.
 
 use highwater_storage::{AppendError, BrokerId, LeaderEpoch, ReadError, StorageError};
 use thiserror::Error;
@@ -9,7 +9,7 @@ use crate::state::replica_progress::StaleBrokerEpoch;
 /// Why a request to a partition failed.
 #[derive(Debug, Error)]
 pub enum PartitionError {
-    /// This broker does not host it.
+    /// This broker has no replica of the partition.
     #[error("this broker does not host the partition")]
     NotHosted,
     /// The topic exists under another id than the request's.
@@ -20,7 +20,7 @@ pub enum PartitionError {
     NotLeader {
         /// Who leads as far as this broker knows.
         leader: Option<BrokerId>,
-        /// In which epoch.
+        /// The leader epoch that this broker knows.
         leader_epoch: LeaderEpoch,
     },
     /// The leader epoch of the request is not ours.
@@ -31,11 +31,11 @@ pub enum PartitionError {
     NotAReplica {
         /// The broker that fetches.
         replica: BrokerId,
-        /// Whether it named a leader epoch: then its metadata may be newer than ours, and it
-        /// tries again.
+        /// Whether the fetch named a leader epoch. If so, the fetcher's metadata may be newer than
+        /// this broker's, and it is told to try again.
         names_leader_epoch: bool,
     },
-    /// The broker that fetches has been started anew since.
+    /// The broker that fetches has restarted since it sent the fetch.
     #[error(transparent)]
     StaleBrokerEpoch(#[from] StaleBrokerEpoch),
     /// `acks=all` with too few in-sync replicas; nothing was written.
@@ -59,8 +59,8 @@ pub enum PartitionError {
         /// Largest offset that may be asked for.
         end_offset: i64,
     },
-    /// A new leader does not know yet how much was committed before it, so that the latest offset
-    /// might seem to go back.
+    /// A new leader does not know yet how much its predecessor committed. Its high watermark could
+    /// make the latest offset seem to go back (KIP-207).
     #[error(
         "the high watermark {high_watermark} has not reached the start {epoch_start_offset} of the leader epoch yet"
     )]
@@ -69,7 +69,7 @@ pub enum PartitionError {
         /// The log end offset when the leader epoch began.
         epoch_start_offset: i64,
     },
-    /// Its log directory failed, or its log could not be opened.
+    /// The replica's log directory has failed, or its log could not be opened.
     #[error("the partition is offline: {0}")]
     Offline(String),
     /// Records of a topic that is only compacted cannot be deleted.

@@ -17,7 +17,6 @@ use crate::state::truncation::EpochEnd;
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TopicIdPartition {
     pub topic_id: TopicId,
-    /// Its name, and the partition's number.
     pub topic_partition: TopicPartition,
 }
 
@@ -39,11 +38,10 @@ pub enum LeaderEndpointError {
     Refused(i16),
 }
 
+/// One partition of a [`FetchRequest`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchPartition {
-    /// Which.
     pub partition: TopicIdPartition,
-    /// From where on.
     pub position: FetchPosition,
     /// Our log start offset.
     pub log_start_offset: i64,
@@ -56,9 +54,9 @@ pub struct FetchPartition {
 /// A fetch of many partitions, within a session (KIP-227).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchRequest {
-    /// Our broker.
+    /// The id of the fetching broker.
     pub replica: BrokerId,
-    /// Its present run; -1 while it is not registered.
+    /// Its broker epoch; -1 while it is not registered.
     pub broker_epoch: BrokerEpoch,
     /// `replica.fetch.wait.max.ms`.
     pub max_wait_ms: i32,
@@ -80,7 +78,6 @@ pub struct FetchRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchedPartition {
     pub topic_id: TopicId,
-    /// The partition's number.
     pub partition: i32,
     pub answer: Result<FetchedRecords, LeaderError>,
 }
@@ -104,7 +101,8 @@ pub struct FetchedRecords {
 pub struct FetchResponse {
     /// The session that was opened or used; 0 for none.
     pub session_id: i32,
-    /// With a session: the partitions that have something to tell. Without: all.
+    /// Within a session: only the partitions with records, changed offsets or an error. Without
+    /// one: all.
     pub partitions: Vec<FetchedPartition>,
 }
 
@@ -117,11 +115,11 @@ pub enum ReplicaOffset {
     LogStart,
 }
 
-/// One broker that leads partitions which we follow. Each fetcher has its own, with its own
-/// connection. A fetcher asks about the offsets and epochs of many partitions at once, also while a
-/// fetch is on its way. Dropping a future does not take the request back.
+/// A connection to one broker that leads partitions which this broker follows. Each fetcher has its
+/// own. A fetcher may ask for the offsets and epochs of many partitions at once, also while a fetch
+/// is in flight. Dropping a future does not cancel its request.
 pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
-    /// Fetches. The leader may take `max_wait_ms` to answer.
+    /// Sends a Fetch request. The leader may take `max_wait_ms` to answer.
     ///
     /// # Errors
     /// When the request as a whole has no answer.
@@ -130,10 +128,10 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
         request: FetchRequest,
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>>;
 
-    /// Asks for an end of the leader's log, as replica (ListOffsets).
+    /// Asks for the start or the end of the leader's log (ListOffsets, as a replica).
     ///
     /// # Errors
-    /// When there is no answer; within it, when the leader refuses.
+    /// The outer error when there is no answer, the inner one when the leader refuses.
     fn list_offset(
         &self,
         partition: TopicIdPartition,
@@ -145,7 +143,7 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
     /// (OffsetForLeaderEpoch); `None` when the leader knows none.
     ///
     /// # Errors
-    /// When there is no answer; within it, when the leader refuses.
+    /// The outer error when there is no answer, the inner one when the leader refuses.
     fn end_offset_for_epoch(
         &self,
         partition: TopicIdPartition,
@@ -153,18 +151,19 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
         epoch: LeaderEpoch,
     ) -> BoxFuture<'_, Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError>>;
 
-    /// Asks the leader to answer now the fetch that it has parked. The future is dropped when that
-    /// answer comes. A leader need not do so, and by default it is not asked.
+    /// Asks the leader to answer the parked fetch now, because a partition waits to join the next
+    /// one. The future is dropped when that answer comes. The leader need not comply, and the
+    /// default implementation does nothing.
     #[doc(hidden)]
     fn hurry(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
 
-    /// Gives the connection up; the next request makes a new one.
+    /// Closes the connection; the next request opens a new one.
     fn disconnect(&self);
 }
 
-/// Makes endpoints.
+/// Creates the [`LeaderEndpoint`] of each fetcher.
 pub trait LeaderEndpointFactory: Send + Sync + fmt::Debug {
     /// An endpoint for a broker. Connects when it is first asked for something, and looks the
     /// broker's address up anew whenever it connects.

@@ -1,4 +1,4 @@
-//! The second half of a deletion of records: waiting until every live replica has done it.
+//! The second half of DeleteRecords: waiting until every live replica has moved its log start.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ pub struct LowWatermarkWait {
 }
 
 impl LowWatermarkWait {
-    /// Waits for `required_offset`.
+    /// Starts to wait for the partition's low watermark, the smallest log start offset of its live
+    /// replicas, to reach `required_offset`.
     #[must_use]
     pub fn new(partition: Arc<Partition>, required_offset: i64) -> Self {
         let notify = Arc::new(Notify::new());
@@ -32,10 +33,11 @@ impl LowWatermarkWait {
         }
     }
 
-    /// Completes with the low watermark. The caller sets the time limit.
+    /// Completes with the low watermark once it has reached the required offset. The caller sets
+    /// the time limit.
     ///
     /// # Errors
-    /// The leadership was lost; this leader's own records are deleted.
+    /// When this broker has lost the leadership. Its own records are deleted nevertheless.
     pub async fn reached(&self) -> Result<i64, PartitionError> {
         loop {
             let low_watermark = self.partition.low_watermark()?;

@@ -12,7 +12,6 @@ impl Counter {
         self.0.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// What it has counted.
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
@@ -31,6 +30,6 @@ pub struct ReplicationMetrics {
     pub replication_bytes_in: Counter,
     /// Bytes of records that were read for followers (`ReplicationBytesOutPerSec`).
     pub replication_bytes_out: Counter,
-    /// Times that a follower cut its log, because the leader's diverges.
+    /// How often a follower has truncated its log because it diverged from the leader's.
     pub truncations: Counter,
 }

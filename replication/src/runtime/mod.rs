@@ -1,4 +1,40 @@
-//! What drives the rules: partitions with their logs, locks and waiting requests.
+//! Runs the rules of [`state`](crate::state) against real logs, with locks, tasks and waiting
+//! requests.
+//!
+//! | part | job |
+//! |---|---|
+//! | [`replica_manager`] | creates and deletes partitions and gives them their roles, as the metadata says |
+//! | [`partition`] | one replica: its log, its state machine, and the lock that keeps the two in step |
+//! | [`fetcher`] | the tasks that copy records from the leaders on other brokers |
+//! | [`alter_partition`] | the task that sends ISR proposals to the controller |
+//! | [`offset_watch`] | the lists of requests that wait for an offset (Kafka's purgatory) |
+//!
+//! Nothing here knows sockets. The server provides the connections, as
+//! [`leader_endpoint::LeaderEndpoint`] and [`alter_partition::AlterPartitionChannel`].
+//!
+//! # Invariants
+//!
+//! - A partition's role changes, and its log is appended to or truncated, only under the
+//!   partition's role lock. Work that was decided in one leader epoch checks that epoch again under
+//!   the lock.
+//! - Nothing is sent over the network under that lock, and consumers' reads of the log do not take
+//!   it.
+//! - A waiting request registers first and then checks its condition again, so it misses no
+//!   wake-up.
+//!
+//! # Example: one `acks=all` produce
+//!
+//! Broker 1 leads and broker 2 follows. Both logs end at 100, and broker 2's fetch is parked on the
+//! partition's log end watch.
+//!
+//! 1. [`Partition::append_as_leader`](partition::Partition::append_as_leader) writes offsets 100 to
+//!    109 and wakes the parked fetch. It returns a [`CommitWait`](commit_wait::CommitWait) for
+//!    offset 110.
+//! 2. Broker 2's fetcher appends the records, and fetches at 110.
+//! 3. [`Partition::read_for_follower`](partition::Partition::read_for_follower) passes that fetch
+//!    to the leader's state machine, which moves the high watermark to 110.
+//! 4. The high watermark watch wakes the `CommitWait`, which answers the producer, and the parked
+//!    fetches of consumers.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -25,5 +61,5 @@ pub mod traffic;
 #[cfg(test)]
 mod testing;
 
-/// A future of a trait object's method.
+/// The boxed future that the methods of this module's trait objects return.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;

@@ -1,9 +1,10 @@
-//! Who waits for an offset: parked fetches and `acks=all` produces (Kafka's purgatory in a page).
+//! The requests that wait for an offset of a partition: parked fetches and `acks=all` produces.
+//! Kafka calls this the purgatory.
 //!
-//! A waiter registers the offset that interests it, looks once more at the partition (so that no
-//! move between its first look and the registration is missed), and sleeps. Whoever moves the
-//! watched offset calls [`OffsetWatch::advance`]; nothing polls, and with nobody waiting a move
-//! costs one atomic load.
+//! A waiter registers the offset that it needs, checks the partition once more (so that it misses
+//! no move between its first check and the registration), and sleeps. The code that moves the
+//! watched offset calls [`OffsetWatch::advance`]. Nothing polls, and without waiters a move takes
+//! no lock.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,11 +13,11 @@ use std::sync::atomic::{AtomicUsize, Ordering, fence};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The waiting list of one partition.
+/// The waiters for one offset of a partition, such as its high watermark.
 #[derive(Debug, Default)]
 pub struct OffsetWatch {
     waiters: Mutex<Waiters>,
-    /// Of waiters and callbacks together, read without the lock.
+    /// The number of waiters and callbacks together, readable without the lock.
     count: AtomicUsize,
 }
 
@@ -26,7 +27,7 @@ type Callback = Box<dyn FnOnce() + Send>;
 struct Waiters {
     next_id: u64,
     list: Vec<Waiter>,
-    /// By id.
+    /// One-time callbacks, each with the id of its registration.
     callbacks: Vec<(u64, Callback)>,
 }
 
@@ -60,19 +61,22 @@ impl OffsetWatch {
         })
     }
 
-    /// Has `callback` called once, when the offset next moves or everyone is woken. It runs under the list's lock.
+    /// Has `callback` called once, at the next [`advance`](Self::advance) or
+    /// [`wake_all`](Self::wake_all). It runs under the list's lock, so it must be brief.
     pub(super) fn on_next_change(self: &Arc<Self>, callback: Callback) -> Registration {
         self.add(|waiters, id| waiters.callbacks.push((id, callback)))
     }
 
+    /// Allocates a registration id, and lets `push` add a waiter or a callback with that id under
+    /// the lock.
     fn add(self: &Arc<Self>, push: impl FnOnce(&mut Waiters, u64)) -> Registration {
         let mut waiters = self.waiters.lock();
         let id = waiters.next_id;
         waiters.next_id += 1;
         push(&mut waiters, id);
         self.recount(&waiters);
-        // Pairs with the fence of `wake_where`: either the one who moves the offset sees this waiter, or the
-        // look that follows sees the moved offset.
+        // Pairs with the fence of `wake_where`: either the thread that moves the offset sees this
+        // waiter, or the waiter's next check sees the moved offset.
         fence(Ordering::SeqCst);
         Registration {
             watch: Arc::clone(self),
@@ -98,11 +102,13 @@ impl OffsetWatch {
         }
     }
 
+    /// Publishes the number of waiters and callbacks, for the check that takes no lock.
     fn recount(&self, waiters: &Waiters) {
         let count = waiters.list.len() + waiters.callbacks.len();
         self.count.store(count, Ordering::SeqCst);
     }
 
+    /// Wakes the waiters for which `due` holds, and runs and removes all one-time callbacks.
     fn wake_where(&self, due: impl Fn(&Waiter) -> bool) {
         fence(Ordering::SeqCst);
         if self.count.load(Ordering::SeqCst) == 0 {
@@ -138,7 +144,7 @@ impl OffsetWatch {
     }
 }
 
-/// A place on the waiting list; dropping it gives the place up.
+/// An entry in an [`OffsetWatch`]. Dropping it removes the entry.
 #[derive(Debug)]
 pub struct Registration {
     watch: Arc<OffsetWatch>,
@@ -146,6 +152,7 @@ pub struct Registration {
 }
 
 impl Registration {
+    /// Whether this is a registration with that very `watch`.
     pub(super) fn is_with(&self, watch: &Arc<OffsetWatch>) -> bool {
         Arc::ptr_eq(&self.watch, watch)
     }

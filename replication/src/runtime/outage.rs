@@ -8,7 +8,8 @@ use tracing::Level;
 /// Longer than a restart or an election takes.
 const WARN_AFTER: Duration = Duration::from_secs(30);
 
-/// Failures in a row. Log them with [`log_at!`](crate::log_at).
+/// A series of failed requests to one node. Log each with [`log_at!`](crate::log_at), at the level
+/// that [`on_failure`](Self::on_failure) returns.
 #[derive(Debug, Default)]
 pub struct Outage(Option<Failures>);
 
@@ -19,7 +20,8 @@ struct Failures {
 }
 
 impl Outage {
-    /// Returns the level for this failure: INFO for the first, WARN once when they have lasted, otherwise DEBUG.
+    /// Records a failure and returns the level at which to log it: INFO for the first, WARN once
+    /// when the failures have lasted 30 s, otherwise DEBUG.
     pub fn on_failure(&mut self, now: Instant) -> Level {
         let Some(Failures { first, last }) = &mut self.0 else {
             self.0 = Some(Failures {
@@ -36,7 +38,7 @@ impl Outage {
         }
     }
 
-    /// The node has answered. Returns whether that ends an outage.
+    /// Records that the node has answered. Returns whether that ends an outage.
     pub fn end(&mut self) -> bool {
         self.0.take().is_some()
     }

@@ -37,7 +37,6 @@ pub struct PartitionReadRequest {
     pub current_leader_epoch: Option<LeaderEpoch>,
     /// The epoch of the last record that the reader has.
     pub last_fetched_epoch: Option<LeaderEpoch>,
-    /// Up to where it may see.
     pub isolation: ReadIsolation,
     /// Whether the read may wait for the disk. If not, records that are not in the page cache are
     /// left out and [`PartitionRead::is_cold`] is set.
@@ -58,10 +57,11 @@ pub struct PartitionRead {
     /// The reader's log is not a prefix of ours: the largest epoch up to its own, and that
     /// epoch's end offset. No records are returned then.
     pub diverging_epoch: Option<(LeaderEpoch, i64)>,
-    /// Another replica should be read from instead (KIP-392). No records are returned then.
+    /// The replica that the consumer should read from instead (KIP-392). No records are returned
+    /// then.
     pub preferred_read_replica: Option<BrokerId>,
-    /// There are records, but getting at them would wait for the disk: read again where that is
-    /// allowed.
+    /// There are records, but not in the page cache. The caller reads again on a thread that may
+    /// wait for the disk.
     pub is_cold: bool,
 }
 
@@ -78,7 +78,8 @@ impl PartitionRead {
 pub struct DeletedRecords {
     /// No live replica has records before this offset.
     pub low_watermark: i64,
-    /// Where other live replicas still have them: completes when they have not, or fails.
+    /// Set while other live replicas still have the records. It completes when they have deleted
+    /// them.
     pub wait: Option<LowWatermarkWait>,
 }
 
@@ -118,7 +119,7 @@ impl Partition {
         self.read_log(request)
     }
 
-    /// A read without records, with the offsets as of now.
+    /// A result without records that carries the log's current offsets.
     fn nothing_read(&self) -> PartitionRead {
         let log = self.log();
         let (log_start_offset, high_watermark) = (log.log_start_offset(), log.high_watermark());
@@ -126,7 +127,8 @@ impl Partition {
             records: None,
             log_start_offset,
             high_watermark,
-            // The high watermark may have moved since.
+            // The high watermark may have moved since it was read, and the last stable offset with
+            // it.
             last_stable_offset: log.last_stable_offset().min(high_watermark),
             aborted_transactions: None,
             diverging_epoch: None,
@@ -135,7 +137,8 @@ impl Partition {
         }
     }
 
-    /// Reads without a look at who leads.
+    /// Checks the reader's position for divergence, and reads up to the bound of its isolation
+    /// level. The caller has checked the role and the leader epoch.
     pub(super) fn read_log(
         &self,
         request: PartitionReadRequest,
@@ -150,7 +153,8 @@ impl Partition {
             }
             PositionVerdict::OutOfRange => return Err(self.out_of_range(request.fetch_offset)),
         }
-        // Not beyond the offsets that the answer tells.
+        // The bound is taken from the result, so that no record lies beyond the offsets that the
+        // response reports.
         let upper_bound = match request.isolation {
             ReadIsolation::LogEnd => log.log_end_offset(),
             ReadIsolation::HighWatermark => result.high_watermark,
@@ -171,10 +175,11 @@ impl Partition {
         Ok(result)
     }
 
-    /// Whole batches below `upper_bound`; `None` when the read may not wait but would have to.
+    /// Reads whole batches below `upper_bound`; `None` when they are not in the page cache and the
+    /// request may not wait for the disk.
     ///
-    /// Some clients do not advance past an answer that has only batches without records, so a consumer gets one only if
-    /// nothing else follows.
+    /// For a consumer it skips reads that consist of empty batches, unless nothing else follows,
+    /// because some clients do not advance past such a response.
     fn read_records(
         &self,
         mut request: PartitionReadRequest,
@@ -195,6 +200,8 @@ impl Partition {
         Ok(None)
     }
 
+    /// Reads from the log once, below `upper_bound`; `None` when the batches are not in the page
+    /// cache and the request may not wait for the disk.
     fn read_batches(
         &self,
         request: PartitionReadRequest,
@@ -214,8 +221,9 @@ impl Partition {
         })
     }
 
-    /// Whether the read ends at the end of a segment and more follows in the next one. One read
-    /// does not go on there, so waiting for more bytes would be in vain.
+    /// Whether `read` stopped at the end of a segment while the next segment has more for this
+    /// reader. One read never crosses segments, so parking the fetch for more bytes would be in
+    /// vain.
     #[must_use]
     pub fn more_in_next_segment(&self, read: &PartitionRead, isolation: ReadIsolation) -> bool {
         let Some(records) = &read.records else {
@@ -240,13 +248,13 @@ impl Partition {
         }
     }
 
-    /// Looks an offset up. May read from disk.
+    /// Answers a ListOffsets query. May read from disk.
     ///
     /// `None` means that no record answers the query, which is not an error.
     ///
     /// # Errors
-    /// Fencing by epoch, another leader, [`PartitionError::OffsetNotAvailable`] for a consumer
-    /// that asks for the end right after an election, or a failure to read.
+    /// Fencing by epoch, another leader, [`PartitionError::OffsetNotAvailable`] for a consumer that
+    /// asks for the end right after an election, or a failure to read.
     pub fn list_offset(
         &self,
         query: OffsetQuery,
@@ -284,8 +292,9 @@ impl Partition {
         })
     }
 
-    /// Whether a consumer may be told where the log ends: a new leader whose high watermark is
-    /// behind the start of its epoch would send it back.
+    /// Refuses to tell a consumer the latest offset while a new leader's high watermark is below
+    /// the start of its epoch. The previous leader may have reported a higher one, and the offset
+    /// must not seem to go back (KIP-207).
     fn check_end_available(
         &self,
         view: &PartitionView,
@@ -305,7 +314,8 @@ impl Partition {
         }
     }
 
-    /// The largest epoch up to `epoch` and its end offset; `None` when there is none.
+    /// Answers OffsetForLeaderEpoch as the leader: the largest epoch up to `epoch`, and its end
+    /// offset; `None` when there is none.
     ///
     /// # Errors
     /// Fencing by epoch, or another leader.
@@ -318,8 +328,8 @@ impl Partition {
         Ok(self.log().end_offset_for_epoch(epoch))
     }
 
-    /// Deletes the records before `before_offset` (-1: before the high watermark). May write to
-    /// disk. Followers do the same when they hear of it.
+    /// Answers DeleteRecords: moves the log start to `before_offset` (-1: to the high watermark).
+    /// May write to disk. Followers learn the new log start from their next fetch.
     ///
     /// # Errors
     /// Another leader, an offset above the high watermark or below -1, a topic whose
@@ -340,11 +350,12 @@ impl Partition {
         })
     }
 
-    /// Begins [`delete_records`](Self::delete_records), and returns the offset with which to call that. Deletions that
-    /// are all begun first share one write of the checkpoint.
+    /// The first half of [`delete_records`](Self::delete_records): validates the request, and
+    /// returns the offset to pass to that method. A request that begins all its deletions first
+    /// needs only one write of the checkpoint.
     ///
     /// # Errors
-    /// As there.
+    /// Those of [`delete_records`](Self::delete_records).
     #[doc(hidden)]
     pub fn begin_deleting_records(&self, before_offset: i64) -> Result<i64, PartitionError> {
         self.check_leader(None)?;

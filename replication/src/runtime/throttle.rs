@@ -4,6 +4,7 @@ use parking_lot::Mutex;
 
 use crate::state::replication_quota::{QuotaConfig, ReplicationQuota};
 
+/// A [`ReplicationQuota`] with its limit, shared between threads.
 #[derive(Debug)]
 pub struct Throttle(Mutex<(QuotaConfig, ReplicationQuota)>);
 
@@ -18,18 +19,18 @@ impl Default for Throttle {
 }
 
 impl Throttle {
-    /// Takes up another limit.
+    /// Replaces the limit.
     pub fn configure(&self, config: QuotaConfig) {
         self.0.lock().0 = config;
     }
 
-    /// Takes note of so many bytes of throttled partitions.
+    /// Counts replicated `bytes` of throttled partitions against the limit.
     pub fn record(&self, bytes: u64, now_ms: i64) {
         let (config, quota) = &mut *self.0.lock();
         quota.record(bytes, config, now_ms);
     }
 
-    /// Whether throttled partitions have to wait.
+    /// Whether the rate is above the limit, so that throttled partitions have to wait.
     pub fn is_exceeded(&self, now_ms: i64) -> bool {
         let (config, quota) = &mut *self.0.lock();
         quota.is_exceeded(config, now_ms)

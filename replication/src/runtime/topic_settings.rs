@@ -39,14 +39,16 @@ impl From<LogConfig> for TopicSettings {
 }
 
 impl TopicSettings {
-    /// The settings of a topic: Kafka's defaults, then the broker's, then its own.
+    /// Resolves the settings of `topic`: its own configuration overrides the broker's `defaults`,
+    /// which override Kafka's.
     #[must_use]
     pub fn of(image: &ClusterImage, topic: &str, defaults: &LogDefaults) -> Self {
         let configs = image.topic_configs(topic);
         let own = configs.iter().flat_map(|configs| configs.iter());
         let overrides = own.map(|(key, value)| (key.as_str(), value.as_str()));
         let log = LogConfig::from_overrides(defaults, overrides).unwrap_or_else(|error| {
-            // The controller has checked it; a record of another version may still hold more.
+            // The controller validates configurations, but another version of it may have accepted
+            // what this one does not.
             tracing::error!(topic, %error, "topic configuration is not valid, using the defaults");
             LogConfig::from_overrides(defaults, []).unwrap_or_default()
         });
@@ -64,7 +66,7 @@ impl TopicSettings {
         }
     }
 
-    /// What a leader looks at.
+    /// The part of the settings that the leader's state machine needs.
     pub(super) fn leader_config(&self) -> LeaderConfig {
         LeaderConfig {
             min_insync_replicas: usize::try_from(self.log.min_insync_replicas).unwrap_or(1),

@@ -12,7 +12,7 @@ use super::metrics::Counter;
 ///
 /// As in Kafka, a request counts once for each partition that it names. A fetch leaves out the idle ones of its session.
 #[derive(Debug, Default)]
-// A cache line of its own, and all in that one.
+// All counters share one cache line, and no other data shares it.
 #[repr(align(64))]
 pub struct TopicTraffic {
     /// Bytes of batches that were appended as leader.
@@ -43,7 +43,8 @@ impl TopicTraffic {
     }
 }
 
-/// The counters of the topics that have a partition here. They end with the last one.
+/// The counters of each topic that has a partition on this broker. A topic's counters are dropped
+/// with its last partition.
 #[derive(Debug, Default)]
 pub(super) struct TrafficByTopic(Mutex<HashMap<TopicId, Weak<TopicTraffic>>>);
 
@@ -54,7 +55,7 @@ impl TrafficByTopic {
         if let Some(traffic) = topics.get(&topic).and_then(Weak::upgrade) {
             return traffic;
         }
-        // Before the table grows, so that deleted topics never make it larger.
+        // Deleted topics are purged just before the table would grow, so they never make it larger.
         if topics.len() == topics.capacity() {
             topics.retain(|_, traffic| traffic.strong_count() > 0);
         }

@@ -1,4 +1,5 @@
-//! What the controller answers to a proposal of in-sync replicas, and what each answer means.
+//! The controller's replies to AlterPartition, the request by which a leader proposes a new ISR,
+//! and what the leader does about each error.
 
 use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 
@@ -10,20 +11,21 @@ pub struct AlteredPartition {
     pub leader_epoch: LeaderEpoch,
     /// The version of the partition's metadata.
     pub partition_epoch: PartitionEpoch,
-    /// The committed in-sync replicas.
+    /// The ISR as the controller has committed it.
     pub isr: Vec<BrokerId>,
 }
 
 /// Why the controller did not accept a proposal; named as Kafka's errors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AlterPartitionError {
-    /// The request was never judged.
+    /// The controller did not look at the proposal.
     #[error("OPERATION_NOT_ATTEMPTED")]
     OperationNotAttempted,
-    /// A member is fenced, shutting down, or not in the run that was named.
+    /// A proposed member is fenced or shutting down, or has restarted since the fetch for which it
+    /// was proposed.
     #[error("INELIGIBLE_REPLICA")]
     IneligibleReplica,
-    /// The leader epoch is over.
+    /// The controller knows a newer leader epoch than the proposal's.
     #[error("FENCED_LEADER_EPOCH")]
     FencedLeaderEpoch,
     /// The partition epoch is not the current one: the partition changed, maybe by this very
@@ -36,10 +38,10 @@ pub enum AlterPartitionError {
     /// The topic does not exist (any more).
     #[error("UNKNOWN_TOPIC_ID")]
     UnknownTopicId,
-    /// The proposal breaks a rule.
+    /// The proposal is malformed, or its sender is not the leader.
     #[error("INVALID_REQUEST")]
     InvalidRequest,
-    /// It was applied, and made another broker the leader.
+    /// The proposal was applied, and completed a reassignment that made another broker the leader.
     #[error("NEW_LEADER_ELECTED")]
     NewLeaderElected,
     /// Any other error, by its code.
@@ -47,28 +49,30 @@ pub enum AlterPartitionError {
     Other(i16),
 }
 
-/// What a leader does about an error.
+/// What a leader does with its pending proposal after an [`AlterPartitionError`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ErrorAction {
     /// The proposal was certainly not applied: back to the committed in-sync replicas.
     RollBack,
-    /// It may have been applied: keep the maximal in-sync replicas until the metadata tells.
+    /// The proposal may have been applied. The leader keeps waiting for the maximal ISR until new
+    /// metadata shows the outcome.
     AwaitMetadata,
     /// Send the same proposal again.
     Retry,
 }
 
 impl AlterPartitionError {
-    /// Whether it only says that the controller's metadata is newer, as is usual while brokers start and stop.
+    /// Whether the error only means that the controller's metadata is newer than the leader's. That
+    /// is usual while brokers start and stop, so it is not logged as a warning.
     pub(crate) fn is_overtaken(self) -> bool {
         !matches!(self, Self::InvalidRequest | Self::Other(_))
     }
 
-    /// What a leader does about it.
+    /// What the leader does with the proposal that was answered with this error.
     ///
-    /// Rolling back is safe only where the controller says that the partition epoch of the
-    /// proposal is current *and* that it refused the proposal: then no controller before or after
-    /// can have applied it.
+    /// Rolling back is safe only where the controller says that the partition epoch of the proposal
+    /// is current *and* that it refused the proposal: then no controller before or after can have
+    /// applied it.
     #[must_use]
     pub fn action(self) -> ErrorAction {
         match self {

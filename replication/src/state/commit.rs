@@ -1,8 +1,8 @@
 //! `acks` and `min.insync.replicas`: when a produce may be appended, and when it is committed.
 //!
-//! There are two windows in which `acks=all` fails. Before the append nothing is written
-//! ([`admit_append`]); after it the records stay in the log and only the promise is refused
-//! ([`commit_status`]).
+//! An `acks=all` produce can lack in-sync replicas at two points. Before the append
+//! ([`admit_append`]) it is refused and nothing is written. After the append ([`commit_status`])
+//! the producer gets an error too, but the records stay in the log.
 
 /// What the producer asked to wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub enum Acks {
 }
 
 impl Acks {
-    /// Reads the number of the wire; `None` for anything but -1, 0 and 1
+    /// Parses the `acks` field of a Produce request; `None` for anything but -1, 0 and 1
     /// (`INVALID_REQUIRED_ACKS`).
     #[must_use]
     pub fn from_wire(acks: i16) -> Option<Self> {
@@ -29,13 +29,15 @@ impl Acks {
     }
 }
 
-/// The minimum that counts: `min.insync.replicas`, capped by the number of replicas.
+/// `min.insync.replicas`, capped by the number of replicas: a partition with fewer replicas than
+/// the setting could otherwise never commit.
 #[must_use]
 pub fn effective_min_isr(min_insync_replicas: usize, replica_count: usize) -> usize {
     min_insync_replicas.min(replica_count.max(1))
 }
 
-/// Window 1: whether a produce may be appended at all. `acks` 0 and 1 ignore the in-sync replicas.
+/// Whether the ISR, of size `committed_isr`, is large enough to append a produce. `acks` 0 and 1
+/// ignore the ISR.
 ///
 /// Returns false for `NOT_ENOUGH_REPLICAS`; nothing may be written then.
 #[must_use]
@@ -43,19 +45,20 @@ pub fn admit_append(acks: Acks, committed_isr: usize, effective_min_isr: usize) 
     acks != Acks::All || committed_isr >= effective_min_isr
 }
 
-/// Where an appended `acks=all` produce stands.
+/// Whether an appended `acks=all` produce can be answered yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CommitStatus {
     /// The high watermark has not reached the end of the batch yet.
     Waiting,
-    /// Every in-sync replica has it, and there are enough of them.
+    /// Every in-sync replica has the batch, and the ISR is large enough.
     Committed,
-    /// Window 2: replicated, but to fewer replicas than the minimum
+    /// The batch is below the high watermark, but the ISR has since fallen below the minimum
     /// (`NOT_ENOUGH_REPLICAS_AFTER_APPEND`).
     NotEnoughReplicasAfterAppend,
 }
 
-/// Judges an appended produce whose last offset plus one is `required_offset`.
+/// Whether an appended `acks=all` produce is committed. `required_offset` is its last offset plus
+/// one, and `maximal_isr` is the size of the [maximal ISR](super::isr).
 #[must_use]
 pub fn commit_status(
     high_watermark: i64,

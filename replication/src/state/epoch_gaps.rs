@@ -1,8 +1,18 @@
-//! Where leader epochs begin whose first batches compaction has removed.
+//! Finds where leader epochs begin whose first batches compaction has removed.
 //!
-//! A follower notes an epoch's start at the first batch that it copies of it. Behind a gap, that batch may be later than
-//! the start, and whole epochs may lie in the gap. As a leader, this replica would then tell a deposed leader that the epoch
-//! before ended too late, and that one would keep records that were never committed. So the follower asks its own leader.
+//! A follower normally records the start of an epoch at the first batch that it copies of that
+//! epoch. In a compacted log that batch may lie behind a gap of removed offsets. The epoch may then
+//! have begun earlier, and whole epochs may lie inside the gap. If this replica became leader with
+//! such a late start, it would tell a deposed leader to truncate too little, and the deposed leader
+//! would keep records that were never committed. So the follower asks its own leader where the
+//! epochs begin (OffsetForLeaderEpoch) before it appends.
+//!
+//! # Example
+//!
+//! A follower's log ends at offset 10, in epoch 1. The next batch that it fetches begins at 50, in
+//! epoch 4, so it asks for the ends of epochs 3, 2 and 1. The leader answers that 3 ends at 40, and
+//! to both other questions that 1 ends at 20: epoch 2 has no records. The follower records that
+//! epoch 3 begins at 20 and epoch 4 at 40.
 
 use std::ops::RangeInclusive;
 
@@ -12,20 +22,22 @@ use highwater_storage::record_batch::Batches;
 use super::follower::FetchPosition;
 use super::truncation::EpochEnd;
 
-/// How many questions about one gap are in flight together. One at a time, a gap of many epochs would take as many round trips.
+/// How many OffsetForLeaderEpoch questions about one gap are in flight together. Asked one at a
+/// time, a gap of many epochs would take as many round trips.
 const MAX_QUESTIONS: usize = 32;
 
 /// An epoch that begins at an unknown offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EpochGap {
     epoch: LeaderEpoch,
-    /// Where it may begin.
+    /// The offsets at which the epoch may begin.
     offsets: RangeInclusive<i64>,
-    /// The epoch of the record before those.
+    /// The epoch of the last record before the gap.
     previous: Option<LeaderEpoch>,
 }
 
-/// The gaps in the answer to a fetch at `sent` that have another epoch behind them than before them, in ascending order.
+/// Finds the offset gaps in fetched `records` across which the leader epoch changes, in ascending
+/// order. `sent` is the position of the fetch.
 pub(crate) fn epoch_gaps(sent: FetchPosition, records: &[u8]) -> Vec<EpochGap> {
     let (mut previous, mut next_offset) = (sent.last_fetched_epoch, sent.fetch_offset);
     let mut gaps = Vec::new();
@@ -55,8 +67,9 @@ impl EpochGap {
         earlier.take(MAX_QUESTIONS).map(LeaderEpoch)
     }
 
-    /// Takes the answers to the [questions](Self::questions), in their order. Adds the starts that they tell to `starts`,
-    /// the latest first, and gives the part of the gap that is left before those.
+    /// Takes the leader's answers to the [questions](Self::questions), in the same order, and adds
+    /// the epoch starts that they reveal to `starts`, the latest first. Returns the earlier part of
+    /// the gap if more questions are needed for it.
     pub(crate) fn on_answers(
         mut self,
         answers: &[Option<EpochEnd>],
@@ -70,7 +83,8 @@ impl EpochGap {
             let Some(answer) = answers.get(index) else {
                 return Some(self);
             };
-            // Otherwise the leader knows no epoch at these offsets: it has deleted them meanwhile, or never knew one.
+            // Without such an answer the leader knows no epoch at these offsets: it has deleted
+            // them meanwhile, or never knew one.
             let end = answer.filter(|end| end.end_offset <= *self.offsets.end())?;
             starts.push((self.epoch, end.end_offset.max(first)));
             if end.end_offset <= first

@@ -1,4 +1,4 @@
-//! A log for tests of what needs only its epochs and ends.
+//! A stand-in for a log, for tests of rules that need only its epochs and offsets.
 
 use highwater_storage::LeaderEpoch;
 

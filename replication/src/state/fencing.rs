@@ -1,5 +1,5 @@
-//! Fencing by leader epoch (KIP-101, KIP-320): who speaks about an older or a newer leadership than
-//! ours is told so and changes nothing.
+//! Fencing by leader epoch (KIP-101, KIP-320): a request that names an older or a newer leader
+//! epoch than this broker's is refused and changes nothing.
 
 use highwater_storage::types::LeaderEpoch;
 use thiserror::Error;
@@ -10,18 +10,18 @@ pub enum EpochFence {
     /// The request speaks of an earlier leadership (`FENCED_LEADER_EPOCH`).
     #[error("leader epoch {requested} is older than the current epoch {current}")]
     Fenced {
-        /// What the request named.
+        /// The leader epoch in the request.
         requested: LeaderEpoch,
-        /// What this broker knows.
+        /// The leader epoch that this broker knows.
         current: LeaderEpoch,
     },
     /// The request speaks of a leadership that this broker has not heard of yet
     /// (`UNKNOWN_LEADER_EPOCH`).
     #[error("leader epoch {requested} is newer than the current epoch {current}")]
     Unknown {
-        /// What the request named.
+        /// The leader epoch in the request.
         requested: LeaderEpoch,
-        /// What this broker knows.
+        /// The leader epoch that this broker knows.
         current: LeaderEpoch,
     },
 }

@@ -1,26 +1,40 @@
-//! Whether a follower's log is a prefix of its leader's, told by where its fetch asks to go on.
+//! The leader's check that a follower's log is a prefix of its own.
 //!
-//! Fetch requests from version 12 on name the epoch of the follower's last record (KIP-595), so
-//! that the leader finds a divergence itself and no separate look-up is needed.
+//! From version 12 on, a Fetch request names the epoch of the follower's last record (KIP-595). The
+//! leader looks up where that epoch ends in its own log. If the follower has more of the epoch than
+//! the leader, or the leader does not have the epoch, the logs have diverged, and the follower has
+//! to [truncate](super::truncation).
+//!
+//! # Example
+//!
+//! The leader has epoch 3 at offsets 0 to 79, and epoch 5 at 80 to 119.
+//!
+//! | fetch offset | last fetched epoch | verdict |
+//! |---|---|---|
+//! | 70 | 3 | prefix |
+//! | 90 | 3 | diverging: epoch 3 ends at 80 |
+//! | 75 | 4 | diverging: there is no epoch 4, and epoch 3 ends at 80 |
+//! | 90 | 6 | out of range: the leader knows nothing of epoch 6 |
 
 use highwater_storage::LeaderEpoch;
 
 use super::truncation::{EpochEnd, FollowerLog};
 
-/// What a leader finds about a position in its own log.
+/// The leader's verdict on the position of a fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PositionVerdict {
     /// The follower's log is a prefix of the leader's: records from the position on follow it.
     Prefix,
-    /// It is not: answer at once, with this and nothing else, and take no note of the fetch
-    /// (KAFKA-13141).
+    /// The logs have diverged. The leader answers at once, with this epoch end and no records, and
+    /// does not count the fetch as an acknowledgement (KAFKA-13141).
     Diverging(EpochEnd),
     /// OFFSET_OUT_OF_RANGE: the leader's log has no such offset, or knows nothing of the epoch.
     OutOfRange,
 }
 
-/// Judges a fetch from `fetch_offset` on whose last record has the epoch `last_fetched_epoch`;
-/// `None` when it names none. `log` is the leader's, with the present leader epoch in it.
+/// Checks that the log of a fetcher is a prefix of the leader's `log`. The fetcher's log ends at
+/// `fetch_offset`, with a record of `last_fetched_epoch`; `None` when the fetch names no epoch.
+/// `log` must already know the current leader epoch.
 #[must_use]
 pub fn judge_position(
     fetch_offset: i64,
@@ -29,7 +43,8 @@ pub fn judge_position(
 ) -> PositionVerdict {
     let offsets = log.offsets();
     if fetch_offset < offsets.log_start_offset {
-        // Before the divergence is looked at: where the log begins now, the epochs are not known.
+        // Checked before divergence, because the leader has forgotten the epochs below its log
+        // start.
         return PositionVerdict::OutOfRange;
     }
     if let Some(last_fetched_epoch) = last_fetched_epoch {

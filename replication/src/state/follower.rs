@@ -1,14 +1,34 @@
-//! A partition's follower: where it fetches from, and what it does with each answer of the leader.
+//! The state machine of a follower: where it fetches next, and what it does with each answer of the
+//! leader.
 //!
-//! Events in, steps out. A step is carried out by whoever holds the log, who then tells what came
-//! of it.
+//! [`FollowerState`] does no I/O. It turns an answer into a [`FollowerStep`]. The caller carries
+//! the step out on the log, and reports the result with another `on_*` method.
+//!
+//! # Invariants
+//!
+//! - A fetch at offset `n` acknowledges everything below `n`. So the fetch offset is always taken
+//!   from the follower's own log, never from an answer.
+//! - An answer counts only for the exact position at which its fetch was sent.
+//! - A follower truncates where the leader's epochs say, not to its own high watermark. That one
+//!   lags behind the leader's, so truncating to it could drop committed records (KIP-101). The
+//!   exception is a log whose epochs cannot be compared with the leader's.
+//!
+//! # Example
+//!
+//! Broker 1 starts to follow in epoch 6. Its log ends at 115, with a record of epoch 5.
+//!
+//! | fetch offset, last epoch | the leader's answer | step |
+//! |---|---|---|
+//! | 115, 5 | diverging: epoch 5 ends at 110 | truncate to 110 |
+//! | 110, 5 | offsets 110 to 129, of epoch 6 | append |
+//! | 130, 6 | FENCED_LEADER_EPOCH | stop until the metadata names the next leader |
 
 use highwater_storage::LeaderEpoch;
 
 use super::leadership::LogOffsets;
 use super::truncation::{EpochEnd, FollowerLog, Truncation, truncation};
 
-/// Where a fetch asks to go on, as it was sent.
+/// The position from which a follower fetches, as its Fetch request states it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchPosition {
     /// The first offset wanted, which acknowledges everything before it.
@@ -31,16 +51,16 @@ pub enum LeaderError {
     /// The leader has not heard of the follower's leader epoch, or of the follower, yet.
     #[error("UNKNOWN_LEADER_EPOCH")]
     UnknownLeaderEpoch,
-    /// It does not lead the partition, or the follower's broker epoch is over.
+    /// The broker does not lead the partition, or it knows a newer broker epoch of the follower.
     #[error("NOT_LEADER_OR_FOLLOWER")]
     NotLeaderOrFollower,
-    /// It does not know the partition.
+    /// The broker does not know the partition.
     #[error("UNKNOWN_TOPIC_OR_PARTITION")]
     UnknownTopicOrPartition,
-    /// It does not know the topic.
+    /// The broker does not know the topic id.
     #[error("UNKNOWN_TOPIC_ID")]
     UnknownTopicId,
-    /// The topic has another id there.
+    /// The leader's log has another topic id than the request.
     #[error("INCONSISTENT_TOPIC_ID")]
     InconsistentTopicId,
     /// Any other error, by its code.
@@ -64,11 +84,11 @@ pub enum FetchAnswer {
     Error(LeaderError),
 }
 
-/// What to do with an answer.
+/// What a follower does with the leader's answer to a fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use = "steps are to be carried out"]
 pub enum FollowerStep {
-    /// Nothing: it answers a position that is no longer this follower's.
+    /// Ignore the answer: the follower is no longer at the position that it answers.
     Drop,
     /// Append the records up to this leader epoch, then take over high watermark and log start;
     /// then [`on_appended`](FollowerState::on_appended).
@@ -80,8 +100,8 @@ pub enum FollowerStep {
         /// See [`follower_log_start_offset`].
         log_start_offset: i64,
     },
-    /// Cut the log; then [`on_log_changed`](FollowerState::on_log_changed). Nothing else of the
-    /// answer may be used (KAFKA-14704).
+    /// Truncate the log; then [`on_log_changed`](FollowerState::on_log_changed). Nothing else of
+    /// the answer may be used (KAFKA-14704).
     Truncate(Truncation),
     /// Ask the leader for its log end, then
     /// [`on_leader_log_end_offset`](FollowerState::on_leader_log_end_offset).
@@ -96,7 +116,7 @@ pub enum FollowerStep {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use = "steps are to be carried out"]
 pub enum LogEndStep {
-    /// The leader's log is shorter: cut the log to its end.
+    /// The leader's log is shorter: truncate to this offset, its end.
     TruncateTo(i64),
     /// Ask for the leader's log start, then
     /// [`on_leader_log_start_offset`](FollowerState::on_leader_log_start_offset).
@@ -107,10 +127,11 @@ pub enum LogEndStep {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use = "steps are to be carried out"]
 pub enum LogStartStep {
-    /// The leader no longer has what follows our log: drop all of it and begin here.
+    /// The leader has deleted the records that follow the local log: drop the whole log and begin
+    /// at this offset.
     RestartAt(i64),
-    /// The offset is in the leader's log now: ask where the epoch of our last record ends there,
-    /// and cut the log as [`truncation`] says.
+    /// The fetch offset is in the leader's log by now: ask the leader where this epoch, that of the
+    /// last local record, ends, and truncate as [`truncation`] says.
     FindEpochEnd(LeaderEpoch),
     /// The offset is in the leader's log now, and our log names no epochs: fetch again.
     FetchAgain,
@@ -134,8 +155,11 @@ pub struct FollowerState {
 }
 
 impl FollowerState {
-    /// Begins to follow in `leader_epoch` with the log as it is. A log without leader epochs must
-    /// be cut to the second value first, its high watermark: what follows cannot be compared.
+    /// Begins to follow in `leader_epoch`, from the end of `log`.
+    ///
+    /// The second value is an offset to which the caller must truncate first. It is set only for a
+    /// log without leader epochs: such a log cannot be compared with the leader's, so only the part
+    /// below its high watermark can be trusted.
     pub fn on_become_follower(
         leader_epoch: LeaderEpoch,
         log: &impl FollowerLog,
@@ -160,13 +184,13 @@ impl FollowerState {
         (state, truncate_to)
     }
 
-    /// Where to fetch.
+    /// The position of the next fetch.
     #[must_use]
     pub fn position(&self) -> FetchPosition {
         self.position
     }
 
-    /// Whether it is to be fetched at `now_ms`.
+    /// Whether the partition may be fetched at `now_ms`: it has not failed and is not backing off.
     #[must_use]
     pub fn is_ready(&self, now_ms: i64) -> bool {
         match self.phase {
@@ -176,7 +200,7 @@ impl FollowerState {
         }
     }
 
-    /// Until when it rests after an error.
+    /// When the back-off after an error ends, if there is one.
     #[must_use]
     pub fn backed_off_until_ms(&self) -> Option<i64> {
         match self.phase {
@@ -185,14 +209,14 @@ impl FollowerState {
         }
     }
 
-    /// Whether it fetches no more in this leader epoch.
+    /// Whether the follower has stopped fetching for the rest of this leader epoch.
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.phase == Phase::Failed
     }
 
-    /// Whether it had everything that is committed, as of the last answer. Such a replica is never
-    /// throttled.
+    /// Whether the follower had every committed record, as of the last answer. Such a replica is
+    /// never throttled. This is the follower's own estimate, not membership in the ISR.
     #[must_use]
     pub fn is_in_sync(&self) -> bool {
         self.lag.is_some_and(|lag| lag <= 0)
@@ -204,9 +228,10 @@ impl FollowerState {
         self.lag
     }
 
-    /// The leader answered a fetch that was sent at `sent`. An answer to any other position than the
-    /// present one is dropped, be it only that the last epoch was another one: since then the log
-    /// was cut and has come back to the same offset.
+    /// Decides what to do with the leader's answer to the fetch that was sent at `sent`.
+    ///
+    /// An answer to any other position than the current one is dropped, even if only the last epoch
+    /// differs: then the log was truncated and has grown back to the same offset.
     pub fn on_fetch_answer(
         &self,
         sent: FetchPosition,
@@ -231,11 +256,12 @@ impl FollowerState {
         }
     }
 
-    /// The leader refused a fetch or a look-up that was sent in the present leader epoch.
+    /// Decides what to do after the leader has refused a fetch or an offset look-up of the current
+    /// leader epoch.
     pub fn on_error(&self, error: LeaderError) -> FollowerStep {
         match error {
             LeaderError::OffsetOutOfRange => FollowerStep::FindOffset,
-            // There is a newer leader epoch, and this broker will hear of it.
+            // There is a newer leader epoch, and the metadata will bring it to this broker.
             LeaderError::FencedLeaderEpoch => FollowerStep::Fail,
             LeaderError::UnknownLeaderEpoch
             | LeaderError::NotLeaderOrFollower
@@ -246,7 +272,8 @@ impl FollowerState {
         }
     }
 
-    /// The leader told its log end offset.
+    /// The first step of recovering from OFFSET_OUT_OF_RANGE: truncate if the leader's log is
+    /// shorter than `log`, otherwise ask where the leader's log starts.
     pub fn on_leader_log_end_offset(
         &self,
         leader_log_end_offset: i64,
@@ -259,7 +286,9 @@ impl FollowerState {
         }
     }
 
-    /// The leader told its log start offset; its log end is not below ours.
+    /// The second step of recovering from OFFSET_OUT_OF_RANGE, once the leader's log is known not
+    /// to be shorter: start afresh if the leader's log starts beyond the end of `log`, otherwise
+    /// check for divergence.
     pub fn on_leader_log_start_offset(
         &self,
         leader_log_start_offset: i64,
@@ -272,8 +301,8 @@ impl FollowerState {
             .map_or(LogStartStep::FetchAgain, LogStartStep::FindEpochEnd)
     }
 
-    /// Records were appended, maybe none. `last_epoch` is that of the last batch; with no batch
-    /// the epoch that was known stays (KAFKA-15510).
+    /// Moves the fetch position behind an append, which may have been empty. `last_epoch` is that
+    /// of the last appended batch; without a batch the known epoch stays (KAFKA-15510).
     pub fn on_appended(
         &mut self,
         log_end_offset: i64,
@@ -288,7 +317,8 @@ impl FollowerState {
         self.phase = Phase::Ready;
     }
 
-    /// The log was cut, begun anew, or left in an unknown state by an error: go on where it ends.
+    /// Resets the fetch position to the end of `log`, after the log was truncated, started afresh,
+    /// or left in an unknown state by an error.
     pub fn on_log_changed(&mut self, log: &impl FollowerLog) {
         self.position.fetch_offset = log.offsets().log_end_offset;
         self.position.last_fetched_epoch = log.latest_epoch();
@@ -297,22 +327,25 @@ impl FollowerState {
         }
     }
 
-    /// Rests until `until_ms`.
+    /// Pauses fetching until `until_ms`.
     pub fn on_back_off(&mut self, until_ms: i64) {
         if !self.is_failed() {
             self.phase = Phase::BackedOff { until_ms };
         }
     }
 
-    /// Fetches no more in this leader epoch.
+    /// Stops fetching for the rest of this leader epoch.
     pub fn on_failed(&mut self) {
         self.phase = Phase::Failed;
     }
 }
 
-/// How long a partition rests, in ms, that the leader refuses when it has been followed for `followed_ms` in its leader
-/// epoch. At first the leader is likely to be just behind with the metadata, and writes will soon wait for this follower.
-/// So the rests begin short and grow to `longest_ms`, which is `replica.fetch.backoff.ms`.
+/// The back-off, in ms, after the leader has refused to serve a partition that has been followed
+/// for `followed_ms` in this leader epoch.
+///
+/// Right after an election the new leader has probably not seen the metadata yet, and `acks=all`
+/// writes will soon wait for this follower. So the back-off begins short and grows to `longest_ms`,
+/// which is `replica.fetch.backoff.ms`.
 pub(crate) fn refusal_backoff_ms(error: LeaderError, followed_ms: i64, longest_ms: i64) -> i64 {
     const SHORTEST_MS: i64 = 5;
     match error {
@@ -330,8 +363,8 @@ pub fn follower_high_watermark(leader_high_watermark: i64, log: LogOffsets) -> i
         .min(log.log_end_offset)
 }
 
-/// Where the log of a follower begins after an answer with records, if it is to change: where the
-/// leader's begins, unless that is beyond what this replica knows to be committed.
+/// The offset to which a follower moves its log start after an answer with records, if it moves:
+/// the leader's log start, unless that is beyond what the follower knows to be committed.
 #[must_use]
 pub fn follower_log_start_offset(leader_log_start_offset: i64, log: LogOffsets) -> Option<i64> {
     (leader_log_start_offset > log.log_start_offset
@@ -339,8 +372,9 @@ pub fn follower_log_start_offset(leader_log_start_offset: i64, log: LogOffsets) 
         .then_some(leader_log_start_offset)
 }
 
-/// Whether the log ends in uncommitted records of an earlier epoch, at offsets that the leader has deleted. It has
-/// forgotten their epochs too, so it cannot notice that it had other records there.
+/// Whether a follower's log ends in uncommitted records of an earlier epoch, at offsets that the
+/// leader has already deleted. The leader has forgotten the epochs of those offsets too, so it
+/// cannot detect a divergence there, and the follower has to drop its log.
 #[must_use]
 pub fn has_unverifiable_tail(
     leader_epoch: LeaderEpoch,

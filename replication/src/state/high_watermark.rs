@@ -1,6 +1,26 @@
-//! The high watermark: the exclusive end of what is committed.
+//! The high watermark: the offset below which every record is committed.
+//!
+//! # Invariants
+//!
+//! - Every member of the [maximal ISR](super::isr) has all records below the high watermark.
+//! - The high watermark never goes back while the same broker leads.
+//! - It stands still while the committed ISR is smaller than `min.insync.replicas`. So a replica
+//!   that leaves such a small ISR keeps every committed record, which is what makes it an eligible
+//!   leader replica (KIP-966).
+//!
+//! # Example
+//!
+//! Broker 1 leads, with `min.insync.replicas=2` and a high watermark of 100. The logs of brokers 1,
+//! 2 and 3 end at 120, 115 and 104. Broker 3 has not caught up for a long time.
+//!
+//! | committed ISR | pending change | next high watermark |
+//! |---|---|---|
+//! | 1, 2, 3 | none | 104 |
+//! | 1, 2, 3 | remove 3 | 104: the controller may still elect broker 3 |
+//! | 1, 2 | none | 115 |
+//! | 1 | none | stays 100: the ISR is below the minimum |
 
-/// What the rule looks at, all read under one lock.
+/// The leader's side of the input to [`next_high_watermark`], all read under one lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HighWatermarkInput {
     /// The current high watermark.
@@ -13,15 +33,14 @@ pub struct HighWatermarkInput {
     pub effective_min_isr: usize,
 }
 
-/// The next high watermark, if it moves.
+/// The leader's next high watermark, or `None` if it does not advance.
 ///
-/// It is the smallest log end offset of the leader and of those `followers` that are waited for:
-/// the other members of the *maximal* in-sync replicas, and those that are about to join them. It
-/// never goes back within a leadership, and it stands still while the committed in-sync replicas
-/// are fewer than the minimum (KIP-966).
+/// It is the smallest log end offset of the leader and of those `followers` that the leader waits
+/// for: the other members of the *maximal* ISR, and caught-up replicas that may join it. It never
+/// goes back, and it stands still while the committed ISR is below the minimum (KIP-966).
 ///
-/// Of each follower it takes the log end offset (-1 while unknown) and a function that tells
-/// whether it is waited for, which is asked only where the answer matters.
+/// Each follower is given as its log end offset (-1 while unknown) and a function that tells
+/// whether the leader waits for it. The function is called only where the answer matters.
 #[must_use]
 pub fn next_high_watermark<W: FnOnce() -> bool>(
     input: HighWatermarkInput,

@@ -1,7 +1,15 @@
-//! A replica whose log has a hole: offsets that it should have and lacks, though it has later ones.
+//! The rules for a replica whose log has a hole: a range of offsets that was lost on disk, with
+//! intact records behind it.
 //!
-//! It follows as if its log ended at the hole, so the leader does not take it for in sync. The log is only cut there
-//! when the leader turns out to have some of the missing records. Otherwise the replica keeps all that it has.
+//! Such a replica follows as if its log ended at the hole, so the leader does not take it for in
+//! sync. It truncates there only when the leader turns out to have some of the missing records.
+//! Otherwise it keeps all that it has, which may be the last copy.
+//!
+//! # Example
+//!
+//! A follower has offsets 0 to 99 and 200 to 299, so it fetches at 100. If the answer begins at
+//! 100, it sets 200 to 299 aside and copies everything from 100 on. If the answer begins at 200,
+//! the leader has the same hole: the follower accepts the hole and next fetches at 300.
 
 use std::ops::Range;
 
@@ -10,7 +18,7 @@ use highwater_storage::LeaderEpoch;
 use super::leadership::LogOffsets;
 use super::truncation::FollowerLog;
 
-/// A log as the rules of a follower see it: up to its first hole.
+/// A view of a log that ends at the log's first hole. The follower's rules see the log through it.
 #[derive(Debug)]
 pub(crate) struct UpToHole<'a, L> {
     pub(crate) log: &'a L,
@@ -50,13 +58,16 @@ impl<L: FollowerLog> FollowerLog for UpToHole<'_, L> {
 pub(crate) enum HoleStep {
     /// Set aside what follows the hole, and copy from there on.
     Cut,
-    /// The leader lacks these records too: do without them.
+    /// The leader lacks these records too: keep the log, and follow from behind the hole.
     Accept,
-    /// The answer does not tell, as when the follower is throttled.
+    /// The answer does not show whether the leader has the records, as when the follower is
+    /// throttled.
     FetchAgain,
 }
 
-/// `first_offset` is where the first batch of the answer begins, if it has one.
+/// Decides what a follower does about a `hole` in its log, given the leader's answer to a fetch at
+/// the start of the hole. `first_offset` is where the first batch of the answer begins, if it has
+/// one.
 pub(crate) fn hole_step(
     hole: &Range<i64>,
     first_offset: Option<i64>,
@@ -65,15 +76,18 @@ pub(crate) fn hole_step(
     match first_offset {
         Some(offset) if offset >= hole.end => HoleStep::Accept,
         None if leader_high_watermark > hole.start => HoleStep::FetchAgain,
-        // Without records, the leader's log ends here, and it takes this replica for in sync.
+        // Either the leader has some of the missing records, or it may have nothing from here on,
+        // and then takes this replica for in sync.
         Some(_) | None => HoleStep::Cut,
     }
 }
 
-/// The log end offset with which a log that has a hole from `hole_start` on takes part in an election.
+/// The log end offset that a replica reports for an election when its log has a hole from
+/// `hole_start` on.
 ///
-/// It loses against every whole log that has all that it knows to be committed. It wins against a shorter one, which
-/// then copies the rest and so is the only one with all records: elected, that one would have the rest cut off.
+/// The value loses against every whole log that reaches this replica's `high_watermark`. It wins
+/// against a shorter log, whose election would truncate the committed records behind the hole. The
+/// shorter replica then copies those, and ends up with all records.
 pub(crate) fn end_offset_in_election(hole_start: i64, high_watermark: i64) -> i64 {
     hole_start.max(high_watermark - 1)
 }

@@ -1,8 +1,30 @@
-//! The in-sync replicas of a leader: committed by the controller, or with one change on its way (KIP-497).
+//! The in-sync replicas (ISR) as a leader keeps them: the set that the controller has committed,
+//! and at most one proposed change (KIP-497).
+//!
+//! The controller elects leaders from the ISR, so only the controller may change it. The leader
+//! proposes a change with AlterPartition, and for a while cannot know whether the old or the new
+//! set holds. The *maximal ISR* is the larger of the two.
+//!
+//! # Invariants
+//!
+//! - The maximal ISR contains every replica that the controller may count as in sync. The high
+//!   watermark waits for all of them, so whichever is elected has every committed record.
+//! - At most one change is pending. It names the partition epoch that it replaces, so it cannot be
+//!   applied on top of another change.
+//!
+//! # Example
+//!
+//! | event | partition epoch | committed | maximal |
+//! |---|---|---|---|
+//! | broker 1 leads | 7 | 1, 2 | 1, 2 |
+//! | broker 3 catches up and is proposed | 7 | 1, 2 | 1, 2, 3 |
+//! | the controller accepts | 8 | 1, 2, 3 | 1, 2, 3 |
+//! | broker 2 lags, and its removal is proposed | 8 | 1, 2, 3 | 1, 2, 3 |
+//! | the metadata shows the removal | 9 | 1, 3 | 1, 3 |
 
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
 
-/// Tells one proposed change from all others of the same leader, so that a late answer is known.
+/// Distinguishes the proposals of one leader, so that a late reply to an earlier one is recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct IsrProposalId(pub u64);
 
@@ -10,18 +32,18 @@ pub struct IsrProposalId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IsrMember {
     pub broker: BrokerId,
-    /// The run of it that fetched; -1 when not known. The controller refuses any other run.
+    /// The broker epoch of the member's last fetch; -1 when not known. The controller refuses the
+    /// proposal if the broker has restarted since, because it may have lost records (KIP-903).
     pub broker_epoch: BrokerEpoch,
 }
 
 /// In-sync replicas that a leader asks the controller for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrProposal {
-    /// Which proposal this is.
     pub id: IsrProposalId,
-    /// The epoch in which the leader asks.
+    /// The leader epoch of the proposing leader.
     pub leader_epoch: LeaderEpoch,
-    /// The version of the partition's metadata that it wants to replace.
+    /// The version of the partition's metadata that the proposal replaces.
     pub partition_epoch: PartitionEpoch,
     /// The members, the leader among them.
     pub isr: Vec<IsrMember>,
@@ -32,14 +54,14 @@ pub struct IsrProposal {
 enum Change {
     /// One replica is to join.
     Expand(BrokerId),
-    /// These are to leave.
+    /// These replicas are to leave.
     Shrink(Vec<BrokerId>),
 }
 
-/// The in-sync replicas as their leader sees them.
+/// The ISR as its leader sees it.
 ///
-/// While a change is pending nobody knows whether it holds: for whatever must be safe, the larger
-/// set counts ([`is_maximal_member`](Self::is_maximal_member)).
+/// While a change is pending the leader does not know whether the controller has applied it.
+/// Whatever must be safe uses the larger set ([`is_maximal_member`](Self::is_maximal_member)).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrState {
     committed: Vec<BrokerId>,
@@ -47,7 +69,7 @@ pub struct IsrState {
 }
 
 impl IsrState {
-    /// In-sync replicas as the controller committed them.
+    /// The state for an `isr` that the controller has committed, with no change pending.
     #[must_use]
     pub fn committed_as(isr: Vec<BrokerId>) -> Self {
         Self {
@@ -56,31 +78,31 @@ impl IsrState {
         }
     }
 
-    /// The committed in-sync replicas.
+    /// The ISR as the controller last committed it, without the pending change.
     #[must_use]
     pub fn committed(&self) -> &[BrokerId] {
         &self.committed
     }
 
-    /// Whether a replica is in the maximal in-sync replicas: committed, or about to join. One that
-    /// is about to leave is still in.
+    /// Whether a replica is in the maximal ISR: committed, or proposed to join. A replica whose
+    /// removal is proposed is still in.
     #[must_use]
     pub fn is_maximal_member(&self, replica: BrokerId) -> bool {
         self.committed.contains(&replica) || self.candidate() == Some(replica)
     }
 
-    /// The size of the maximal in-sync replicas.
+    /// The size of the committed ISR, plus one if a replica is proposed to join.
     #[must_use]
     pub fn maximal_len(&self) -> usize {
         self.committed.len() + usize::from(self.candidate().is_some())
     }
 
-    /// The maximal in-sync replicas.
+    /// The committed ISR, and the replica that is proposed to join it.
     pub fn maximal(&self) -> impl Iterator<Item = BrokerId> {
         self.committed.iter().copied().chain(self.candidate())
     }
 
-    /// The replica that is about to join.
+    /// The replica that the pending proposal adds, if any.
     #[must_use]
     pub fn candidate(&self) -> Option<BrokerId> {
         match &self.pending {
@@ -89,7 +111,7 @@ impl IsrState {
         }
     }
 
-    /// The replicas that are about to leave.
+    /// The replicas that the pending proposal removes.
     #[must_use]
     pub fn leaving(&self) -> &[BrokerId] {
         match &self.pending {
@@ -98,25 +120,28 @@ impl IsrState {
         }
     }
 
-    /// The change that is pending.
+    /// The proposal whose outcome is not known yet.
     #[must_use]
     pub fn pending(&self) -> Option<&IsrProposal> {
         self.pending.as_ref().map(|(_, proposal)| proposal)
     }
 
-    /// Proposes that `candidate` joins. There must be no change pending.
+    /// Records `proposal`, which adds `candidate` to the ISR, as pending. No other change may be
+    /// pending.
     pub fn expand(&mut self, candidate: BrokerId, proposal: IsrProposal) {
         debug_assert!(self.pending.is_none(), "one change at a time");
         self.pending = Some((Change::Expand(candidate), proposal));
     }
 
-    /// Proposes that `leaving` leave. There must be no change pending.
+    /// Records `proposal`, which removes `leaving` from the ISR, as pending. No other change may be
+    /// pending.
     pub fn shrink(&mut self, leaving: Vec<BrokerId>, proposal: IsrProposal) {
         debug_assert!(self.pending.is_none(), "one change at a time");
         self.pending = Some((Change::Shrink(leaving), proposal));
     }
 
-    /// The controller says that the pending change was not and never will be applied.
+    /// Drops the pending change, once the controller has said that it was not and never will be
+    /// applied.
     pub fn roll_back(&mut self) {
         self.pending = None;
     }

@@ -1,7 +1,35 @@
-//! A partition's leader: what it knows of its followers, when the high watermark moves, and which
-//! in-sync replicas it asks the controller for.
+//! The state machine of a partition's leader: it tracks the followers, advances the high watermark,
+//! and proposes changes of the ISR.
 //!
-//! Events in, effects out; the log, the clock and the metadata are arguments.
+//! [`LeaderState`] does no I/O. Each `on_*` method takes an event, with the log's offsets and a
+//! [`Moment`] (the time and the brokers' registrations), and returns the [`LeaderEffects`] that the
+//! caller has to carry out.
+//!
+//! # Invariants
+//!
+//! - The high watermark waits for the whole [maximal ISR](super::isr).
+//! - A follower is proposed for the ISR only when it has reached both the high watermark and the
+//!   start of this leader epoch. A new leader's high watermark may be behind what its predecessor
+//!   committed; the start of its epoch is not.
+//! - A follower's progress counts only while this broker has led without a break. Under another
+//!   leader the follower may have truncated.
+//! - The leader never proposes its own removal, and has at most one proposal pending.
+//!
+//! # Example
+//!
+//! Broker 2 is elected in epoch 6, with the ISR {2, 3}. Its log ends at 110. Its high watermark is
+//! 100, because the old leader crashed before it could pass on a later one.
+//!
+//! | event | effects |
+//! |---|---|
+//! | broker 2 becomes leader | epoch 6 starts at offset 110 |
+//! | broker 1 fetches at 105 | none: 105 is past the high watermark, but 105 to 109 may be committed |
+//! | broker 3 fetches at 110 | the high watermark moves to 110 |
+//! | broker 1 fetches at 110 | the ISR {2, 3, 1} is proposed |
+//! | the controller accepts | the ISR is {2, 3, 1} |
+//! | offsets 110 to 119 are appended, and only broker 1 fetches them | none |
+//! | lag check, with broker 3 behind for over `replica.lag.time.max.ms` | the ISR {2, 1} is proposed |
+//! | the metadata shows that ISR | the high watermark moves to 120 |
 
 mod types;
 
@@ -15,7 +43,7 @@ use super::isr::{IsrMember, IsrProposal, IsrProposalId, IsrState};
 use super::leadership::{Leadership, LogOffsets, Moment};
 use super::replica_progress::{FollowerFetch, ReplicaProgress, UNSPECIFIED_BROKER_EPOCH};
 
-/// The leader of one partition.
+/// What the leader of one partition knows: its epochs, the ISR, and the progress of each follower.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaderState {
     local_broker: BrokerId,
@@ -31,7 +59,8 @@ pub struct LeaderState {
 }
 
 impl LeaderState {
-    /// This broker, which did not lead the partition before, becomes its leader.
+    /// Creates the state for a broker that has just been elected and did not lead the partition
+    /// before. The effects start the new leader epoch at the log end offset.
     pub fn on_become_leader(
         local_broker: BrokerId,
         leadership: &Leadership,
@@ -61,12 +90,13 @@ impl LeaderState {
         (state, effects)
     }
 
-    /// The metadata of the partition changed and this broker still leads, in the same epoch or in
-    /// a later one. An older state, or the one that is known, changes nothing: then a pending
-    /// proposal stays pending, since nobody has said yet what became of it.
+    /// Applies new metadata of a partition that this broker still leads, in the same leader epoch
+    /// or a later one. Metadata that is older or already known changes nothing, and a pending
+    /// proposal stays pending, since its outcome is still unknown.
     ///
-    /// After a skipped epoch it starts as a new leader does: another broker may have led, and the
-    /// followers may have truncated what they acknowledged to this one.
+    /// If a leader epoch was skipped, the followers' progress is forgotten as on a new leader:
+    /// another broker may have led, and the followers may have truncated what they acknowledged to
+    /// this one.
     pub fn on_leadership(
         &mut self,
         leadership: &Leadership,
@@ -80,7 +110,8 @@ impl LeaderState {
             return LeaderEffects::default();
         }
         self.partition_epoch = leadership.partition_epoch;
-        // Whatever was pending: its partition epoch is over, so it can only have been applied by now.
+        // A pending proposal is dropped. It names an older partition epoch, so it is either part of
+        // this ISR or can never be applied.
         self.isr = IsrState::committed_as(leadership.isr.clone());
         self.assign(leadership);
         let mut epoch_start = None;
@@ -102,18 +133,23 @@ impl LeaderState {
         }
     }
 
-    /// Records were appended.
+    /// The next high watermark after an append, if it advances, as it does when the leader waits
+    /// for no follower.
     #[must_use = "the next high watermark, if it moves"]
     pub fn on_append(&self, log: LogOffsets, moment: &Moment<'_>) -> Option<i64> {
         self.next_high_watermark(log, moment)
     }
 
-    /// A follower fetched, and its fetch passed the checks of epochs and offsets in leader epoch
-    /// `checked_in`. `read_log_end_offset` is the log end offset that was sampled before the read.
+    /// Records a follower's fetch as an acknowledgement of everything below its fetch offset. That
+    /// may advance the high watermark, or propose the follower for the ISR.
+    ///
+    /// `checked_in` is the leader epoch in which the fetch passed the check for divergence.
+    /// `read_log_end_offset` is the leader's log end offset, sampled before the read for this
+    /// fetch.
     ///
     /// # Errors
-    /// When the leader epoch is another one by now, when it is not a replica, or when it speaks of
-    /// an older run of its broker; nothing has changed then.
+    /// When the leader epoch has changed since that check, when the fetcher is not a replica, or
+    /// when its broker epoch is stale. Nothing has changed then.
     pub fn on_follower_fetch(
         &mut self,
         fetch: &FollowerFetch,
@@ -148,7 +184,9 @@ impl LeaderState {
         })
     }
 
-    /// A member of the ISR still had everything when it fetched at `fetched_ms`, and that fetch left the partition out.
+    /// Counts an ISR member as caught up at `fetched_ms`, when it sent an incremental fetch that
+    /// left this partition out because it had all records. Without this, a follower of an idle
+    /// partition would look as if it had stopped fetching.
     pub(crate) fn on_idle_fetch(&mut self, follower: BrokerId, fetched_ms: i64) {
         if self.isr.committed().contains(&follower)
             && let Some(progress) = self.follower_mut(follower)
@@ -158,10 +196,12 @@ impl LeaderState {
         }
     }
 
-    /// The lag timer (each half of `replica.lag.time.max.ms`): proposes that the members leave
-    /// that lack records and have not caught up for too long, or that became observers.
+    /// The periodic lag check, due every half of `replica.lag.time.max.ms`. Proposes to remove from
+    /// the ISR the members that lack records and have not caught up for too long, and those that
+    /// have become observers.
     pub fn on_lag_check(&mut self, log: LogOffsets, moment: &Moment<'_>) -> LeaderEffects {
-        // A follower outside of the in-sync replicas may have lagged out of those waited for.
+        // The high watermark also waits for caught-up followers outside the ISR, and one of those
+        // may have fallen behind by now.
         let high_watermark = self.next_high_watermark(log, moment);
         let mut effects = LeaderEffects {
             high_watermark,
@@ -202,12 +242,13 @@ impl LeaderState {
         is_out
     }
 
-    /// The controller answered `proposal`.
+    /// Applies the controller's reply to `proposal`: adopts the new ISR, rolls back, retries, or
+    /// keeps the proposal pending until new metadata arrives.
     ///
-    /// That members may leave is taken up with the metadata only, not with the answer, which may
-    /// overtake it: the controller has judged by its `min.insync.replicas`, and may keep those who
-    /// leave as eligible leader replicas (KIP-966) where this leader, with an older and smaller
-    /// one, would commit without them.
+    /// An accepted *shrink* takes effect only with the metadata, which the reply may overtake. The
+    /// controller may already know a higher `min.insync.replicas`, and so keep the removed members
+    /// as eligible leader replicas (KIP-966). This leader, still with the lower value, would commit
+    /// records that those replicas lack.
     pub fn on_alter_partition_reply(
         &mut self,
         proposal: &IsrProposal,
@@ -272,13 +313,15 @@ impl LeaderState {
         }
     }
 
-    /// Window 1 of `acks=all`: whether a produce may be appended. Pending members do not count.
+    /// Whether the ISR is large enough to append a produce with these `acks`; if not, the produce
+    /// fails with `NOT_ENOUGH_REPLICAS`. A replica that is only proposed does not count.
     #[must_use]
     pub fn admits_append(&self, acks: Acks) -> bool {
         commit::admit_append(acks, self.isr.committed().len(), self.effective_min_isr())
     }
 
-    /// Window 2 of `acks=all`: where an append that ends before `required_offset` stands.
+    /// Whether an appended `acks=all` produce is committed. `required_offset` is its last offset
+    /// plus one.
     #[must_use]
     pub fn commit_status(&self, high_watermark: i64, required_offset: i64) -> CommitStatus {
         commit::commit_status(
@@ -303,8 +346,8 @@ impl LeaderState {
         1 + self.followers.len() - observers.count()
     }
 
-    /// The smallest log start offset of the leader and its live followers: before it no live
-    /// replica has records. -1 while one has not told.
+    /// The smallest log start offset of the leader and its live followers, which DeleteRecords
+    /// waits for. It is -1 while a live follower has not fetched yet.
     #[must_use]
     pub fn low_watermark(&self, log_start_offset: i64, is_alive: impl Fn(BrokerId) -> bool) -> i64 {
         let alive = self
@@ -322,8 +365,8 @@ impl LeaderState {
         self.leader_epoch
     }
 
-    /// The epoch since which it leads without a break. As long as this stays, what was appended is
-    /// still in the log.
+    /// The leader epoch since which this broker has led without a break. While it stays the same,
+    /// the log has not been truncated, so an append is still at its offsets.
     #[must_use]
     pub fn led_since(&self) -> LeaderEpoch {
         self.led_since
@@ -342,7 +385,6 @@ impl LeaderState {
         self.epoch_start_offset
     }
 
-    /// The in-sync replicas.
     #[must_use]
     pub fn isr(&self) -> &IsrState {
         &self.isr
@@ -362,7 +404,7 @@ impl LeaderState {
         Some(&found.1)
     }
 
-    /// Whether a replica is an observer.
+    /// Whether a replica is an observer: it follows and serves reads, but never joins the ISR.
     #[must_use]
     pub fn is_observer(&self, broker: BrokerId) -> bool {
         self.config.observers.contains(&broker)
@@ -374,7 +416,8 @@ impl LeaderState {
         Some(&mut found.1)
     }
 
-    /// Takes up the assignment: those who stay keep their progress.
+    /// Updates the list of followers to the assigned replicas. Followers that stay keep their
+    /// progress.
     fn assign(&mut self, leadership: &Leadership) {
         let followers = leadership.replicas.iter().copied();
         self.followers = followers
@@ -386,6 +429,8 @@ impl LeaderState {
             .collect();
     }
 
+    /// Resets every follower's progress for a new leader epoch. `was_leader` says that this broker
+    /// led the previous epoch too.
     fn begin_epoch(&mut self, was_leader: bool, log: LogOffsets, moment: &Moment<'_>) {
         for (broker, progress) in &mut self.followers {
             let in_isr = self.isr.committed().contains(broker);
@@ -393,8 +438,8 @@ impl LeaderState {
         }
     }
 
-    /// Whether a follower is about to join the in-sync replicas, so that the high watermark waits
-    /// for it, or may be proposed.
+    /// Whether a follower may be in the ISR at all, however far it has fetched: it is no observer,
+    /// and its broker is active and has not restarted since its last fetch.
     fn is_isr_eligible(
         &self,
         broker: BrokerId,
@@ -404,6 +449,9 @@ impl LeaderState {
         !self.is_observer(broker) && progress.is_isr_eligible(moment.brokers.standing(broker))
     }
 
+    /// The next high watermark, if it advances. It waits for the maximal ISR, and also for
+    /// caught-up followers that may join the ISR: under steady writes those would otherwise never
+    /// reach it.
     fn next_high_watermark(&self, log: LogOffsets, moment: &Moment<'_>) -> Option<i64> {
         let input = HighWatermarkInput {
             high_watermark: log.high_watermark,
@@ -422,11 +470,11 @@ impl LeaderState {
         next_high_watermark(input, followers)
     }
 
-    /// Proposes that a follower joins, if it has everything that is or may be committed and its
-    /// broker is fit for it.
+    /// Proposes to add `candidate` to the ISR if no change is pending, it has everything that may
+    /// be committed, and its broker is eligible.
     ///
-    /// Reaching the high watermark is not enough: a new leader's may be behind what was committed
-    /// before. What counts is the start of its epoch.
+    /// Reaching the high watermark is not enough, because a new leader's may be behind what its
+    /// predecessor committed. The candidate must also have reached the start of this leader epoch.
     fn maybe_expand_isr(
         &mut self,
         candidate: BrokerId,
@@ -449,6 +497,9 @@ impl LeaderState {
         Some(proposal)
     }
 
+    /// Builds the next proposal, for the members `isr`. Each follower is named with the broker
+    /// epoch of its last fetch, so that the controller can refuse one that has restarted since
+    /// (KIP-903).
     fn propose(&mut self, isr: Vec<BrokerId>, moment: &Moment<'_>) -> IsrProposal {
         assert!(
             self.isr.pending().is_none(),

@@ -1,4 +1,5 @@
-//! What a replica is told, and what it looks at: who leads, where its log stands, who is alive.
+//! The inputs of the state machines: the partition's metadata, the offsets of the local log, the
+//! brokers' registrations and the time.
 
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
 
@@ -17,16 +18,17 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// Whether `broker`, the leader of `epoch`, still leads and nobody else can have led in between.
+    /// Whether this metadata continues the leadership that `broker` had in `epoch`: it still leads,
+    /// and no epoch was skipped in which another broker could have led.
     pub(crate) fn continues(&self, broker: BrokerId, epoch: LeaderEpoch) -> bool {
         self.leader == Some(broker) && self.leader_epoch.0 <= epoch.0.saturating_add(1)
     }
 }
 
-/// Where a replica's own log stands. The end offsets are exclusive.
+/// The three offsets of a replica's own log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LogOffsets {
-    /// The first offset there is.
+    /// The first offset that has not been deleted.
     pub log_start_offset: i64,
     /// End of what is committed as far as this replica knows.
     pub high_watermark: i64,
@@ -34,18 +36,18 @@ pub struct LogOffsets {
     pub log_end_offset: i64,
 }
 
-/// What the metadata says of a broker, as far as the in-sync replicas look at it.
+/// The part of a broker's registration that decides whether it may be in an ISR.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BrokerStanding {
-    /// The epoch of the broker's present run.
+    /// The broker epoch with which it is registered now.
     pub broker_epoch: BrokerEpoch,
     /// Whether it is neither fenced nor in controlled shutdown (KIP-841).
     pub is_active: bool,
 }
 
-/// Tells how brokers stand in the latest metadata.
+/// Looks up brokers' registrations in the latest metadata.
 pub trait BrokerDirectory: Sync {
-    /// How a broker stands; `None` when it is not registered.
+    /// The broker epoch of `broker` and whether it is active; `None` when it is not registered.
     fn standing(&self, broker: BrokerId) -> Option<BrokerStanding>;
 }
 
@@ -55,7 +57,8 @@ impl<F: Fn(BrokerId) -> Option<BrokerStanding> + Sync> BrokerDirectory for F {
     }
 }
 
-/// What is true at the time of an event, outside of the partition.
+/// The surroundings of a partition at the time of one event: the clock, the lag limit and the
+/// brokers' registrations.
 #[derive(Clone, Copy)]
 pub struct Moment<'a> {
     /// A clock that never goes back, in ms; only differences are looked at.
@@ -67,7 +70,8 @@ pub struct Moment<'a> {
 }
 
 impl Moment<'static> {
-    /// For a leader without followers, which looks at nothing of it.
+    /// A placeholder for a leader without followers, which reads neither the clock nor the
+    /// registrations.
     pub const IRRELEVANT: Self = Self {
         now_ms: 0,
         replica_lag_time_max_ms: 0,

@@ -1,38 +1,44 @@
-//! Whether a replica that has no log on its broker begins with an empty one. `docs/troubleshooting.md` has the table.
+//! Decides whether a replica whose log is missing from its broker may begin with an empty log.
+//! `docs/troubleshooting.md` has the table.
 //!
-//! An empty log must never be elected in place of one that may come back: an empty directory may be a disk that is not
-//! mounted.
+//! An empty log must never be elected in place of one that may come back: an empty directory may be
+//! a disk that is not mounted. For example, broker 1 is the last member of an ISR and restarts
+//! without that disk. If it led with an empty log, its followers would truncate to offset 0. So its
+//! replica stays offline until the disk is back or an operator asks for an unclean election.
 
-/// What the broker knows of the log that the replica had.
+/// Why the broker has no log for the replica, as far as it can tell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It never had one here.
+    /// The replica never had a log on this broker.
     New,
     /// It may be in a log directory that could not be used at start, or has moved to one that is not there.
     MayBeElsewhere,
-    /// The log directory that the metadata name is not there, or they call the replica lost.
+    /// The log directory that the metadata names is not there, or the metadata marks the replica as
+    /// lost.
     DirectoryGone,
     /// Its folder was removed from a log directory that is still there.
     Removed,
 }
 
-/// Where the replica stands in its partition.
+/// The replica's role in its partition, which decides what an empty log would cost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Standing {
     /// There is no other replica.
     Only,
     /// As [`Self::Only`], of `__consumer_offsets` in a cluster of several brokers.
     OnlyOfGroups,
-    /// Another replica leads.
+    /// Another replica leads, and the log can be copied from it.
     Follower,
-    /// It has been elected.
+    /// This replica has been elected.
     Leader,
-    /// Nobody leads, and it can be elected as it is.
+    /// There is no leader, and this replica is in the ISR, an eligible leader replica, or a last
+    /// known one.
     Electable,
-    /// Nobody leads, and only an unclean election would take it.
+    /// There is no leader, and only an unclean election would choose this replica.
     Behind,
 }
 
+/// What the broker does with a replica that has no log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// An empty log loses nothing.
@@ -49,6 +55,7 @@ pub(crate) enum Verdict {
     WaitForDirectory,
 }
 
+/// Decides whether a replica without a log begins with an empty one or stays offline.
 pub(crate) fn decide(fate: Fate, standing: Standing) -> Verdict {
     match (fate, standing) {
         (Fate::New, _) => Verdict::Create,
@@ -56,9 +63,9 @@ pub(crate) fn decide(fate: Fate, standing: Standing) -> Verdict {
         (_, Standing::Follower) => Verdict::Copy,
         // An unclean election could take the empty log, and the other replicas would truncate to it.
         (_, Standing::Behind) => Verdict::WaitForLeader,
-        // The groups of a cluster go on without their offsets, as in Kafka, rather than stand still.
+        // Consumer groups go on without their committed offsets, as in Kafka, rather than stop.
         (_, Standing::OnlyOfGroups)
-        // Nothing can bring the records back, or an unclean election has done without them.
+        // Nothing can bring the records back, or an unclean election has given them up.
         | (Fate::Removed, Standing::Only | Standing::Leader) => Verdict::BeginAnew,
         (_, Standing::Electable) | (Fate::DirectoryGone, Standing::Only | Standing::Leader) => {
             Verdict::WaitForOperator

@@ -1,8 +1,16 @@
 //! The rules of replication as pure functions and state machines: no I/O, no clock, no lock.
 //!
-//! Events come in, effects go out; the log's offsets, the time and the metadata of brokers are
-//! arguments. The [`runtime`](crate::runtime) asks them under its own lock and carries out what
-//! they decide; the simulation drives the same code.
+//! Events come in and effects go out; the log's offsets, the time and the brokers' registrations
+//! are arguments. The [`runtime`](crate::runtime) calls the rules under its own lock and carries
+//! out what they decide. The model in `replication/tests` drives the same code.
+//!
+//! | question | module |
+//! |---|---|
+//! | Does this replica lead or follow? | [`replica`] |
+//! | What does a leader do with a fetch? | [`leader`], [`fetch_position`], [`replica_progress`] |
+//! | When is a record committed? | [`high_watermark`], [`commit`] |
+//! | How does the ISR change? | [`isr`], [`alter_partition`] |
+//! | What does a follower do with an answer? | [`follower`], [`truncation`] |
 
 pub mod alter_partition;
 pub mod commit;

@@ -1,37 +1,36 @@
-//! The replica of one partition on one broker: leader, follower or neither, as the metadata says.
+//! The role of one replica, and the transitions between leader and follower that new metadata
+//! causes.
 
 use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 
 use super::leader::{LeaderConfig, LeaderEffects, LeaderState};
 use super::leadership::{Leadership, LogOffsets, Moment};
 
-/// What the replica is.
+/// Whether a replica leads, follows, or does neither.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaRole {
-    /// Nothing: no metadata has come yet, or the replica was taken from this broker.
+    /// No metadata has arrived yet, or the replica was removed from this broker.
     None,
-    /// It leads.
     Leader(LeaderState),
-    /// It follows, or waits for a leader.
+    /// The replica follows, or waits for a leader to be elected.
     Follower,
 }
 
-/// What a change of the metadata made of the replica.
+/// The role that new metadata has given a replica, and what the caller has to do about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "a change of role is to be carried out"]
 pub enum RoleChange {
     /// Nothing: the metadata is older than what is known, or says the same.
     Unchanged,
-    /// It leads.
+    /// The replica leads.
     Leader {
-        /// What is to be done.
         effects: LeaderEffects,
         /// Whether the leader epoch is a new one.
         is_new_epoch: bool,
     },
-    /// It follows, or waits for a leader.
+    /// The replica follows, or waits for a leader to be elected.
     Follower {
-        /// Whether the leader epoch is a new one: then the fetcher is to begin anew. Otherwise it
+        /// Whether the leader epoch is a new one: then the fetcher has to start over. Otherwise it
         /// must go on undisturbed.
         is_new_epoch: bool,
     },
@@ -49,7 +48,7 @@ pub struct ReplicaState {
 }
 
 impl ReplicaState {
-    /// A replica of which the metadata has said nothing yet.
+    /// A replica without a role, before the first metadata of its partition.
     #[must_use]
     pub fn new(local_broker: BrokerId, config: LeaderConfig) -> Self {
         Self {
@@ -62,7 +61,8 @@ impl ReplicaState {
         }
     }
 
-    /// The metadata of the partition changed.
+    /// Applies new metadata of the partition: the replica becomes or stays leader or follower.
+    /// Metadata with an older partition epoch is ignored.
     pub fn on_leadership(
         &mut self,
         leadership: &Leadership,
@@ -114,15 +114,18 @@ impl ReplicaState {
         change
     }
 
-    /// The replica is taken from this broker: the topic was deleted, or the assignment changed.
+    /// Gives up the role, because the topic was deleted, the replica was reassigned, or its log has
+    /// failed.
     pub fn on_removed(&mut self) {
-        // A leader may know a later one than the metadata has told.
+        // A leader may have learned a later partition epoch from an AlterPartition reply than from
+        // the metadata.
         self.partition_epoch = self.partition_epoch();
         self.role = ReplicaRole::None;
         self.leader = None;
     }
 
-    /// The partition's settings changed.
+    /// Stores the partition's new settings. On a leader, a lower `min.insync.replicas` may advance
+    /// the high watermark.
     pub fn on_config(
         &mut self,
         config: LeaderConfig,
@@ -136,7 +139,6 @@ impl ReplicaState {
         }
     }
 
-    /// What it is.
     #[must_use]
     pub fn role(&self) -> &ReplicaRole {
         &self.role
@@ -159,7 +161,7 @@ impl ReplicaState {
         }
     }
 
-    /// Whether it follows in this leader epoch.
+    /// Whether this replica is a follower, and `leader_epoch` is its current leader epoch.
     #[must_use]
     pub fn follows_in(&self, leader_epoch: LeaderEpoch) -> bool {
         self.role == ReplicaRole::Follower && self.leader_epoch == leader_epoch
@@ -181,7 +183,7 @@ impl ReplicaState {
     #[must_use]
     pub fn partition_epoch(&self) -> PartitionEpoch {
         match &self.role {
-            // The answer to a proposal may come before the metadata.
+            // An AlterPartition reply may bring a new partition epoch before the metadata does.
             ReplicaRole::Leader(state) => state.partition_epoch(),
             ReplicaRole::None | ReplicaRole::Follower => self.partition_epoch,
         }

@@ -1,4 +1,15 @@
-//! What a leader knows of one follower: how far it got, and when it last had everything.
+//! What a leader knows of one follower: how far it has fetched, and when it was last caught up.
+//!
+//! Lag is measured in time, not in records, so that a burst of writes does not shrink the ISR.
+//! Under steady writes a healthy follower never fetches at the very end of the log, so it also
+//! counts as caught up *as of its previous fetch* once it has what the leader had then:
+//!
+//! | time | fetch offset | leader's log end | last caught up |
+//! |---|---|---|---|
+//! | 1 s | 100 | 100 | 1 s |
+//! | 2 s | 100 | 150 | 1 s |
+//! | 3 s | 150 | 200 | 2 s |
+//! | 4 s | 170 | 250 | 2 s |
 
 use highwater_storage::{BrokerEpoch, BrokerId};
 
@@ -11,20 +22,21 @@ pub const UNSPECIFIED_BROKER_EPOCH: BrokerEpoch = BrokerEpoch(-1);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerFetch {
     pub replica: BrokerId,
-    /// The run of the broker that sent it (KIP-903).
+    /// The broker epoch of the sender (KIP-903).
     pub broker_epoch: BrokerEpoch,
     /// The offset asked for, which acknowledges everything before it.
     pub fetch_offset: i64,
     pub log_start_offset: i64,
 }
 
-/// A fetch from a run of the broker that is over: it changes nothing.
+/// A fetch that its broker sent before it restarted. It acknowledges nothing, since the broker may
+/// have lost records in the restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("broker epoch {requested} of the fetch is older than {current}")]
 pub struct StaleBrokerEpoch {
-    /// What the fetch named.
+    /// The broker epoch in the fetch.
     pub requested: BrokerEpoch,
-    /// The epoch of the broker's present run.
+    /// The broker epoch with which the sender is registered now.
     pub current: BrokerEpoch,
 }
 
@@ -41,7 +53,7 @@ pub struct ReplicaProgress {
     pub last_fetch_leader_log_end_offset: i64,
     /// The last time by which it had everything that the leader had.
     pub last_caught_up_ms: Option<i64>,
-    /// The run of the broker that sent its last fetch.
+    /// The broker epoch in its last fetch.
     pub broker_epoch: Option<BrokerEpoch>,
 }
 
@@ -56,11 +68,11 @@ impl ReplicaProgress {
         broker_epoch: None,
     };
 
-    /// A new leader epoch begins at `epoch_start_offset`.
+    /// Resets the follower's progress for a new leader epoch, which begins at `epoch_start_offset`.
     ///
-    /// A broker that led the epoch before, too, keeps how far the follower got, so that the high
-    /// watermark can go on; one that did not waits for the follower's first fetch. A follower
-    /// outside of the in-sync replicas counts as never caught up, so that it does not hold the
+    /// A broker that led the previous epoch too (`was_leader`) keeps the follower's offsets, so
+    /// that the high watermark can go on advancing. A new leader waits for the follower's first
+    /// fetch. A follower outside the ISR counts as never caught up, so that it does not hold the
     /// high watermark back.
     pub fn on_new_leader_epoch(
         &mut self,
@@ -79,11 +91,12 @@ impl ReplicaProgress {
         };
     }
 
-    /// The follower fetches. `leader_log_end_offset` is the leader's, sampled before it reads for
-    /// this fetch. Gives whether the follower's log end offset changed.
+    /// Records a fetch: the follower's offsets, and when it was last caught up.
+    /// `leader_log_end_offset` is sampled before the leader reads for this fetch. Returns whether
+    /// the follower's log end offset changed.
     ///
     /// # Errors
-    /// [`StaleBrokerEpoch`] when a newer run of the broker is registered.
+    /// [`StaleBrokerEpoch`] when the broker has registered again since it sent the fetch.
     pub fn on_fetch(
         &mut self,
         fetch: &FollowerFetch,
@@ -103,8 +116,9 @@ impl ReplicaProgress {
         if fetch.fetch_offset >= leader_log_end_offset {
             self.last_caught_up_ms = self.last_caught_up_ms.max(Some(now_ms));
         } else if fetch.fetch_offset >= self.last_fetch_leader_log_end_offset {
-            // It has now what the leader had at the fetch before, so it was caught up back then:
-            // a follower that is always one batch behind a busy leader stays in sync.
+            // The follower now has what the leader had at the previous fetch, so it was caught up
+            // as of then. This keeps a follower in sync that is always one batch behind a busy
+            // leader.
             self.last_caught_up_ms = self.last_caught_up_ms.max(self.last_fetch_ms);
         }
         let moved = self.log_end_offset != fetch.fetch_offset;
@@ -118,8 +132,8 @@ impl ReplicaProgress {
         Ok(moved)
     }
 
-    /// Whether it has everything, or had everything less than `replica.lag.time.max.ms` ago. How
-    /// many records it lacks does not matter.
+    /// Whether the follower has all of the leader's records, or had them at most
+    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter.
     #[must_use]
     pub fn is_caught_up(&self, leader_log_end_offset: i64, moment: &Moment<'_>) -> bool {
         self.log_end_offset == leader_log_end_offset
@@ -128,8 +142,8 @@ impl ReplicaProgress {
             })
     }
 
-    /// Whether its broker may be in the in-sync replicas: neither fenced nor shutting down, and
-    /// still the run that fetched (KIP-841, KIP-903).
+    /// Whether the follower's broker may be in the ISR: it is neither fenced nor shutting down, and
+    /// has not restarted since its last fetch (KIP-841, KIP-903).
     #[must_use]
     pub fn is_isr_eligible(&self, standing: Option<BrokerStanding>) -> bool {
         match (self.broker_epoch, standing) {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 pub use highwater_types::settings::QuotaConfig;
 
-/// What was replicated of throttled partitions within the window.
+/// The bytes of throttled partitions that were replicated within the sliding window.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplicationQuota {
     /// When each sample began, and its bytes; the oldest first.
@@ -12,7 +12,7 @@ pub struct ReplicationQuota {
 }
 
 impl ReplicationQuota {
-    /// Takes note of so many bytes.
+    /// Adds replicated `bytes` to the current sample, or begins a new sample.
     pub fn record(&mut self, bytes: u64, config: &QuotaConfig, now_ms: i64) {
         self.purge(config, now_ms);
         match self.samples.back_mut() {
@@ -36,6 +36,7 @@ impl ReplicationQuota {
         i128::from(bytes) * 1_000 > allowed
     }
 
+    /// Drops the samples that have left the window.
     fn purge(&mut self, config: &QuotaConfig, now_ms: i64) {
         let window_num = i64::try_from(config.window_num).unwrap_or(i64::MAX);
         let span_ms = config.window_size_ms.saturating_mul(window_num);

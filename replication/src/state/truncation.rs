@@ -1,14 +1,42 @@
-//! Where a follower cuts its log when it is not a prefix of the leader's (KIP-101, KIP-279).
+//! Where a follower truncates when its log has diverged from the leader's (KIP-101, KIP-279).
+//!
+//! Each leader epoch has one leader, so two logs agree up to the earlier of the two ends of an
+//! epoch that both have. The follower searches for the latest such epoch, with one fetch for each
+//! round.
+//!
+//! # Invariants
+//!
+//! - A follower never truncates a record that the leader has at the same offset in the same epoch,
+//!   provided that the leader still knows the epoch.
+//! - A round that does not finish removes at least one epoch from the follower's log, so the search
+//!   ends.
+//!
+//! # Example
+//!
+//! After several quick elections, the logs hold these epochs:
+//!
+//! ```text
+//! offset     0        10       20       30
+//! leader     | 1      | 3               | 5 ...
+//! follower   | 1          | 2      | 4      |
+//! offset     0            15       25       35
+//! ```
+//!
+//! 1. The follower fetches at 35, naming epoch 4. The leader has no epoch 4, and answers that epoch
+//!    3 ends at 30.
+//! 2. The follower has no epoch 3. It truncates to 25, the end of its epoch 2, and fetches again.
+//! 3. The leader has no epoch 2, and answers that epoch 1 ends at 10.
+//! 4. The follower has epoch 1 up to 15. It truncates to 10, the smaller end, and the logs agree.
 
 use highwater_storage::LeaderEpoch;
 
 use super::leadership::LogOffsets;
 
-/// What a follower's rules look at in its own log.
+/// The offsets and leader epochs of a log, which is all that the rules need of it.
 pub trait FollowerLog {
-    /// Where it begins and ends, and its high watermark.
+    /// The log start offset, the high watermark and the log end offset.
     fn offsets(&self) -> LogOffsets;
-    /// The newest leader epoch that it knows.
+    /// The newest leader epoch in the log's epoch cache.
     fn latest_epoch(&self) -> Option<LeaderEpoch>;
     /// The largest epoch not above `epoch`, and where it ends; an epoch before all known ones ends
     /// where the first of them begins. `None` when the log knows no epochs, or only older ones.
@@ -20,23 +48,24 @@ pub trait FollowerLog {
 pub struct EpochEnd {
     /// The largest epoch of the leader that is not above the one the follower named.
     pub epoch: LeaderEpoch,
-    /// Where it ends.
+    /// The offset behind the last record of that epoch.
     pub end_offset: i64,
 }
 
-/// A cut.
+/// Where a follower truncates its log, and whether that ends the divergence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Truncation {
-    /// The log is to end here, at its end or before. To be cut even when it ends here already:
-    /// epochs that begin here wrote nothing and are not the leader's.
+    /// The new log end offset, at most the current one. The caller truncates even when the log ends
+    /// here already: that drops epochs which begin here, have no records and are not the leader's.
     pub offset: i64,
-    /// Whether the logs agree then. If not, the next fetch names an older epoch, and its answer
-    /// tells the next cut; each round drops at least one epoch.
+    /// Whether the logs agree afterwards. If not, the next fetch names an older epoch, and its
+    /// answer leads to the next truncation.
     pub is_complete: bool,
 }
 
-/// Where to cut, given where the leader's epoch ends; `None` when the leader does not know, and
-/// only what is committed can be trusted.
+/// Computes where a follower truncates `log`, given the diverging epoch and its end offset on the
+/// `leader`. If the leader knows no such epoch (`None`), only the records below the high watermark
+/// can be trusted.
 #[must_use]
 pub fn truncation(leader: Option<EpochEnd>, log: &impl FollowerLog) -> Truncation {
     let LogOffsets {
@@ -51,8 +80,8 @@ pub fn truncation(leader: Option<EpochEnd>, log: &impl FollowerLog) -> Truncatio
         };
     };
     let (offset, is_complete) = match log.end_offset_for_epoch(leader.epoch) {
-        // This replica does not have that epoch: everything after the one before is of epochs
-        // that the leader does not have, or has elsewhere.
+        // This replica does not have the leader's epoch. Whatever follows its own previous epoch is
+        // of epochs that the leader does not have, and goes.
         Some((epoch, end_offset)) if epoch != leader.epoch => (end_offset, false),
         Some((_, end_offset)) => (end_offset.min(leader.end_offset), true),
         None => (leader.end_offset, true),

@@ -1,4 +1,4 @@
-//! Carrying out what a leader answered, partition by partition.
+//! Carries out a fetch response, partition by partition.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,14 +17,16 @@ use crate::state::follower::{
     FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
 };
 
-/// After so many bytes others get their turn on this thread.
+/// After appending this many bytes, the fetcher yields its thread to other tasks.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
-/// A fetcher waits at least so long for its flushes, however short its fetches are.
+/// A fetcher waits at least this long for its flushes, however small `replica.fetch.wait.max.ms`
+/// is.
 const MIN_FLUSH_WAIT: Duration = Duration::from_millis(200);
 /// The error code with which a leader refuses a replica that has no right to be one.
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
-/// A partition that an answer is for, as it was when the answer came.
+/// The partition that an answer is for, with its state when the answer came and the position that
+/// was fetched.
 pub(super) struct Answered {
     pub(super) followed: Arc<Followed>,
     pub(super) state: FollowerState,
@@ -32,7 +34,8 @@ pub(super) struct Answered {
 }
 
 impl Fetcher {
-    /// Carries out all answers of a response, and waits for the flushes that they have made due.
+    /// Carries out the answer for each partition of a fetch response. Then waits, for a limited
+    /// time, for the flushes that the appends have made due.
     pub(super) async fn on_answers(
         self: &Arc<Self>,
         session: &FetchSession,
@@ -83,7 +86,8 @@ impl Fetcher {
         }
     }
 
-    /// Carries out an answer, or gives the errand that it needs.
+    /// Carries out the answer for one partition if that is quick, as a plain append is. Otherwise
+    /// returns the slow step that it needs.
     fn on_answer(
         &self,
         answered: &Answered,
@@ -125,6 +129,8 @@ impl Fetcher {
         None
     }
 
+    /// Updates the follower's state with the result of appending `fetched`, or handles the append's
+    /// error.
     pub(super) fn on_appended(
         &self,
         answered: &Answered,
@@ -141,7 +147,8 @@ impl Fetcher {
                     );
                 });
                 if appended.size_bytes == 0 && !fetched.records.is_empty() {
-                    // Only batches of a leader epoch that this broker is about to hear of.
+                    // The answer had only batches of a later leader epoch, which the metadata will
+                    // bring soon.
                     self.back_off(answered);
                 }
             }
@@ -149,7 +156,8 @@ impl Fetcher {
         }
     }
 
-    /// The log may have changed: goes on where it ends, but not at once if that is where it was.
+    /// Moves the fetch position to the end of the log, which may have changed. Backs off if the
+    /// position is the same, since the leader would give the same answer.
     pub(super) fn go_on_at_log_end(&self, answered: &Answered) {
         let log = answered.followed.partition.followed_log();
         let mut has_moved = false;
@@ -163,11 +171,14 @@ impl Fetcher {
         }
     }
 
+    /// Handles a failed append or truncation: fetches again from the log's end, after a back-off if
+    /// need be, or stops following the partition if the error will not pass.
     pub(super) fn on_follow_error(&self, answered: &Answered, error: FollowError) {
         let topic_partition = answered.followed.partition.topic_partition();
         let leader = self.leader;
         match error {
-            // Its role changed, or it is being deleted; or its log is not where it was thought.
+            // The replica's role has changed, it is being deleted, or its log ends elsewhere than
+            // the fetcher thought.
             FollowError::Stale | FollowError::Storage(StorageError::Closed(_)) => {
                 self.go_on_at_log_end(answered);
             }
@@ -187,7 +198,8 @@ impl Fetcher {
         }
     }
 
-    /// The leader epoch is over, and the metadata will say which one follows.
+    /// Stops fetching a partition after FENCED_LEADER_EPOCH, until the metadata brings the new
+    /// leader epoch.
     pub(super) fn fence(&self, answered: &Answered) {
         let topic_partition = answered.followed.partition.topic_partition();
         let leader_epoch = answered.sent.leader_epoch;
@@ -195,12 +207,15 @@ impl Fetcher {
         self.update(answered, FollowerState::on_failed);
     }
 
+    /// Leaves the partition out of fetches for `replica.fetch.backoff.ms`.
     pub(super) fn back_off(&self, answered: &Answered) {
         let backoff_ms = self.context.settings().replica_fetch_backoff_ms;
         let until_ms = self.context.now_ms().saturating_add(backoff_ms);
         self.update(answered, |state| state.on_back_off(until_ms));
     }
 
+    /// Logs that the leader has refused to serve the partition, and backs off: briefly in a new
+    /// leader epoch, longer later.
     fn on_refusal(&self, answered: &Answered, error: LeaderError) {
         let now_ms = self.context.now_ms();
         let followed_ms = now_ms - answered.followed.since_ms;
@@ -209,7 +224,7 @@ impl Fetcher {
         self.update(answered, |state| state.on_back_off(until_ms));
         let topic_partition = answered.followed.partition.topic_partition();
         let (leader, leader_epoch) = (self.leader, answered.sent.leader_epoch);
-        // The endpoint reports a missing right, once for all partitions.
+        // The endpoint logs a missing authorization itself, once for all partitions.
         if matches!(error, LeaderError::Other(code) if code != TOPIC_AUTHORIZATION_FAILED) {
             tracing::warn!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");
         } else {
@@ -217,12 +232,14 @@ impl Fetcher {
         }
     }
 
+    /// Changes the follower's state of the answered partition, unless it was removed or added again
+    /// since.
     fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
         self.followed.update(&answered.followed, change);
     }
 }
 
-/// Appends the records of an answer to a fetch at `sent`.
+/// Appends the `fetched` records of the fetch at `sent` to `partition`, without a flush.
 pub(super) fn append(
     partition: &Partition,
     sent: FetchPosition,

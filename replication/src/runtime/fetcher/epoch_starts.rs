@@ -9,11 +9,12 @@ use super::task::Fetcher;
 use crate::runtime::partition::Partition;
 use crate::state::epoch_gaps::EpochGap;
 
-/// Of one partition.
+/// How many gaps of one partition are asked about concurrently.
 const GAPS_AT_ONCE: usize = 4;
 
 impl Fetcher {
-    /// The epochs that begin in the gaps, with their first offsets, in ascending order.
+    /// Asks the leader which epochs begin in the offset `gaps` that compaction has left in fetched
+    /// records. Returns them with their start offsets, in ascending order.
     pub(super) async fn starts_in_gaps(
         &self,
         partition: &Partition,

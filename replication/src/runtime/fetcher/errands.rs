@@ -1,5 +1,6 @@
-//! What an answer needs that takes time: questions to the leader, and cuts of the log. The partition stays out of the
-//! fetches meanwhile, and the others go on.
+//! Carries out the [slow steps](SlowStep) that answers need: look-ups at the leader, and changes of
+//! the log that wait for the disk. The partition stays out of the fetches meanwhile, and the
+//! fetcher's other partitions go on.
 
 use std::sync::Arc;
 
@@ -16,20 +17,23 @@ use crate::state::epoch_gaps::EpochGap;
 use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep};
 use crate::state::truncation::{EpochEnd, truncation};
 
-/// What is to be done for a partition before it is fetched again.
+/// Work that an answer needs before its partition is fetched again, and that waits for the leader
+/// or the disk.
 pub(super) enum Errand {
-    /// Act on this answer to a fetch at the start of a hole.
+    /// Act on this answer to a fetch at the start of a hole in the log.
     ResolveHole(FetchedRecords),
-    /// Ask where the epochs in the gaps of these records begin, and append them to a log that may have to begin anew.
+    /// Ask where the epochs in the gaps of these records begin, and append the records. The log may
+    /// have to start afresh for them.
     Append(FetchedRecords, Vec<EpochGap>),
-    /// Cut the log at this offset.
+    /// Truncate the log to this offset.
     Truncate(i64),
-    /// Ask where the leader's log begins and ends.
+    /// Recover from OFFSET_OUT_OF_RANGE: ask where the leader's log begins and ends.
     FindOffset,
 }
 
 impl Errand {
-    /// Copies its records, which would keep their whole response in memory, and gives their size.
+    /// Replaces the step's records by a copy, because a slice would keep the whole response in
+    /// memory. Returns their size.
     fn own_records(&mut self) -> usize {
         let (Self::ResolveHole(fetched) | Self::Append(fetched, _)) = self else {
             return 0;
@@ -40,7 +44,8 @@ impl Errand {
 }
 
 impl Fetcher {
-    /// Waits while errands keep more records than one response may have.
+    /// Waits until the unfinished slow steps hold no more than `replica.fetch.response.max.bytes`
+    /// of records. This bounds the fetcher's memory.
     pub(super) async fn until_errands_keep_little(&self) {
         let most = self.context.settings().replica_fetch_response_max_bytes;
         let is_little = |bytes: &usize| *bytes <= usize::try_from(most).unwrap_or(0);
@@ -48,6 +53,8 @@ impl Fetcher {
         let _ = self.kept_bytes.subscribe().wait_for(is_little).await;
     }
 
+    /// Starts `step` concurrently with the fetch loop. Its partition is left out of fetches until
+    /// the step has ended.
     pub(super) fn begin_errand(self: &Arc<Self>, answered: Answered, mut errand: Errand) {
         self.followed.on_errand_begun(&answered.followed);
         let (this, bytes) = (Arc::clone(self), errand.own_records());
@@ -61,6 +68,8 @@ impl Fetcher {
         });
     }
 
+    /// Runs one slow step to its end. Only a failed look-up at the leader is returned; errors of
+    /// the log are handled here.
     async fn carry_out(&self, answered: &Answered, errand: Errand) -> Result<(), LookUpError> {
         let sent = answered.sent;
         match errand {
@@ -85,7 +94,8 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Does what may wait for the disk where that disturbs nobody.
+    /// Runs `work` on the answered partition on a blocking thread, one at a time for each fetcher.
+    /// Fails with [`FollowError::Stale`] if the partition was removed or added again meanwhile.
     async fn on_disk<T: Send + 'static>(
         &self,
         answered: &Answered,
@@ -101,11 +111,11 @@ impl Fetcher {
                 Err(FollowError::Stale)
             }
         });
-        // The panic hook has told where; the log is in an unknown state.
+        // `work` has panicked. The panic hook has logged where; the log is in an unknown state.
         (done.await).unwrap_or_else(|error| Err(FollowError::Corrupt(error.to_string())))
     }
 
-    /// Changes the log, and goes on where it ends then.
+    /// Runs `change` on a blocking thread, and then moves the fetch position to the log's new end.
     async fn change_log(
         &self,
         answered: &Answered,
@@ -117,7 +127,8 @@ impl Fetcher {
         }
     }
 
-    /// Cuts the log. If there is nothing to cut, the leader would answer the same again.
+    /// Truncates the partition's log to `offset` on a blocking thread, and fetches on from its new
+    /// end.
     async fn truncate(&self, answered: &Answered, offset: i64) {
         let leader_epoch = answered.sent.leader_epoch;
         let _expected = answered.followed.partition.log().expect_truncation(offset);
@@ -127,8 +138,8 @@ impl Fetcher {
         .await;
     }
 
-    /// After OFFSET_OUT_OF_RANGE: finds out where the leader's log begins and ends, and goes on
-    /// there.
+    /// Recovers from OFFSET_OUT_OF_RANGE: asks where the leader's log ends and begins, and
+    /// truncates the local log or starts it afresh to fit.
     async fn find_offset(&self, answered: &Answered) -> Result<(), LookUpError> {
         let partition = &answered.followed.partition;
         let leader_epoch = answered.sent.leader_epoch;
@@ -166,6 +177,7 @@ impl Fetcher {
         Ok(())
     }
 
+    /// Asks the leader for the start or the end of its log.
     async fn list_offset(
         &self,
         answered: &Answered,
@@ -177,6 +189,8 @@ impl Fetcher {
         Ok(asked.await??)
     }
 
+    /// Asks the leader, in its current `leader_epoch`, where `epoch` ends in its log
+    /// (OffsetForLeaderEpoch).
     pub(super) async fn epoch_end(
         &self,
         partition: &Partition,
@@ -188,6 +202,8 @@ impl Fetcher {
         Ok(asked.await??)
     }
 
+    /// Handles a failed look-up at the leader: stops fetching the partition if its leader epoch is
+    /// fenced, and otherwise backs off.
     fn on_look_up_error(&self, answered: &Answered, error: &LookUpError) {
         let topic_partition = answered.followed.partition.topic_partition();
         tracing::warn!(%topic_partition, %error, "the leader does not tell its offsets");
@@ -200,7 +216,7 @@ impl Fetcher {
     }
 }
 
-/// Why a leader's offsets are not known.
+/// Why a look-up of an offset or an epoch at the leader has failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LookUpError {
     #[error(transparent)]

@@ -1,5 +1,8 @@
-//! The partitions of one fetcher, and which of them have changed since its last fetch. Who adds and removes them is
-//! not who fetches them.
+//! The partitions of one fetcher, and which of them have changed since its last fetch, so that
+//! building a fetch costs only what has changed.
+//!
+//! The thread that applies metadata adds and removes partitions while the fetcher's task works on
+//! them, so everything is behind one lock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
@@ -14,19 +17,20 @@ use crate::runtime::leader_endpoint::{FetchPartition, TopicIdPartition};
 use crate::runtime::partition::Partition;
 use crate::state::follower::FollowerState;
 
-/// A partition from when it is added to a fetcher until it is taken off or added again. What is done for it after that
-/// has no effect.
+/// One stay of a partition with a fetcher: from being added until it is removed or added again.
+/// Updates that name an earlier stay have no effect.
 #[derive(Debug)]
 pub(super) struct Followed {
     pub(super) partition: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
     /// When it was added, by the context's clock.
     pub(super) since_ms: i64,
-    /// Notified when the partition has changed without the fetcher, and when it is taken off.
+    /// Notified when the partition has changed other than by a fetch, as by a flush or new
+    /// settings, and when it is removed.
     pub(super) woken: Arc<Notify>,
 }
 
-/// What holds for all partitions of a fetch.
+/// The limits that apply to all partitions of a fetch.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Limits {
     /// `replica.fetch.max.bytes`.
@@ -45,9 +49,9 @@ pub(super) struct FollowedPartitions {
 #[derive(Debug, Default)]
 struct Inner {
     entries: BTreeMap<Key, Entry>,
-    /// The partitions that have no state yet.
+    /// The partitions that were added and have no fetch position yet.
     new: BTreeSet<Key>,
-    /// The partitions of which the next fetch may have something else to say than the last one.
+    /// The partitions whose entry in the next fetch may differ from the last one.
     changed: BTreeSet<Key>,
     /// The partitions that are fetched only while the throttle is not exceeded.
     throttled: BTreeSet<Key>,
@@ -55,7 +59,7 @@ struct Inner {
     back_offs: BTreeSet<(i64, Key)>,
     /// The limits of the last fetch.
     limits: Limits,
-    /// Whether an errand, or the flush after one, has ended since the last fetch.
+    /// Whether a slow step, or the flush after one, has ended since the last fetch.
     has_returned: bool,
     has_ended: bool,
 }
@@ -71,7 +75,8 @@ struct Entry {
 }
 
 impl FollowedPartitions {
-    /// Adds a partition, or begins with it anew. Gives false when the fetcher has ended: then another one is needed.
+    /// Adds a partition, or starts it over if it is there. Returns false when the fetcher has
+    /// ended: the caller has to start another one.
     pub(super) fn add(
         &self,
         partition: Arc<Partition>,
@@ -89,7 +94,8 @@ impl FollowedPartitions {
         true
     }
 
-    /// Begins anew with all partitions, for a fetcher that has lost its session and its errands.
+    /// Starts all partitions over, as if just added. For a fetcher that restarts after a panic, and
+    /// has lost its session and its slow steps.
     pub(super) fn begin_anew(&self, now_ms: i64) {
         let mut inner = self.inner.lock();
         for entry in take(&mut inner.entries).into_values() {
@@ -99,13 +105,13 @@ impl FollowedPartitions {
         }
     }
 
-    /// Takes a partition off. What the leader still answers for it is dropped.
+    /// Removes a partition. An answer for it that is still on its way will be dropped.
     pub(super) fn remove(&self, key: &Key) {
         self.inner.lock().remove(key);
         self.changed.notify_one();
     }
 
-    /// Takes a partition off that cannot be followed.
+    /// Removes a partition that cannot be followed, unless it has been added again since `stale`.
     pub(super) fn remove_stale(&self, stale: &Followed) {
         let mut inner = self.inner.lock();
         if inner.entry(stale).is_some() {
@@ -113,7 +119,8 @@ impl FollowedPartitions {
         }
     }
 
-    /// Ends the fetcher if it has nothing to do; nothing can be added then.
+    /// Marks the fetcher as ended if it has no partitions, and returns whether it has ended.
+    /// Nothing can be added afterwards.
     pub(super) fn end_if_empty(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.has_ended |= inner.entries.is_empty();
@@ -125,12 +132,13 @@ impl FollowedPartitions {
         self.inner.lock().entries.len()
     }
 
-    /// Whether the partition was neither taken off nor added again.
+    /// Whether `followed` is still current: its partition was neither removed nor added again.
     pub(super) fn has(&self, followed: &Followed) -> bool {
         self.inner.lock().entry(followed).is_some()
     }
 
-    /// A partition that may take an answer.
+    /// The partition with this key and its follower state, if it can take an answer: it has been
+    /// started and is not in a slow step.
     pub(super) fn get(&self, key: &Key) -> Option<(Arc<Followed>, FollowerState)> {
         let inner = self.inner.lock();
         let entry = inner.entries.get(key).filter(|entry| !entry.is_on_errand)?;
@@ -145,13 +153,14 @@ impl FollowedPartitions {
         entries.map(|entry| Arc::clone(&entry.followed)).collect()
     }
 
-    /// Gives a partition its first state.
+    /// Gives a newly added partition its first fetch position.
     pub(super) fn start(&self, followed: &Followed, state: FollowerState) {
         let mut inner = self.inner.lock();
         inner.change(followed, |entry| entry.state = Some(state));
     }
 
-    /// Changes the state of a partition.
+    /// Applies `change` to a partition's follower state, and schedules the end of a back-off that
+    /// it sets. Does nothing if `followed` is no longer current.
     pub(super) fn update(&self, followed: &Followed, change: impl FnOnce(&mut FollowerState)) {
         let mut inner = self.inner.lock();
         let backed_off = inner.change(followed, |entry| {
@@ -165,12 +174,13 @@ impl FollowedPartitions {
         }
     }
 
-    /// Has the next fetch look at a partition's log and settings again. Gives whether it is still followed.
+    /// Marks a partition as changed, so that the next fetch reads its log and settings again.
+    /// Returns whether it is still followed.
     pub(super) fn on_woken(&self, followed: &Followed) -> bool {
         let is_joining = {
             let mut inner = self.inner.lock();
             let is_joining = inner.change(followed, |entry| entry.is_joining);
-            // It may have come back from an errand with a flush owed.
+            // After a slow step, the partition may have waited for the flush that has now woken it.
             inner.has_returned |= is_joining == Some(true);
             is_joining
         };
@@ -178,12 +188,13 @@ impl FollowedPartitions {
         is_joining.is_some()
     }
 
-    /// Leaves a partition out of fetches until [its errand ends](Self::on_errand_ended).
+    /// Leaves a partition out of fetches until [its slow step ends](Self::on_slow_step_ended).
     pub(super) fn on_errand_begun(&self, followed: &Followed) {
         let mut inner = self.inner.lock();
         inner.change(followed, |entry| entry.is_on_errand = true);
     }
 
+    /// Lets a partition join the fetches again after its slow step, and wakes the fetcher.
     pub(super) fn on_errand_ended(&self, followed: &Followed) {
         {
             let mut inner = self.inner.lock();
@@ -196,7 +207,8 @@ impl FollowedPartitions {
         self.changed.notify_one();
     }
 
-    /// What is wanted now of the partitions that may have changed since the last call, in the order of their keys.
+    /// Returns, in the order of their keys, the partitions that may have changed since the last
+    /// call, each with its entry for the next fetch or `None` if it is to be left out.
     pub(super) fn take_changes(&self, limits: Limits, now_ms: i64) -> Vec<Change> {
         let inner = &mut *self.inner.lock();
         inner.has_returned = false;
@@ -214,7 +226,8 @@ impl FollowedPartitions {
             .collect()
     }
 
-    /// From when on a partition waits to join the fetches, in ms. It may have passed.
+    /// The earliest time, in ms, at which a partition that is left out wants to be fetched: it is
+    /// new, or its slow step or back-off ends. The time may have passed.
     pub(super) fn next_joining_ms(&self) -> Option<i64> {
         let inner = self.inner.lock();
         if inner.has_returned || !inner.new.is_empty() {
@@ -229,20 +242,22 @@ impl FollowedPartitions {
         inner.limits.is_throttle_exceeded && !inner.throttled.is_empty()
     }
 
-    /// Looks at the states of all partitions that have one.
+    /// Calls `look` with the follower state of each partition that has been started.
     pub(super) fn for_each_state(&self, look: impl FnMut(&FollowerState)) {
         let inner = self.inner.lock();
         let states = inner.entries.values().flat_map(|entry| &entry.state);
         states.for_each(look);
     }
 
-    /// Waits until a partition was added, taken off or woken, or an errand has ended; may complete once more than needed.
+    /// Waits until a partition was added, removed or woken, or a slow step has ended. May complete
+    /// without a change.
     pub(super) async fn changed(&self) {
         self.changed.notified().await;
     }
 }
 
 impl Inner {
+    /// Adds a partition as new, in place of any earlier entry for it.
     fn insert(&mut self, partition: Arc<Partition>, leader_epoch: LeaderEpoch, now_ms: i64) {
         let key = key_of(&partition);
         let entry = Entry {
@@ -270,12 +285,14 @@ impl Inner {
         }
     }
 
+    /// The entry of `followed`; `None` if its partition was removed or added again since.
     fn entry(&mut self, followed: &Followed) -> Option<&mut Entry> {
         let entry = self.entries.get_mut(&key_of(&followed.partition))?;
         std::ptr::eq(&*entry.followed, followed).then_some(entry)
     }
 
-    /// Every change of an entry is made here, so that the next fetch looks at it.
+    /// Applies `change` to the entry of `followed`, if that is still current, and marks it as
+    /// changed for the next fetch.
     fn change<T>(
         &mut self,
         followed: &Followed,
@@ -286,6 +303,7 @@ impl Inner {
         Some(outcome)
     }
 
+    /// Lets the partitions whose back-off has ended by `now_ms` join the fetches again.
     fn end_back_offs(&mut self, now_ms: i64) {
         while let Some(&(until_ms, key)) = self.back_offs.first()
             && until_ms <= now_ms
@@ -301,7 +319,9 @@ impl Inner {
         }
     }
 
-    /// What is wanted of a partition. Whatever keeps it out of the fetch has it looked at again when it is over.
+    /// The partition's entry for the next fetch; `None` while it is throttled, backing off, in a
+    /// slow step, waiting for a flush, failed or removed. When such a reason ends, the partition is
+    /// marked as changed again.
     fn wanted(&mut self, key: Key, now_ms: i64) -> Option<Wanted> {
         let entry = self.entries.get_mut(&key)?;
         let (partition, state) = (&entry.followed.partition, entry.state.as_ref()?);
@@ -312,9 +332,10 @@ impl Inner {
         } else {
             self.throttled.remove(&key);
         }
-        // A fetch acknowledges all that the log has.
+        // A fetch acknowledges all that the log has, so it must wait for a flush that
+        // `flush.messages` asks for.
         let is_flushed = !log.is_flush_owed();
-        // A flush that has failed is tried again without this.
+        // A failed flush schedules its own retry.
         if !is_flushed && partition.flush_error().is_none() {
             partition.flush_soon();
         }
@@ -332,7 +353,6 @@ impl Inner {
     }
 }
 
-/// The key of a partition.
 pub(super) fn key_of(partition: &Partition) -> Key {
     (partition.topic_id(), partition.topic_partition().partition)
 }

@@ -1,10 +1,27 @@
-//! Replica fetchers: for each broker that leads partitions which we follow, `num.replica.fetchers`
-//! tasks that fetch and append.
+//! Replica fetchers: the tasks that copy records from leaders. Each broker that leads partitions
+//! which this one follows gets up to `num.replica.fetchers` of them.
 //!
-//! Nothing here decides: what an answer means is said by
-//! [`FollowerState`](crate::state::follower::FollowerState), and whether it is still ours by the
-//! partition under its role lock. So a fetcher need not be stopped before a role changes; what it
-//! still does for the old role has no effect.
+//! A fetcher decides nothing itself. [`FollowerState`](crate::state::follower::FollowerState) says
+//! what an answer means, and the partition checks under its role lock that the answer is still
+//! current.
+//!
+//! # Invariants
+//!
+//! - A partition belongs to at most one fetcher, and a fetcher has at most one fetch in flight.
+//! - A fetcher need not be stopped before a role changes: what it still does for the old leader
+//!   epoch has no effect.
+//! - A partition that has to wait for the disk or for a look-up at the leader does so in a *slow
+//!   step*, beside the fetch loop, so that the other partitions go on.
+//!
+//! # Example
+//!
+//! Broker 1 follows partitions A and B from broker 2.
+//!
+//! | fetch | names | answer | then |
+//! |---|---|---|---|
+//! | first, opens a session | A at 40, B at 115 | A: 40 to 49; B: diverges at 110 | A appends; B truncates in a slow step |
+//! | second | A at 50; forgets B | nothing new | the leader parks the fetch; when B is done, it is asked to answer |
+//! | third | B at 110 | B: 110 to 129 | B appends |
 
 mod answers;
 mod epoch_starts;
@@ -34,7 +51,7 @@ use super::context::ReplicaContext;
 use super::leader_endpoint::LeaderEndpointFactory;
 use super::partition::Partition;
 
-/// How long a fetcher rests that has panicked.
+/// The pause before a fetcher that has panicked starts again.
 const BACKOFF_AFTER_PANIC: Duration = Duration::from_secs(1);
 
 /// The fetchers of a broker.
@@ -52,27 +69,27 @@ type FetcherId = (BrokerId, usize);
 #[derive(Debug, Default)]
 struct Fetchers {
     running: HashMap<FetcherId, Arc<FollowedPartitions>>,
-    /// Where each partition is.
+    /// The fetcher of each partition.
     placed: HashMap<Key, FetcherId>,
     tasks: JoinSet<()>,
     has_stopped: bool,
 }
 
-/// What can be said of all fetchers together.
+/// Totals over all fetchers, for the metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct FetcherSummary {
     /// Fetchers that run.
     pub fetchers: usize,
     /// Partitions that are followed.
     pub partitions: usize,
-    /// Partitions that are not fetched any more in their leader epoch.
+    /// Partitions that are no longer fetched in their current leader epoch.
     pub failed_partitions: usize,
     /// The largest number of committed records that a partition lacks.
     pub max_lag: i64,
 }
 
 impl ReplicaFetcherManager {
-    /// Fetchers that run on `runtime`, none yet.
+    /// A manager without fetchers. Those that it starts will run on `runtime`.
     #[must_use]
     pub fn new(
         context: Arc<ReplicaContext>,
@@ -89,8 +106,9 @@ impl ReplicaFetcherManager {
         }
     }
 
-    /// Follows a partition in a leader epoch; it is taken from the fetcher that has it, and the
-    /// place where it goes on is found anew.
+    /// Starts to fetch `partition` from `leader`, on the least busy of that leader's fetchers. The
+    /// partition leaves the fetcher that had it, and its fetch position is taken from its log
+    /// again.
     pub fn follow(&self, partition: Arc<Partition>, leader: BrokerId, leader_epoch: LeaderEpoch) {
         let key = key_of(&partition);
         let mut fetchers = self.fetchers.lock();
@@ -112,7 +130,7 @@ impl ReplicaFetcherManager {
         fetchers.placed.insert(key, id);
     }
 
-    /// Follows a partition no more.
+    /// Stops fetching a partition.
     pub fn unfollow(&self, topic_id: TopicId, partition: i32) {
         self.fetchers.lock().remove(&(topic_id, partition));
     }
@@ -129,7 +147,7 @@ impl ReplicaFetcherManager {
         tasks.shutdown().await;
     }
 
-    /// What can be said of all fetchers together.
+    /// Counts the fetchers and their partitions, and finds the largest lag.
     pub fn summary(&self) -> FetcherSummary {
         let fetchers = self.fetchers.lock();
         let mut summary = FetcherSummary {
@@ -146,6 +164,7 @@ impl ReplicaFetcherManager {
         summary
     }
 
+    /// Starts the task of fetcher `id` for the partitions in `followed`.
     fn spawn(&self, fetchers: &mut Fetchers, id: FetcherId, followed: Arc<FollowedPartitions>) {
         let (leader, number) = id;
         let endpoint = self.endpoints.endpoint(leader, number);
@@ -158,14 +177,15 @@ impl ReplicaFetcherManager {
                 Fetcher::run(leader, context, endpoint, followed, on_error)
             }
         };
-        // Those that have ended by themselves.
+        // Reaps the tasks of fetchers that have ended for lack of partitions.
         while fetchers.tasks.try_join_next().is_some() {}
         fetchers.tasks.spawn_on(run(fetcher), &self.runtime);
         fetchers.running.insert(id, followed);
     }
 }
 
-/// Runs a fetcher to its end. One that panics is begun anew, for it may have many partitions; the panic hook has told why.
+/// Runs the future that `fetcher` makes to its end, and starts a new one after a panic: the
+/// fetcher's other partitions must go on. The panic hook has logged the cause.
 async fn run<F: Future<Output = ()>>(fetcher: impl Fn() -> F) {
     loop {
         let mut running = Box::pin(fetcher());

@@ -1,5 +1,5 @@
-//! The follower's side of a fetch session (KIP-227): what the leader remembers, and so what need
-//! not be said again.
+//! The follower's side of a fetch session (KIP-227). The leader remembers the partitions of the
+//! session, so that an incremental fetch names only those that have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,11 +21,12 @@ const FIRST_EPOCH: i32 = 1;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub(super) partition: FetchPartition,
-    /// It is new, or back from an errand or a back-off, and has made no use of what the leader last said of it.
+    /// The partition is new, or back from a slow step or a back-off, and has not used what the
+    /// leader last said about it.
     pub(super) is_joining: bool,
 }
 
-/// What a leader remembers of us.
+/// The follower's copy of what the leader remembers of the session.
 #[derive(Debug, Default)]
 pub(super) struct FetchSession {
     /// 0 for none.
@@ -33,7 +34,8 @@ pub(super) struct FetchSession {
     /// The epoch of the next fetch; 0 opens a session and closes the one of `id`.
     next_epoch: i32,
     wanted: BTreeMap<Key, FetchPartition>,
-    /// The partitions that the last fetch forgot only so that the next one can name them as new.
+    /// The partitions that the last fetch removed from the session only so that the next one can
+    /// add them as new.
     rejoining: BTreeSet<Key>,
 }
 
@@ -42,16 +44,18 @@ pub(super) struct FetchSession {
 pub(super) struct SessionRequest {
     pub(super) session_id: i32,
     pub(super) session_epoch: i32,
-    /// Those that are new or changed.
+    /// The partitions that are new or have changed.
     pub(super) partitions: Vec<FetchPartition>,
     pub(super) forgotten: Vec<TopicIdPartition>,
-    /// Not while a partition joins. A leader that does not know it yet would tell so only after the wait, and would not
-    /// notice its first records meanwhile.
+    /// Whether the leader may park the fetch. Not while a partition joins: a leader that does not
+    /// know the partition yet would say so only after the wait, and would not notice its first
+    /// records meanwhile.
     pub(super) may_wait: bool,
 }
 
 impl FetchSession {
-    /// The next fetch; `None` when nothing is wanted. Within a session it costs only what has changed.
+    /// Applies `changes` to the session and builds its next fetch: a full one that opens a session,
+    /// or an incremental one with only what has changed. `None` when there is nothing to fetch.
     pub(super) fn next(&mut self, changes: Vec<Change>) -> Option<SessionRequest> {
         let mut named = std::mem::take(&mut self.rejoining);
         let mut may_wait = named.is_empty();
@@ -63,7 +67,8 @@ impl FetchSession {
             };
             may_wait &= !wanted.is_joining;
             match self.wanted.insert(key, wanted.partition) {
-                // The leader would not repeat a high watermark that it has told once.
+                // Within a session the leader does not repeat a high watermark that it has sent
+                // once, so the partition is removed and added again.
                 Some(told) if wanted.is_joining => {
                     forgotten.push(told.partition);
                     named.remove(&key);
@@ -96,13 +101,14 @@ impl FetchSession {
         })
     }
 
-    /// Where the leader was last asked to go on for a partition.
+    /// The position that the leader has for a partition of the session, which its answers refer to.
     pub(super) fn sent(&self, key: &Key) -> Option<FetchPosition> {
         let told = self.wanted.get(key)?;
         (!self.rejoining.contains(key)).then_some(told.position)
     }
 
-    /// The leader answered, in this session; 0 when it has none for us.
+    /// Advances the session's epoch after a response. A `session_id` of 0 means that the leader
+    /// keeps no session, and the next fetch is a full one.
     pub(super) fn on_response(&mut self, session_id: i32) {
         if session_id == 0 {
             self.id = 0;
@@ -117,20 +123,22 @@ impl FetchSession {
         }
     }
 
-    /// The leader has no such session, or another epoch of it.
+    /// Forgets the session, because the leader does not have it or expects another epoch. The next
+    /// fetch opens a new one.
     pub(super) fn on_session_error(&mut self) {
         self.id = 0;
         self.next_epoch = 0;
     }
 
-    /// There was no answer: the leader may or may not have taken the fetch up. The next one closes
-    /// the session and opens another.
+    /// Handles a fetch without a response, which the leader may or may not have applied to the
+    /// session. The next fetch closes the session and opens another.
     pub(super) fn on_no_response(&mut self) {
         self.next_epoch = 0;
     }
 }
 
-/// Whether the leader must be told. Our high watermark is no news by itself.
+/// Whether an incremental fetch has to name a partition, because `wanted` differs from what the
+/// leader was `told`. A new high watermark alone is no reason.
 fn is_news(told: &FetchPartition, wanted: &FetchPartition) -> bool {
     told.position != wanted.position
         || told.log_start_offset != wanted.log_start_offset

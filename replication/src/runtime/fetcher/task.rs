@@ -22,29 +22,32 @@ use crate::runtime::outage::Outage;
 use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::FollowerState;
 
-/// Told when a partition's log cannot be written any more. May block.
+/// Called when a follower's log cannot be written any more. May block.
 pub type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
 
-/// How long a fetcher rests when all that it could fetch is throttled, in ms.
+/// How long a fetcher sleeps when all that it could fetch is throttled, in ms.
 const THROTTLE_REST_MS: i64 = 200;
-/// The first rest after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
+/// The first pause after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
 
+/// One fetcher: a task that fetches a set of partitions from one leader, over one connection.
 pub(super) struct Fetcher {
     pub(super) leader: BrokerId,
     pub(super) context: Arc<ReplicaContext>,
     pub(super) endpoint: Arc<dyn LeaderEndpoint>,
     pub(super) followed: Arc<FollowedPartitions>,
     on_storage_error: StorageErrorHandler,
-    /// Takes what runs beside the fetches, in the same task: for each partition its watch and at most one errand.
+    /// Takes the futures that run concurrently with the fetch loop, in the same task: for each
+    /// partition its watch, and at most one slow step.
     beside: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
-    /// Held by the errand that works on its log, so that a fetcher's errands take one thread.
+    /// Held by the slow step that works on its log, so that a fetcher takes one blocking thread for
+    /// them.
     pub(super) disk_turn: tokio::sync::Mutex<()>,
-    /// Of the records that errands keep.
+    /// The bytes of records that unfinished slow steps hold.
     pub(super) kept_bytes: tokio::sync::watch::Sender<usize>,
 }
 
-/// Fetches in a row that had no answer.
+/// The current series of fetches that got no answer.
 #[derive(Default)]
 struct Failures {
     count: u32,
@@ -52,7 +55,7 @@ struct Failures {
 }
 
 impl Fetcher {
-    /// Fetches until nothing is left to be followed.
+    /// Runs a fetcher for `leader` until `followed` has no partitions left.
     pub(super) async fn run(
         leader: BrokerId,
         context: Arc<ReplicaContext>,
@@ -82,16 +85,19 @@ impl Fetcher {
         tracing::debug!(%leader, "fetcher ends");
     }
 
-    /// Runs `work` beside the fetches, until it or the fetcher ends.
+    /// Runs `work` concurrently with the fetch loop, until it or the fetcher ends.
     pub(super) fn run_beside(&self, work: impl Future<Output = ()> + Send + 'static) {
         // The receiver outlives all who can call this.
         let _ = self.beside.send(Box::pin(work));
     }
 
+    /// The fetch loop: builds a request, sends it, and carries out the response. Returns when no
+    /// partition is left.
     async fn keep_fetching(self: &Arc<Self>) {
         let (mut session, mut failures) = (FetchSession::default(), Failures::default());
         loop {
-            // A fetch without an epoch would count for whatever run of this broker is registered.
+            // A fetch without a broker epoch would be credited to whichever run of this broker is
+            // registered.
             let broker_epoch = self.context.wait_for_broker_epoch().await;
             self.start_new_ones().await;
             let Some(request) = self.next_request(&mut session, broker_epoch) else {
@@ -112,7 +118,8 @@ impl Fetcher {
         }
     }
 
-    /// Finds out where new partitions go on.
+    /// Finds the first fetch position of each newly added partition, on a blocking thread, since
+    /// that may truncate its log.
     async fn start_new_ones(&self) {
         let new_ones = self.followed.take_new_ones();
         if new_ones.is_empty() {
@@ -131,6 +138,7 @@ impl Fetcher {
         }
     }
 
+    /// Gives a newly added partition its follower state, or removes it if it could not be started.
     fn on_started(&self, followed: Arc<Followed>, started: Result<FollowerState, FollowError>) {
         match started {
             Ok(state) => {
@@ -145,8 +153,8 @@ impl Fetcher {
         }
     }
 
-    /// Has a partition looked at again after each flush, and whenever its settings have changed or retention has moved
-    /// its log start.
+    /// Watches a partition for changes that its next fetch depends on: a finished flush, new
+    /// settings, or a log start that retention has moved.
     fn watch(&self, followed: Arc<Followed>) {
         let watch = &followed.partition.flush_watch;
         let registration = watch.register(i64::MIN, Arc::clone(&followed.woken));
@@ -160,7 +168,7 @@ impl Fetcher {
         });
     }
 
-    /// A fetch of everything that is ready; `None` when nothing is.
+    /// Builds the next Fetch request of `session`; `None` when no partition is ready to be fetched.
     fn next_request(
         &self,
         session: &mut FetchSession,
@@ -190,7 +198,8 @@ impl Fetcher {
         })
     }
 
-    /// Fetches. The leader may park the fetch, and is asked to answer it once a partition waits for the next one.
+    /// Sends `request` and waits for the response. If the leader has parked the fetch when another
+    /// partition becomes ready, the leader is asked to answer at once.
     async fn fetch(&self, request: FetchRequest) -> Result<FetchResponse, LeaderEndpointError> {
         let may_be_parked = request.max_wait_ms > 0;
         let hurry = async {
@@ -205,6 +214,7 @@ impl Fetcher {
         }
     }
 
+    /// Waits until a partition that is left out of the current fetch is ready to be fetched.
     async fn until_one_is_joining(&self) {
         loop {
             match self.followed.next_joining_ms() {
@@ -214,6 +224,8 @@ impl Fetcher {
         }
     }
 
+    /// Handles a fetch that failed as a whole: resets the session, logs, and sleeps for an
+    /// exponential back-off. A first session error is retried at once.
     async fn on_failure(
         &self,
         session: &mut FetchSession,
@@ -241,7 +253,8 @@ impl Fetcher {
         tokio::time::sleep(doubled.min(longest)).await;
     }
 
-    /// Waits until a partition may be ready again, is added or is taken off.
+    /// Sleeps while there is nothing to fetch, until a partition may be ready again, is added or is
+    /// removed.
     async fn rest(&self) {
         let is_throttled = self.followed.is_any_held_back();
         let throttled_ms = is_throttled.then(|| self.context.now_ms() + THROTTLE_REST_MS);
@@ -257,11 +270,12 @@ impl Fetcher {
         };
         let wait_ms = latest_ms.saturating_sub(self.context.now_ms()).max(1);
         let wait = Duration::from_millis(wait_ms.unsigned_abs());
-        // Over or changed: both are a reason to look again.
+        // A timeout and a change both mean that the caller checks again.
         let _ = tokio::time::timeout(wait, self.followed.changed()).await;
     }
 
-    /// The partition cannot be followed in its leader epoch any more.
+    /// Stops following a partition for the rest of its leader epoch, after an `error` that will not
+    /// pass. A storage error also takes the replica offline.
     pub(super) fn fail(&self, followed: &Followed, error: FollowError) {
         let topic_partition = followed.partition.topic_partition();
         match error {
@@ -269,7 +283,7 @@ impl Fetcher {
                 tracing::error!(%topic_partition, %error, "the log of a follower failed");
                 let handler = Arc::clone(&self.on_storage_error);
                 let partition = Arc::clone(&followed.partition);
-                // It may block, and need not be waited for.
+                // The handler may block, and the fetcher need not wait for it.
                 drop(task::spawn_blocking(move || {
                     handler(partition, error);
                 }));
@@ -282,7 +296,8 @@ impl Fetcher {
     }
 }
 
-/// Does work on a log. After a panic, of which the panic hook has told, that log is in an unknown state.
+/// Runs `work` on a log, and turns a panic into [`FollowError::Corrupt`]: the log is in an unknown
+/// state then. The panic hook has logged the cause.
 fn catching<T>(work: impl FnOnce() -> Result<T, FollowError>) -> Result<T, FollowError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
         Err(FollowError::Corrupt(

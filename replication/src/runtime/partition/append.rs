@@ -1,4 +1,4 @@
-//! What a partition does as leader for its producers: appends, and the verdict on their commit.
+//! What a leader does for producers: it appends their batches, and tells when those are committed.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,23 +27,28 @@ pub struct Appended {
     pub commit: Option<CommitWait>,
 }
 
-/// Where the partition stood right after an append, read under its lock: later, another leader's records may lie at
-/// the same offsets.
+/// The leader's state right after an append, read under the role lock. Read later, it could be that
+/// of another leadership, with other records at the same offsets.
 #[derive(Clone, Copy)]
 struct Progress {
     led_since: LeaderEpoch,
     high_watermark: i64,
-    /// It is the only replica, and its high watermark waits for a flush, which may be owed for an earlier batch.
+    /// This is the only replica, and its high watermark waits for a flush, possibly that of an
+    /// earlier batch.
     is_held_back_alone: bool,
 }
 
 impl Partition {
-    /// Appends as the leader and moves the high watermark if it may move.
+    /// Appends `records` as the leader, and advances the high watermark if no follower has to be
+    /// waited for.
+    ///
+    /// A flush that `flush.messages` asks for is part of the commit with `acks=all`, and is made in
+    /// this call otherwise.
     ///
     /// # Errors
     /// Not the leader; too few in-sync replicas for `acks=all`; whatever the log refuses. Nothing
-    /// is written then. A flush that `flush.messages` asks for is part of the commit with `acks=all`, and is made in this
-    /// call otherwise. If it fails, the records are in the log, as for Kafka: whether they last is unknown.
+    /// is written then. If the flush fails, the records are in the log, as in Kafka, and whether
+    /// they survive a crash is unknown.
     pub fn append_as_leader(
         self: &Arc<Self>,
         records: &Bytes,
@@ -54,11 +59,12 @@ impl Partition {
         self.append_transactional(None, records, acks, origin, TxnCheck::None, now_ms)
     }
 
-    /// As [`append_as_leader`](Self::append_as_leader), but only in this leader epoch: for a
-    /// coordinator whose state belongs to it.
+    /// Like [`append_as_leader`](Self::append_as_leader), but only in `leader_epoch`: for a
+    /// coordinator, whose state was loaded in that epoch.
     ///
     /// # Errors
-    /// As there, and when the leader epoch is another one.
+    /// Those of [`append_as_leader`](Self::append_as_leader), and [`PartitionError::Fenced`] in
+    /// another leader epoch.
     pub fn append_as_leader_in(
         self: &Arc<Self>,
         leader_epoch: LeaderEpoch,
@@ -77,10 +83,12 @@ impl Partition {
         )
     }
 
-    /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
+    /// Like [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass
+    /// `check`.
     ///
     /// # Errors
-    /// As there, and when `leader_epoch` is given and is not the current one.
+    /// Those of [`append_as_leader`](Self::append_as_leader), and [`PartitionError::Fenced`] when
+    /// `leader_epoch` is given and is not the current one.
     pub fn append_transactional(
         self: &Arc<Self>,
         leader_epoch: Option<LeaderEpoch>,
@@ -107,13 +115,16 @@ impl Partition {
         Ok(self.appended(info, acks, progress))
     }
 
-    /// Appends a client's batches that the log has validated before, so that nobody waits for the partition while they
-    /// are inflated. It takes the first batch and those that the log writes together with it, at least one, and passes
-    /// the outcome of each to `on_appended`. With `acks=1` too, that may have something to wait for: a flush.
+    /// Appends a client's batches that were validated beforehand, so that the role lock is not held
+    /// while they are decompressed.
+    ///
+    /// It appends the first batch and as many more as the log writes together with it, and calls
+    /// `on_appended` for each. Even with `acks=1` that result may have a flush to wait for.
     ///
     /// # Errors
-    /// As [`append_as_leader`](Self::append_as_leader), for the first batch. An error in place of `batches` is returned
-    /// if the partition would take a valid batch.
+    /// Those of [`append_as_leader`](Self::append_as_leader), for the first batch. A validation
+    /// error in `batches` is returned only if the partition would take a valid batch, so that
+    /// errors such as "not the leader" come first.
     #[doc(hidden)]
     pub fn append_validated(
         self: &Arc<Self>,
@@ -134,28 +145,35 @@ impl Partition {
         Ok(())
     }
 
-    /// Whether an append would have to wait for somebody who waits for the disk, as during a slow roll.
+    /// Whether the role lock is held for more than a moment, as during a slow segment roll. An
+    /// append would then block its network thread, so the caller awaits
+    /// [`until_free`](Self::until_free) first.
     #[doc(hidden)]
     pub fn is_held_up(&self) -> bool {
         self.role.is_locked() && self.role.try_lock_for(aside::BRIEF_HOLD).is_none()
     }
 
-    /// Waits while the partition [is held up](Self::is_held_up). However many wait, they take one thread together.
+    /// Waits, without blocking the calling thread, until the role lock has been released. All
+    /// waiters of a partition share one blocking thread.
     #[doc(hidden)]
     pub async fn until_free(self: &Arc<Self>) {
         let _turn = self.turnstile.lock().await;
         if self.role.is_locked() {
-            // A follower may hold the lock for long, while it cuts its log.
+            // Only a leader's wait is shown to the disk watchdog: a follower may hold the lock for
+            // long while it truncates.
             let _call = self.view.load().is_leader().then(|| self.log.begin_call());
             let this = Arc::clone(self);
-            // It fails only when the runtime ends.
+            // The join fails only when the runtime shuts down.
             let _ = task::spawn_blocking(move || drop(this.role.lock())).await;
         }
     }
 
-    /// A leader whose log ends in a hole appends a batch without records. Only a batch takes a follower to the end of a
-    /// log, and no `acks=all` write brings one while that follower is missing from the ISR. After a failure, as on a full
-    /// disk, the lag timer tries again.
+    /// If this replica leads and its log ends in a hole (offsets lost on disk), appends an empty
+    /// batch behind the hole.
+    ///
+    /// Only a batch can take a follower to the leader's log end, and no `acks=all` write may bring
+    /// one while that follower is missing from the ISR. After a failure, as on a full disk, the lag
+    /// check tries again.
     pub(super) fn maybe_append_behind_hole(self: &Arc<Self>) {
         if !self.may_end_in_hole.load(Ordering::Relaxed) {
             return;
@@ -172,10 +190,12 @@ impl Partition {
         }
     }
 
+    /// Appends one empty batch in leader epoch `epoch`, unless the log is empty or has a batch at
+    /// its last offset.
     fn append_behind_hole(self: &Arc<Self>, epoch: LeaderEpoch) -> Result<(), PartitionError> {
         let (log, end) = (&self.log, self.log.log_end_offset());
         if log.log_start_offset() >= end || !log.read(end - 1, 1, end, true)?.records.is_empty() {
-            // In another epoch, the log that was read may have been cut since.
+            // If the epoch has changed, the log may have been truncated since it was read.
             return self.check_leader(Some(epoch));
         }
         // The batch takes a new offset, since a follower may have a record at each of the hole's.
@@ -186,7 +206,7 @@ impl Partition {
             .build()
             .expect("a header alone is within every limit");
         let append = |epoch| {
-            // Otherwise a producer has come first.
+            // If the log has grown, a producer's batch already lies behind the hole.
             if log.log_end_offset() == end {
                 log.append_unflushed_as_follower(&batch, &[], epoch, clock::now_ms())?;
             }
@@ -196,20 +216,24 @@ impl Partition {
             .map(drop)
     }
 
-    /// Has `append` write to the log in the current leader epoch, if this replica leads and may take the write.
+    /// The part that all leader appends share. Under the role lock it checks the role, the epoch
+    /// and the size of the ISR, calls `append` with the current leader epoch, and advances the high
+    /// watermark. Then it wakes parked fetches.
     fn append_with<T>(
         self: &Arc<Self>,
         leader_epoch: Option<LeaderEpoch>,
         acks: Acks,
         append: impl FnOnce(LeaderEpoch) -> Result<T, AppendError>,
     ) -> Result<(T, Progress), PartitionError> {
-        // Before the lock, which a replica that follows may hold while it cuts its log.
+        // Checked before taking the lock too, because a follower may hold it for long while it
+        // truncates.
         self.check_leader(leader_epoch)?;
         let _call = self.log.begin_call();
         let role = aside::lock(&self.role);
         let leader = self.leader_of(&role)?;
-        // What all in-sync replicas have is safe whoever leads by now: they follow another leader then, and this
-        // append is not committed. What this broker answers for alone might be lost.
+        // With an expired session another broker may lead by now. `acks=all` is still safe, since
+        // the followers of a new leader will not acknowledge this append. With other `acks` this
+        // broker would confirm a write that is then lost.
         if acks != Acks::All && !leader.followers().is_empty() && self.context.is_session_expired()
         {
             return Err(self.view.load().not_leader());
@@ -226,7 +250,8 @@ impl Partition {
                 self.on_storage_error(error);
             }
         })?;
-        // Before the high watermark is held back for it: by the end of this call, the sweep may have made the flush.
+        // Read before `committable` holds the high watermark back. The periodic flush may sync the
+        // log at any time, and only `flush_soon` below gets the high watermark moving again.
         let is_flush_owed = self.log.is_flush_owed();
         let offsets = self.offsets();
         let next = if leader.followers().is_empty() {
@@ -256,7 +281,8 @@ impl Partition {
         Ok((appended, progress))
     }
 
-    /// What the producer of a batch still has to wait for.
+    /// Builds the result of an append, with what its producer still has to wait for: the commit,
+    /// the leader's flush, or nothing.
     fn appended(self: &Arc<Self>, info: AppendInfo, acks: Acks, progress: Progress) -> Appended {
         let (led_since, required_offset) = (progress.led_since, info.last_offset + 1);
         let is_flush_awaited = info.is_flush_due || progress.is_held_back_alone;
@@ -278,7 +304,8 @@ impl Partition {
         Appended { info, commit }
     }
 
-    /// A leader that cannot append for want of space lets another one lead, see
+    /// If `error` means that a leader's disk is full, marks the partition as out of space. The
+    /// broker then asks the controller for another leader, see
     /// [`wanted_assignments`](crate::runtime::replica_manager::ReplicaManager::wanted_assignments).
     pub(super) fn on_storage_error(&self, error: &StorageError) {
         if error.is_storage_full()
@@ -292,17 +319,19 @@ impl Partition {
         }
     }
 
-    /// Where an `acks=all` produce stands that ends before `required_offset` and was appended in
-    /// the leadership that began in epoch `led_since`.
+    /// Whether an `acks=all` append is committed. `required_offset` is its last offset plus one,
+    /// and `led_since` is the epoch since which this broker had led when it appended.
     ///
     /// # Errors
-    /// When that leadership is over: what was appended may be gone.
+    /// [`PartitionError::NotLeader`] when that leadership has ended: the records may have been
+    /// truncated.
     pub fn commit_status(
         &self,
         led_since: LeaderEpoch,
         required_offset: i64,
     ) -> Result<CommitStatus, PartitionError> {
-        // Before the view: if the leadership still lasts then, it did when this was read.
+        // Read before the view: if the leadership still lasts in the view, this high watermark was
+        // of the same leadership.
         let high_watermark = self.log.high_watermark();
         let view = self.view.load();
         match view.role {

@@ -1,8 +1,11 @@
 //! Group commit: the flushes that `flush.messages` asks for, made away from the network threads.
 //!
-//! Whoever appends asks for a turn, in which the partition is flushed and those who wait for that are woken. Meanwhile a
-//! leader holds its high watermark back, so that no consumer sees a record before its flush, and a follower does not
-//! fetch, because its next fetch acknowledges all that it has.
+//! A log *owes* a flush when it has more unsynced records than that setting allows. The code that
+//! appends then queues the partition. In the partition's *turn*, a blocking thread syncs everything
+//! that was appended so far, and wakes the requests that wait for it.
+//!
+//! Until then a leader holds its high watermark back, so that no consumer sees a record before its
+//! flush. A follower does not fetch, because its next fetch would acknowledge all that it has.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -17,12 +20,15 @@ use tokio::sync::Notify;
 
 use super::role::Partition;
 
-/// Of the threads for blocking work, flushes take at most so many, and one for each log directory that has none.
+/// Flushes take at most this many blocking threads, plus one for each log directory that would
+/// otherwise have none.
 const MAX_THREADS: usize = 8;
-/// The rest after a flush that has failed and left the log online, as for want of descriptors or space.
+/// The pause after a flush that has failed but left the log online, as for lack of file descriptors
+/// or space.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
-/// The partitions of a broker that wait for their turn, by log directory, so that a slow disk stops no other.
+/// The partitions of a broker that wait for a flush, in one queue for each log directory, so that a
+/// slow disk delays no other.
 #[derive(Debug, Default)]
 pub(in crate::runtime) struct FlushQueues(Mutex<BTreeMap<PathBuf, Queue>>);
 
@@ -32,18 +38,20 @@ struct Queue {
     threads: usize,
 }
 
-/// Where a partition's flushes stand.
+/// The state of one partition's queued flushes.
 #[derive(Debug, Default)]
 pub(super) struct Flushing {
-    /// The partition is in a queue, has its turn, or rests before another try.
+    /// The partition is queued, is being flushed, or pauses before a retry.
     is_under_way: bool,
-    /// Somebody has asked for a turn since the last one began.
+    /// Another flush was requested since the last one began.
     is_wanted: bool,
-    /// Why the last turn has failed.
+    /// Why the last flush has failed.
     error: Option<StorageError>,
 }
 
 impl FlushQueues {
+    /// Queues `partition` for a flush, and starts another thread for its log directory if the limit
+    /// allows.
     fn push(self: &Arc<Self>, partition: &Arc<Partition>) {
         let log_dir = partition.log.log_dir();
         let mut queues = self.0.lock();
@@ -56,12 +64,14 @@ impl FlushQueues {
             let this = Arc::clone(self);
             match Handle::try_current() {
                 Ok(_) => drop(task::spawn_blocking(move || this.work(&log_dir))),
-                // A program that uses partitions without a runtime has no thread to spare.
+                // Without a Tokio runtime there is no blocking pool, so the caller flushes.
                 Err(_) => this.work(&log_dir),
             }
         }
     }
 
+    /// The loop of a flush thread: flushes the queued partitions of `log_dir` in turn, until none
+    /// is left.
     fn work(&self, log_dir: &Path) {
         let mut again = None;
         while let Some(next) = self.next(log_dir, again) {
@@ -70,7 +80,8 @@ impl FlushQueues {
         }
     }
 
-    /// Queues `again`, and takes the first in the queue. With `None` the calling thread has left it.
+    /// Puts `again` at the back of the queue of `log_dir`, and takes the partition at its front.
+    /// After `None` the calling thread no longer counts as working on the queue, and must end.
     fn next(&self, log_dir: &Path, again: Option<Weak<Partition>>) -> Option<Weak<Partition>> {
         let mut queues = self.0.lock();
         let queue = queues.get_mut(log_dir)?;
@@ -82,8 +93,9 @@ impl FlushQueues {
 }
 
 impl Partition {
-    /// Has a turn begin after this call. It takes place even if something else, such as the sweep, flushes the log
-    /// first, because only a turn moves the high watermark and wakes those who wait.
+    /// Queues the partition for a flush that begins after this call. The turn takes place even if
+    /// the periodic flush syncs the log first, because only a turn advances the high watermark and
+    /// wakes the waiting requests.
     pub(in crate::runtime) fn flush_soon(self: &Arc<Self>) {
         let mut flushing = self.flushing.lock();
         flushing.is_wanted = true;
@@ -93,7 +105,7 @@ impl Partition {
         }
     }
 
-    /// Flushes once. Returns whether it needs another turn.
+    /// Flushes the partition once, on a flush thread. Returns whether it has to be queued again.
     fn take_flush_turn(self: &Arc<Self>) -> bool {
         self.flushing.lock().is_wanted = false;
         if let Err(error) = self.flush_now() {
@@ -111,7 +123,8 @@ impl Partition {
         is_wanted
     }
 
-    /// Fails those who wait, and tries again later unless the log has ended.
+    /// Records a failed flush and wakes the waiting requests, which then fail. Schedules a retry
+    /// unless the log is closed or has failed for good.
     fn on_flush_error(self: &Arc<Self>, error: StorageError) {
         let has_ended = matches!(error, StorageError::Closed(_)) || self.log.failure().is_some();
         let is_first = self.flushing.lock().error.replace(error.clone()).is_none();
@@ -133,12 +146,13 @@ impl Partition {
         });
     }
 
-    /// Why the log is not flushed, if the last try has failed.
+    /// The error of the last queued flush, if it has failed.
     pub(in crate::runtime) fn flush_error(&self) -> Option<StorageError> {
         self.flushing.lock().error.clone()
     }
 
-    /// Makes the flush that is owed on this thread, and wakes those who wait for it.
+    /// Makes the flush that `flush.messages` asks for on this thread, advances the high watermark,
+    /// and wakes the requests that waited for either.
     pub(super) fn flush_now(self: &Arc<Self>) -> Result<(), StorageError> {
         let _call = self.log.begin_call();
         self.log.flush_owed()?;
@@ -147,7 +161,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Completes when the log owes no flush, or the flush has failed.
+    /// Completes when `flush.messages` asks for no further flush, or the flush has failed.
     pub(in crate::runtime) async fn flushed(&self) {
         let notify = Arc::new(Notify::new());
         let _registration = self.flush_watch.register(i64::MIN, Arc::clone(&notify));
@@ -156,8 +170,9 @@ impl Partition {
         }
     }
 
-    /// How far a leader's high watermark moves if the replicas have everything below `offset`: its own copy counts only
-    /// as far as it owes no flush. Needs the role lock.
+    /// Limits a leader's next high watermark, `offset`, to what it has synced, while
+    /// `flush.messages` asks for a flush. `None` if the high watermark cannot advance then. Needs
+    /// the role lock.
     pub(super) fn committable(&self, offset: i64) -> Option<i64> {
         if !self.log.is_flush_owed() {
             return Some(offset);

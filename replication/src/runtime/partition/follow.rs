@@ -1,6 +1,9 @@
-//! What a partition does as follower: appends what the leader has, and cuts what it has not.
+//! What a follower does to its log: it appends what the leader sends, and truncates what the leader
+//! does not have.
 //!
-//! Everything here names the leader epoch in which it was decided, and does nothing in another.
+//! Each change names the leader epoch in which it was decided, and fails with
+//! [`FollowError::Stale`] in another. Records that a truncation removes are *set aside*: kept in
+//! files beside the log rather than deleted.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -26,14 +29,14 @@ use crate::state::truncation::FollowerLog;
 /// Why a follower could not do what its leader's answer asks for.
 #[derive(Debug, Error)]
 pub enum FollowError {
-    /// It does not follow in that leader epoch any more, or its log does not end where the answer
-    /// begins: the answer is not for it.
+    /// The replica no longer follows in that leader epoch, or its log does not end at the offset
+    /// that was fetched.
     #[error("the answer is not for this replica any more")]
     Stale,
-    /// What came is damaged: fetch it again.
+    /// The fetched records are damaged, and have to be fetched again.
     #[error("what the leader sent is damaged: {0}")]
     Corrupt(String),
-    /// What came does not follow on the log.
+    /// The fetched records do not continue the log.
     #[error("what the leader sent does not fit: {0}")]
     Unexpected(AppendError),
     /// The disk failed.
@@ -51,7 +54,7 @@ impl From<AppendError> for FollowError {
     }
 }
 
-/// What an answer with records did to a follower.
+/// The result of appending fetched records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerAppend {
     /// The log end offset now.
@@ -63,8 +66,8 @@ pub struct FollowerAppend {
 }
 
 impl Partition {
-    /// Begins to follow in `leader_epoch`, from where the log ends. A log without leader epochs is
-    /// cut to its high watermark first. May wait for the disk.
+    /// Creates the follower's state for `leader_epoch`, positioned at the end of the log. A log
+    /// without leader epochs is truncated to its high watermark first. May wait for the disk.
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
@@ -78,7 +81,8 @@ impl Partition {
         Ok(state)
     }
 
-    /// The log as far as this replica may claim to have it.
+    /// The log up to its first hole (offsets lost on disk). A follower must not acknowledge more
+    /// than that.
     pub(in crate::runtime) fn followed_log(&self) -> UpToHole<'_, Log> {
         let hole = self.log.first_hole();
         UpToHole {
@@ -87,8 +91,9 @@ impl Partition {
         }
     }
 
-    /// Acts on the answer to a fetch at the start of the log's first hole. Its records are not appended. May wait for the
-    /// disk.
+    /// Acts on the answer to a fetch at the start of the log's first hole: truncates there if the
+    /// leader has the missing records, or accepts the hole if it lacks them too. The answer's
+    /// records are not appended. May wait for the disk.
     pub(in crate::runtime) fn on_answer_at_hole(
         &self,
         sent: FetchPosition,
@@ -112,7 +117,7 @@ impl Partition {
             HoleStep::Cut => {
                 tracing::warn!(%topic_partition, offset = hole.start, "copying the log from the leader again, from its hole on");
                 self.context.metrics().truncations.add(1);
-                // Where its head is lost, the log does not know for certain where it began.
+                // A log that has lost its first segments does not know for certain where it began.
                 let is_head = hole.start <= self.log.log_start_offset();
                 let offset = if is_head {
                     answer.log_start_offset
@@ -126,14 +131,17 @@ impl Partition {
         Ok(())
     }
 
+    /// Gives up on the records of `hole`, which the leader lacks too, so that the replica follows
+    /// from behind it.
     fn accept_hole(&self, hole: &Range<i64>) {
         let topic_partition = &self.topic_partition;
         tracing::warn!(%topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "the leader does not have the records of the hole either");
         self.log.accept_holes_below(hole.end);
     }
 
-    /// Appends what the leader answered to a fetch at `sent`, takes over its high watermark and
-    /// its log start, and wakes who waits for them.
+    /// Appends the `records` that the leader returned for the fetch at `sent`, adopts the leader's
+    /// high watermark and log start offset, and wakes the consumers that wait. Flushes if
+    /// `flush.messages` asks for it.
     ///
     /// # Errors
     /// [`FollowError`]; the log may have grown by some of the records then.
@@ -159,8 +167,9 @@ impl Partition {
         Ok(appended)
     }
 
-    /// As [`append_as_follower`](Self::append_as_follower), but without the flush that `flush.messages` may ask for.
-    /// `starts_in_gaps` has, in ascending order, the epochs that begin at offsets which no batch has.
+    /// Like [`append_as_follower`](Self::append_as_follower), but leaves the flush to the caller.
+    /// `starts_in_gaps` lists, in ascending order, the leader epochs that begin at offsets which
+    /// compaction has removed.
     pub(in crate::runtime) fn append_fetched(
         &self,
         sent: FetchPosition,
@@ -188,7 +197,8 @@ impl Partition {
                     .map(|offset| self.log.follow_log_start_offset(offset))
                     .transpose()
             };
-            // Also first: after an unclean election, what lies below the leader's start may differ from what it had.
+            // The log start moves before the append as well as after it: after an unclean election,
+            // the records below the leader's log start may differ from those that the leader had.
             follow_log_start()?;
             let appended =
                 self.append_records(sent.leader_epoch, records, starts_in_gaps, now_ms)?;
@@ -211,11 +221,14 @@ impl Partition {
         Ok(appended)
     }
 
-    /// Whether what this replica fetches is bounded as long as it is not in sync.
+    /// Whether `follower.replication.throttled.replicas` names this replica. Its fetches are then
+    /// throttled while it is not in sync.
     pub(in crate::runtime) fn is_follower_throttled(&self) -> bool {
         self.is_follower_throttled.load(Ordering::Relaxed)
     }
 
+    /// Writes fetched `records`, maybe none, to the log without a flush. Batches of epochs after
+    /// `leader_epoch` are left out.
     fn append_records(
         &self,
         leader_epoch: LeaderEpoch,
@@ -243,8 +256,11 @@ impl Partition {
         })
     }
 
-    /// The leader's log may begin within a batch (DeleteRecords). A log that ends there, and is empty or has only
-    /// offsets that the leader has deleted, begins at the batch instead, so that the batch can be appended.
+    /// The base offset of the first fetched batch, if the log has to start afresh there to take it.
+    ///
+    /// After DeleteRecords the leader's log may start in the middle of a batch, and the leader
+    /// sends that batch whole. A log that ends inside the batch cannot append it. If the log is
+    /// empty, or has only offsets that the leader has deleted, it can start afresh.
     fn restart_at_batch(&self, records: &Bytes, leader_log_start_offset: i64) -> Option<i64> {
         let LogOffsets {
             log_start_offset,
@@ -259,7 +275,8 @@ impl Partition {
             .then_some(first.base_offset)
     }
 
-    /// Whether the log has to begin anew before it takes an answer's records, which waits for the disk.
+    /// Whether the log has to be emptied before it can take the records of `answer`. That waits for
+    /// the disk, so the fetcher does it off its own thread.
     pub(in crate::runtime) fn has_to_restart_for(
         &self,
         leader_epoch: LeaderEpoch,
@@ -270,7 +287,8 @@ impl Partition {
             || self.restart_at_batch(&answer.records, start).is_some()
     }
 
-    /// Cuts the log as the leader's answer says, and sets aside what it cuts off. May wait for the disk.
+    /// Truncates the log to `offset`, where it diverges from the leader's. The removed records are
+    /// kept in files beside the log. May wait for the disk.
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
@@ -286,7 +304,7 @@ impl Partition {
             ..
         } = self.offsets();
         let topic_partition = &self.topic_partition;
-        // After most changes of the leader only an epoch without records goes.
+        // After most elections only an epoch without records is dropped, which is not worth INFO.
         let level = if offset < log_end_offset {
             tracing::Level::INFO
         } else {
@@ -297,8 +315,9 @@ impl Partition {
         Ok(self.log.set_aside_from(offset, clock::now_ms())?)
     }
 
-    /// Drops the whole log and begins anew at `offset`: the leader no longer has what follows.
-    /// A log with a hole keeps what it has from `offset` on, if that is behind the hole.
+    /// Drops the whole log and starts afresh at `offset`, the leader's log start, because the
+    /// leader has deleted the records that would come next. A log with a hole before `offset` keeps
+    /// what it has from `offset` on.
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
@@ -310,7 +329,8 @@ impl Partition {
         let _role = self.follow_in(leader_epoch)?;
         match self.log.first_hole() {
             Some(hole) if hole.end <= offset && offset < self.log.log_end_offset() => {
-                // What the leader has deleted was committed. The start moves first: no fetch will check what is before it.
+                // What the leader has deleted was committed. The log start moves before the hole is
+                // accepted, because no fetch will check the records below it.
                 self.log
                     .set_high_watermark(offset.max(self.log.high_watermark()));
                 self.log.increment_log_start_offset(offset)?;
@@ -324,6 +344,8 @@ impl Partition {
         Ok(())
     }
 
+    /// Takes the role lock, provided that this replica is a follower in `leader_epoch`; otherwise
+    /// [`FollowError::Stale`].
     fn follow_in(&self, leader_epoch: LeaderEpoch) -> Result<MutexGuard<'_, Role>, FollowError> {
         let role = aside::lock(&self.role);
         if role.replica.follows_in(leader_epoch) {

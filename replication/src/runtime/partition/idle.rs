@@ -1,7 +1,9 @@
-//! A partition that a fetch session leaves out of its fetches until it changes.
+//! Lets a fetch session skip a partition until the partition changes.
 //!
-//! Each of those fetches would have told the leader that a follower still has everything. The lag check learns that
-//! from the session's clock instead, or the first append after a long pause would make the follower look late.
+//! A session may hold thousands of partitions without new records, and reading each of them for
+//! every fetch would be wasted. But each such read would have told the leader that the follower is
+//! still caught up. The lag check learns that from the session's [`FetchClock`] instead. Otherwise
+//! the first append after a long pause would make the follower look late.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -20,7 +22,9 @@ use crate::state::leader::LeaderState;
 pub struct FetchClock(Arc<AtomicI64>);
 
 impl FetchClock {
-    /// A fetch begins. The watches of partitions that have changed must have been dropped before.
+    /// Records that a fetch of the session begins. The [`IdleWatch`](super::IdleWatch) of each
+    /// partition that has changed must be dropped first, or this fetch would count as caught up
+    /// there.
     pub fn set(&self, now_ms: i64) {
         self.0.store(now_ms, Release);
     }
@@ -31,18 +35,22 @@ impl FetchClock {
 pub(super) struct IdleFollower {
     replica: BrokerId,
     clock: FetchClock,
-    /// The clock when the watch ended; `i64::MAX` until then.
+    /// The session's clock when the partition stopped being skipped; `i64::MAX` until then.
     ended_ms: AtomicI64,
 }
 
 impl IdleFollower {
+    /// The time of the session's last fetch that skipped the partition. The follower was caught up
+    /// then.
     fn caught_up_ms(&self) -> i64 {
-        // Whoever sees a fetch must see the watches that ended before it, or it would count for them too.
+        // Acquire pairs with `FetchClock::set`: a thread that sees a fetch also sees the watches
+        // that ended before it, so the fetch does not count for them.
         self.clock.0.load(Acquire).min(self.ended_ms.load(Relaxed))
     }
 }
 
-/// See [`Partition::watch_idle`]; dropping it ends the watch.
+/// Watches a partition that a fetch session skips, see [`Partition::watch_idle`]. Dropping it ends
+/// the watch.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct IdleWatch {
@@ -67,9 +75,11 @@ impl Drop for IdleWatch {
 }
 
 impl Partition {
-    /// Whether the fetch that gave `read` would give the same and change nothing, until the partition itself changes.
+    /// Whether a fetch session may skip this partition: repeating the fetch that gave `read` would
+    /// return the same and change nothing, until the partition itself changes.
     ///
-    /// That is not so for a follower whose fetches may take it into the ISR, or that will hear of a higher high watermark.
+    /// A follower's fetch is not idle while it could take the follower into the ISR, or bring it a
+    /// higher high watermark.
     #[doc(hidden)]
     pub fn is_idle_for(
         &self,
@@ -84,8 +94,10 @@ impl Partition {
             })
     }
 
-    /// Calls `on_change` once, when a fetch of `follower`, or else of a consumer, may no longer be idle. Look at the
-    /// partition again after this call.
+    /// Starts to watch a partition that a fetch session skips: `on_change` is called once, when a
+    /// fetch may have something to return again. For a `follower`, the session's clock meanwhile
+    /// counts as its time of being caught up; `None` is a consumer. Check the partition again after
+    /// this call.
     #[doc(hidden)]
     #[must_use = "the watch ends when this is dropped"]
     pub fn watch_idle(
@@ -100,7 +112,8 @@ impl Partition {
                 ended_ms: AtomicI64::new(i64::MAX),
             });
             let mut followers = self.idle_followers.lock();
-            // A session that the follower has given up may still watch, and must not displace the one in use.
+            // A session that the follower has abandoned may still watch, and must not displace the
+            // one in use.
             followers.retain(|other| other.replica != replica || Arc::strong_count(other) > 1);
             followers.push(Arc::clone(&follower));
             follower
@@ -115,7 +128,8 @@ impl Partition {
         }
     }
 
-    /// Tells `leader` of the fetches that have left this partition out.
+    /// Credits each follower in `leader` with the fetches that skipped this partition, so that the
+    /// lag check sees it as caught up.
     pub(super) fn count_idle_fetches(&self, leader: &mut LeaderState) {
         for follower in &*self.idle_followers.lock() {
             leader.on_idle_fetch(follower.replica, follower.caught_up_ms());

@@ -1,4 +1,4 @@
-//! What a partition does as leader for its followers: their fetches, and the in-sync replicas.
+//! What a leader does for its followers: it serves their fetches, and maintains the ISR.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,21 +18,24 @@ use crate::state::leader::{FollowerFetchRefusal, LeaderEffects, LeaderState, Pro
 use crate::state::replica_progress::FollowerFetch;
 use crate::state::replica_progress::ReplicaProgress;
 
+/// The follower's side of a call to [`Partition::read_for_follower`].
 #[derive(Debug, Clone, Copy)]
 pub struct FollowerRead {
-    /// Who it is, and what its fetch tells.
+    /// The follower's id, broker epoch and offsets.
     pub fetch: FollowerFetch,
-    /// Whether this is the first look at its fetch. Later ones, after it was parked, read only:
-    /// the fetch acknowledges what the follower had when it sent it, and that once.
+    /// Whether this is the first read for the fetch. Only the first counts as an acknowledgement. A
+    /// read after the fetch was parked would make the follower look more recently caught up than it
+    /// was.
     pub is_first_look: bool,
 }
 
 impl Partition {
-    /// Reads for a follower, and takes note of what its fetch acknowledges.
+    /// Serves a follower's fetch, up to the log end. The first read also records the fetch offset
+    /// as an acknowledgement, which may advance the high watermark or expand the ISR.
     ///
     /// # Errors
-    /// As [`read`](Self::read); when the follower is not a replica, or was started anew since.
-    /// Nothing has been taken note of then.
+    /// Those of [`read`](Self::read); also when the fetcher is not a replica, or has restarted
+    /// since it sent the fetch. The fetch acknowledges nothing then.
     pub fn read_for_follower(
         self: &Arc<Self>,
         request: PartitionReadRequest,
@@ -64,18 +67,20 @@ impl Partition {
             self.read_log(request)?
         };
         if read.diverging_epoch.is_some() || !follower.is_first_look {
-            // What was read belongs to the epoch that was checked only if that lasts.
+            // The read took no lock, so its result is valid only if the leader epoch has lasted.
             self.check_same_leadership(checked_in, request.current_leader_epoch)?;
         } else {
             self.on_follower_fetch(&follower.fetch, checked_in, log_end_offset, request)?;
         }
-        // The follower's own log end bounds what it makes of these.
+        // Sampled after the acknowledgement, which may have moved the high watermark. They may lie
+        // beyond the records read: the follower limits them to its own log end.
         read.log_start_offset = self.log.log_start_offset();
         read.high_watermark = self.log.high_watermark();
         Ok(read)
     }
 
-    /// Whether a throttled follower gets nothing for now. One that is in sync is never held back.
+    /// Whether the leader's throttle holds back the records for `replica` now. A member of the ISR
+    /// is never held back.
     fn has_to_wait(&self, view: &PartitionView, replica: BrokerId) -> bool {
         !view.isr.contains(&replica)
             && self
@@ -84,7 +89,8 @@ impl Partition {
                 .is_exceeded(self.context.now_ms())
     }
 
-    /// Records of this partition are sent to a follower.
+    /// Counts the records of `read`, which are sent to a follower, in the metrics and against the
+    /// leader's throttle.
     pub fn on_sent_to_follower(&self, read: &PartitionRead) {
         let bytes = read.records_bytes() as u64;
         self.context.metrics().replication_bytes_out.add(bytes);
@@ -94,6 +100,8 @@ impl Partition {
         }
     }
 
+    /// Checks that this broker still leads in `checked_in`, the leader epoch in which a read
+    /// without the lock began.
     fn check_same_leadership(
         &self,
         checked_in: LeaderEpoch,
@@ -107,6 +115,8 @@ impl Partition {
         }
     }
 
+    /// Passes a follower's fetch to the leader's state machine under the role lock, and carries out
+    /// the effects. `read_log_end_offset` is the log end offset that was sampled before the read.
     fn on_follower_fetch(
         self: &Arc<Self>,
         fetch: &FollowerFetch,
@@ -152,8 +162,8 @@ impl Partition {
         Ok(())
     }
 
-    /// The lag timer: proposes that members leave that lag for too long, and moves the high
-    /// watermark past replicas that are not waited for any more.
+    /// The periodic lag check: proposes to remove members from the ISR that have lagged for too
+    /// long, and moves the high watermark past replicas that it no longer waits for.
     pub fn on_lag_check(self: &Arc<Self>) {
         if !self.leads_followers() {
             return;
@@ -168,8 +178,9 @@ impl Partition {
         });
     }
 
-    /// Stops waiting for a follower that has been taken out of the ISR while it was caught up. Returns false if this
-    /// replica does not lead, or still counts it as a member.
+    /// Stops the high watermark from waiting for a follower that was taken out of the ISR while it
+    /// was caught up. Returns false if this replica does not lead, or still counts the follower as
+    /// a member.
     #[doc(hidden)]
     pub fn forget_follower(self: &Arc<Self>, follower: BrokerId) -> bool {
         let mut is_forgotten = false;
@@ -181,7 +192,8 @@ impl Partition {
         is_forgotten
     }
 
-    /// The metadata of brokers changed: a replica that was fenced is not waited for any more.
+    /// Recomputes the high and the low watermark after brokers' registrations have changed: neither
+    /// waits for a fenced broker outside the ISR.
     pub fn on_brokers_changed(self: &Arc<Self>) {
         if self.leads_followers() {
             self.move_high_watermark();
@@ -189,7 +201,8 @@ impl Partition {
         }
     }
 
-    /// Moves the high watermark if this replica leads and it may move.
+    /// Recomputes the high watermark if this replica leads, and wakes the waiting requests if it
+    /// advances.
     pub(super) fn move_high_watermark(self: &Arc<Self>) {
         self.lead(|leader, partition| {
             let offsets = partition.offsets();
@@ -203,7 +216,8 @@ impl Partition {
         });
     }
 
-    /// The controller answered a proposal. Gives the proposal if it is to be sent again.
+    /// Passes the controller's reply to `proposal` to the leader's state machine, and logs the
+    /// outcome. Returns the proposal if it is to be sent again.
     pub fn on_alter_partition_reply(
         self: &Arc<Self>,
         proposal: &IsrProposal,
@@ -254,8 +268,8 @@ impl Partition {
         Ok(self.low_watermark_of(leader, self.log.log_start_offset()))
     }
 
-    /// Runs an event of the leader and carries its effects out; nothing when this broker does not
-    /// lead.
+    /// Runs `event` on the leader's state machine under the role lock, and carries out its effects.
+    /// Does nothing when this broker does not lead.
     fn lead(self: &Arc<Self>, event: impl FnOnce(&mut LeaderState, &Self) -> LeaderEffects) {
         let deferred = {
             let mut role = aside::lock(&self.role);
@@ -284,6 +298,7 @@ impl Partition {
         )
     }
 
+    /// The leader's state in `role`, or [`PartitionError::NotLeader`].
     pub(super) fn leader_of<'a>(&self, role: &'a Role) -> Result<&'a LeaderState, PartitionError> {
         let leader = role.replica.as_leader();
         leader.ok_or_else(|| self.view.load().not_leader())
@@ -294,12 +309,14 @@ impl Partition {
         leader.ok_or_else(|| self.view.load().not_leader())
     }
 
+    /// The smallest log start offset of this leader and its followers on unfenced brokers.
     fn low_watermark_of(&self, leader: &LeaderState, log_start_offset: i64) -> i64 {
         let image = self.context.image();
         let is_alive = |broker| image.broker(broker).is_some_and(|broker| !broker.fenced);
         leader.low_watermark(log_start_offset, is_alive)
     }
 
+    /// Logs the ISR expansion or shrink that `effects` propose, if any.
     fn log_proposal(&self, leader: &LeaderState, effects: &LeaderEffects) {
         if effects.proposal.is_none() {
             return;

@@ -1,8 +1,21 @@
-//! One partition on this broker: its log, its role, and who waits for it.
+//! One replica on this broker: its log, its role, and the requests that wait for it.
 //!
-//! One lock, the role lock, is held for appends and for whatever depends on who leads; reads and
-//! waits look at a [`PartitionView`] and at the log's atomics without it. Nothing is sent while it is
-//! held, and only a log that becomes shorter wakes anybody then.
+//! # Invariants
+//!
+//! - One lock, the *role lock*, guards the replica's state machine. It is held for appends,
+//!   truncations and changes of role, so no batch is written in a leader epoch that has ended here.
+//! - Each change of the role or the ISR is published as a [`PartitionView`] before the lock is
+//!   released. Reads and waits use that view and the log's atomics, without the lock.
+//! - Waiters are woken and proposals are queued after the lock is released. The exception is a log
+//!   that becomes shorter, which wakes its readers at once.
+//!
+//! # Example: a leader that is deposed and elected again
+//!
+//! Broker 1 has led since epoch 5. It appends offsets 110 to 114, and the producer waits for a high
+//! watermark of 115. Broker 2 is elected in epoch 6, so broker 1 truncates to 110 and copies other
+//! records. In epoch 7 broker 1 leads again, and its high watermark passes 115. The producer's wait
+//! remembers epoch 5, the view says that this leadership began in 7, and so the wait fails with
+//! [`NotLeader`](super::error::PartitionError::NotLeader) however late it checks.
 
 mod append;
 pub(super) mod flush;

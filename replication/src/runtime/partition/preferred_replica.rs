@@ -39,6 +39,8 @@ impl Partition {
     }
 }
 
+/// Whether consumers may be sent to the follower `broker`: it is in the ISR, or is an observer that
+/// is caught up.
 fn serves_reads(
     leader: &LeaderState,
     broker: BrokerId,
@@ -53,6 +55,8 @@ fn serves_reads(
     }
 }
 
+/// Describes the follower `broker` for the replica selector; `None` if it is fenced or not
+/// registered.
 fn view<'a>(
     image: &'a ClusterImage,
     broker: BrokerId,

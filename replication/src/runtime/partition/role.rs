@@ -36,17 +36,19 @@ pub struct Partition {
     pub(super) high_watermark_watch: Arc<OffsetWatch>,
     pub(super) log_end_watch: Arc<OffsetWatch>,
     pub(super) low_watermark_watch: Arc<OffsetWatch>,
-    /// Where those wait who need their records on this replica's disk.
+    /// Wakes the requests that wait for a flush of this replica, and its fetcher.
     pub(in crate::runtime) flush_watch: Arc<OffsetWatch>,
     pub(super) flushing: Mutex<Flushing>,
-    /// Those that sessions watch for, and the latest of each follower.
+    /// The followers whose fetch sessions skip this partition, or last did.
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
-    /// Of the producers that wait for a role lock which is held over disk I/O, one at a time takes a thread for that.
+    /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
+    /// held over disk I/O.
     pub(super) turnstile: tokio::sync::Mutex<()>,
-    /// Whether this replica is throttled as leader, and as follower.
+    /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
+    /// replica.
     pub(super) is_leader_throttled: AtomicBool,
     pub(super) is_follower_throttled: AtomicBool,
-    /// As leader, it found the disk full.
+    /// An append or a flush as leader has found the disk full.
     pub(super) is_out_of_space: AtomicBool,
     /// The log was opened with a hole, and is not known to have a batch behind it.
     pub(super) may_end_in_hole: AtomicBool,
@@ -56,26 +58,27 @@ pub struct Partition {
 #[derive(Debug)]
 pub(super) struct Role {
     pub(super) replica: ReplicaState,
-    /// As the metadata said, and on a leader as the controller answered since.
+    /// The partition's metadata as last applied. A leader's state may have a newer ISR, from an
+    /// AlterPartition reply.
     pub(super) leadership: Leadership,
 }
 
-/// What is to be done after the role lock was given up.
+/// The effects of an event that have to wait until the role lock is released.
 #[derive(Debug, Default)]
 #[must_use = "those who wait are to be woken"]
 pub(super) struct DeferredEffects {
     pub(super) high_watermark: Option<i64>,
     pub(super) proposal: Option<IsrProposal>,
-    /// The role, the in-sync replicas or the settings changed: everyone looks again.
+    /// The role, the ISR or the settings have changed, so every waiting request has to check again.
     pub(super) wake_all: bool,
 }
 
 /// What a change of the metadata means for the fetcher of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FetcherChange {
-    /// Nothing.
+    /// The fetcher goes on as it is, or this broker leads.
     None,
-    /// It is to begin anew in this leader epoch, from this leader.
+    /// The fetcher has to start over, in this leader epoch and from this leader.
     Restart {
         /// The leader, if there is one.
         leader: Option<BrokerId>,
@@ -140,6 +143,8 @@ impl Partition {
         partition
     }
 
+    /// Notes whether the topic's settings name this replica as throttled, as leader and as
+    /// follower.
     pub(super) fn set_throttled(&self, settings: &TopicSettings) {
         let (partition, broker) = (
             self.topic_partition.partition,
@@ -152,7 +157,6 @@ impl Partition {
             .store(as_follower, Ordering::Relaxed);
     }
 
-    /// Its topic and index.
     pub fn topic_partition(&self) -> &TopicPartition {
         &self.topic_partition
     }
@@ -172,17 +176,17 @@ impl Partition {
         &self.log
     }
 
-    /// Whether it found the disk full as leader, and has not heard of space since.
+    /// Whether this replica has found its disk full as leader, and no free space was seen since.
     pub(in crate::runtime) fn is_out_of_space(&self) -> bool {
         self.is_out_of_space.load(Ordering::Relaxed)
     }
 
-    /// There is space on the disk again.
+    /// Clears the out-of-space mark, because the disk has free space again.
     pub(in crate::runtime) fn on_space(&self) {
         self.is_out_of_space.store(false, Ordering::Relaxed);
     }
 
-    /// What it is, as of now.
+    /// A snapshot of the replica's role, leader, epochs and ISR. Takes no lock.
     pub fn view(&self) -> Arc<PartitionView> {
         self.view.load_full()
     }
@@ -207,7 +211,7 @@ impl Partition {
         &self.low_watermark_watch
     }
 
-    /// Lets everyone who waits look again.
+    /// Wakes every request that waits on this partition, so that it checks its condition again.
     pub fn wake_all(&self) {
         self.high_watermark_watch.wake_all();
         self.log_end_watch.wake_all();
@@ -215,7 +219,8 @@ impl Partition {
         self.flush_watch.wake_all();
     }
 
-    /// Takes the role that the metadata gives. A state with an older partition epoch is ignored.
+    /// Applies the partition's new metadata: the replica becomes or stays leader or follower.
+    /// Returns what that means for its fetcher. Metadata with an older partition epoch is ignored.
     ///
     /// # Errors
     /// When the start of a new leader epoch cannot be written; the partition has no role then.
@@ -232,7 +237,8 @@ impl Partition {
         Ok(change)
     }
 
-    /// Called with the role lock held.
+    /// The part of [`become_as`](Self::become_as) under the role lock: runs the state machine,
+    /// records the start of a new leader epoch in the log, and publishes the new view.
     pub(super) fn change_role(
         &self,
         role: &mut Role,
@@ -257,7 +263,8 @@ impl Partition {
                 }
                 if let Some(hole) = self.log.first_hole() {
                     tracing::warn!(topic_partition = %self.topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "leading with a hole: readers go on behind it");
-                    // From now on it is in sync, and must not cut its log there.
+                    // A leader's log is in sync by definition. If it follows later, it must not
+                    // truncate at these holes.
                     self.log.accept_holes_below(i64::MAX);
                 }
                 if let Some((epoch, offset)) = effects.epoch_start
@@ -310,8 +317,8 @@ impl Partition {
         Ok((fetcher, deferred))
     }
 
-    /// Gives up every role: the topic was deleted, the replica goes elsewhere, or the log failed.
-    /// Parked requests look again and find that this broker does not lead.
+    /// Gives up the role, because the topic was deleted, the replica was reassigned, or the log has
+    /// failed. Parked requests wake up and find that this broker does not lead.
     pub fn resign(&self) {
         {
             let mut role = aside::lock(&self.role);
@@ -322,8 +329,8 @@ impl Partition {
         self.wake_all();
     }
 
-    /// Takes up new settings. A lower `min.insync.replicas` may move the high watermark at once,
-    /// and parked requests look again.
+    /// Applies new topic settings to the log and the leader's state. A lower `min.insync.replicas`
+    /// may advance the high watermark at once. Parked requests check again.
     pub fn set_topic_settings(self: &Arc<Self>, settings: TopicSettings) {
         let deferred = {
             let mut role = aside::lock(&self.role);
@@ -344,7 +351,8 @@ impl Partition {
         self.finish(deferred);
     }
 
-    /// Judges the leader epoch that a request names, and that this broker leads.
+    /// Checks that this broker leads the partition, and in `requested_epoch` if the request names
+    /// one.
     ///
     /// # Errors
     /// [`PartitionError::Fenced`] or [`PartitionError::NotLeader`].
@@ -352,10 +360,11 @@ impl Partition {
         self.check_readable(requested_epoch, true).map(drop)
     }
 
-    /// As [`check_leader`](Self::check_leader), but a follower may serve the request too unless `leader_only`.
+    /// Like [`check_leader`](Self::check_leader), but a follower may serve the request too, unless
+    /// `leader_only`.
     ///
     /// # Errors
-    /// As there.
+    /// [`PartitionError::Fenced`] or [`PartitionError::NotLeader`].
     pub fn check_served(
         &self,
         requested_epoch: Option<LeaderEpoch>,
@@ -364,7 +373,8 @@ impl Partition {
         self.check_readable(requested_epoch, leader_only).map(drop)
     }
 
-    /// Judges the leader epoch that a request names, and that this broker may serve it.
+    /// Checks the leader epoch of a request, and that this replica may serve it: as leader, or
+    /// unless `leader_only` as a follower whose log has no hole. Returns the view that was checked.
     pub(in crate::runtime) fn check_readable(
         &self,
         requested_epoch: Option<LeaderEpoch>,
@@ -374,13 +384,14 @@ impl Partition {
         check_leader_epoch(view.leader_epoch, requested_epoch)?;
         match view.role {
             RoleView::Leader { .. } => Ok(view),
-            // A reader would skip records that the leader may have.
+            // In a follower's hole, a consumer would skip records that the leader may have.
             RoleView::Follower if !leader_only && self.log.first_hole().is_none() => Ok(view),
             RoleView::Follower | RoleView::None => Err(view.not_leader()),
         }
     }
 
-    /// Refuses what another leader may answer otherwise by now, if there can be another.
+    /// Fails with [`PartitionError::NotLeader`] if this leader has followers and the broker's
+    /// session has expired: one of them may have been elected meanwhile.
     pub(in crate::runtime) fn check_session(
         &self,
         view: &PartitionView,
@@ -398,12 +409,12 @@ impl Partition {
         Ok(())
     }
 
-    /// Where the log stands.
     pub(super) fn offsets(&self) -> LogOffsets {
         FollowerLog::offsets(&*self.log)
     }
 
-    /// Does what can be done under the role lock.
+    /// Carries out the part of a leader's `effects` that needs the role lock, which is to set the
+    /// high watermark. Returns the rest, for [`finish`](Self::finish).
     pub(super) fn carry_out(&self, effects: LeaderEffects) -> DeferredEffects {
         let high_watermark = effects
             .high_watermark
@@ -426,7 +437,8 @@ impl Partition {
         }
     }
 
-    /// Makes the role known to those who do not take the lock.
+    /// Publishes `role` as the new [`PartitionView`], for the readers that take no lock. Called
+    /// with the role lock held.
     pub(super) fn publish(&self, role: &Role) {
         let mut leadership = role.leadership.clone();
         let view = match role.replica.role() {
@@ -446,7 +458,7 @@ impl Partition {
         self.view.store(Arc::new(next));
     }
 
-    /// Counts a change of the in-sync replicas within one leadership.
+    /// Counts an ISR expansion or shrink between two views of the same leader epoch in the metrics.
     pub(super) fn count_isr_change(&self, before: &PartitionView, next: &PartitionView) {
         let is_same_leadership =
             before.is_leader() && next.is_leader() && before.leader_epoch == next.leader_epoch;
@@ -460,7 +472,8 @@ impl Partition {
         }
     }
 
-    /// Does what is done without the role lock.
+    /// Carries out the effects that had to wait for the release of the role lock: wakes waiting
+    /// requests, and queues the ISR proposal.
     pub(super) fn finish(self: &Arc<Self>, deferred: DeferredEffects) {
         if deferred.wake_all {
             self.wake_all();

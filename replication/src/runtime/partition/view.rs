@@ -8,19 +8,18 @@ use crate::runtime::error::PartitionError;
 use crate::state::leader::LeaderState;
 use crate::state::leadership::Leadership;
 
-/// What a partition is at one time, for those who do not take its lock.
+/// A replica's role and its partition's metadata at one instant, for readers that take no lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionView {
     /// Who leads, and which replicas there are.
     pub leadership: Leadership,
-    /// What this broker's replica is.
     pub role: RoleView,
 }
 
-/// What this broker's replica of a partition is.
+/// The role of this broker's replica, with the parts of a leader's state that readers need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RoleView {
-    /// Nothing yet, or nothing any more.
+    /// No metadata has arrived yet, or the replica has resigned.
     None,
     Leader {
         /// The leader epoch since which it leads without a break.
@@ -55,7 +54,8 @@ impl PartitionView {
         matches!(self.role, RoleView::Leader { .. })
     }
 
-    /// The refusal of what only a leader does.
+    /// The error for a request that only the leader may serve. It names the leader that this view
+    /// knows.
     pub(super) fn not_leader(&self) -> PartitionError {
         PartitionError::NotLeader {
             leader: self.leader,
@@ -64,6 +64,7 @@ impl PartitionView {
     }
 }
 
+/// Copies the parts of a leader's state that readers need.
 pub(super) fn role_view(leader: &LeaderState) -> RoleView {
     RoleView::Leader {
         led_since: leader.led_since(),

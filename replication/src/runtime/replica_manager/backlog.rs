@@ -1,5 +1,8 @@
-//! Work on logs that a change of the metadata has left for later, so that the next change need not wait for it: a new
-//! leader of one topic must not wait until the thousands of logs of another are created or deleted.
+//! The backlog: creations and deletions of logs that a metadata change has left for later.
+//!
+//! A new leader of one topic must not wait until the thousands of logs of another are created or
+//! deleted. So applying metadata has a deadline, and what is left is done in short turns between
+//! later changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,23 +15,25 @@ use tokio::time::Instant;
 
 use super::ReplicaManager;
 
-/// For so long at a time, each kind of work in the backlog keeps a change of the metadata waiting.
+/// How long the backlog's deletions, and then its creations, may hold the `changes` lock in one
+/// turn.
 pub(super) const TURN: Duration = Duration::from_millis(100);
-/// Logs are deleted in at most so many steps, because each step writes the checkpoints.
+/// Logs are deleted in at most this many steps, because each step writes the checkpoints.
 const MAX_DELETION_STEPS: usize = 100;
-/// A step deletes at least so many.
+/// A step deletes at least this many logs.
 const MIN_DELETION_STEP: usize = 50;
 
-/// What is left to do. It changes only under the lock on changes.
+/// The logs that are still to be opened or deleted. Changes only under the `changes` lock.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     /// By topic, the replicas whose logs are yet to be created or opened.
     pub(super) roles: BTreeMap<Arc<str>, BTreeSet<i32>>,
-    /// Logs that are hosted no more.
+    /// The logs of replicas that this broker no longer hosts.
     deletions: BTreeSet<TopicPartition>,
 }
 
 impl Backlog {
+    /// Whether a log of `topic` is still to be opened or deleted.
     fn has(&self, topic: &str) -> bool {
         let first = self.deletions.range(TopicPartition::new(topic, 0)..).next();
         self.roles.contains_key(topic) || first.is_some_and(|log| *log.topic == *topic)
@@ -39,11 +44,12 @@ impl Backlog {
     }
 }
 
-/// How many of `logs` are deleted at a time.
+/// How many logs are deleted in one step when `logs` are waiting.
 fn deletion_step(logs: usize) -> usize {
     MIN_DELETION_STEP.max(logs / MAX_DELETION_STEPS)
 }
 
+/// Whether `deadline` has passed. `None` never does.
 pub(super) fn is_over(deadline: Option<Instant>) -> bool {
     deadline.is_some_and(|deadline| clock::now() >= deadline)
 }
@@ -55,7 +61,8 @@ impl ReplicaManager {
         self.backlog_due.notified().await;
     }
 
-    /// Takes one turn at what [`apply_until`](Self::apply_until) has left. Returns whether another is needed. Blocks.
+    /// Deletes and opens logs that [`apply_until`](Self::apply_until) has left for later, for one
+    /// short turn. Returns whether another turn is needed. Blocks.
     #[doc(hidden)]
     pub fn work_on_backlog(&self, now_ms: i64) -> bool {
         let changes = self.changes.lock();
@@ -74,14 +81,15 @@ impl ReplicaManager {
         is_over(deadline) || !self.backlog.borrow().deletions.is_empty()
     }
 
-    /// Deletes all logs that wait for it, which the next start would only set aside. Blocks.
+    /// Deletes all logs whose deletion is in the backlog, for a broker that stops: its next start
+    /// would only set them aside. Blocks.
     #[doc(hidden)]
     pub fn finish_deletions(&self, now_ms: i64) {
         let _changes = self.changes.lock();
         self.delete_backlog(now_ms, None);
     }
 
-    /// Waits until the backlog has nothing of `topic`.
+    /// Waits until no log of `topic` is left in the backlog to be opened or deleted.
     #[doc(hidden)]
     pub async fn until_settled(&self, topic: &str) {
         let mut backlog = self.backlog.subscribe();
@@ -89,13 +97,15 @@ impl ReplicaManager {
         let _ = backlog.wait_for(|backlog| !backlog.has(topic)).await;
     }
 
+    /// Deletes the logs whose deletion is in the backlog, until `deadline`.
     fn delete_backlog(&self, now_ms: i64, deadline: Option<Instant>) {
         let logs = Vec::from_iter(self.backlog.borrow().deletions.iter().cloned());
         self.delete_logs(&logs, now_ms, deadline);
     }
 
-    /// Deletes the log that an earlier replica of this name has left, if that still waits. The logs behind it, whose
-    /// successors come next, go in the same step.
+    /// Before a new `log` is created, deletes the log of the same name that an earlier replica has
+    /// left, if that deletion is still in the backlog. The next logs in the backlog go in the same
+    /// step, as they are likely to be created next.
     pub(super) fn delete_predecessor(&self, log: &TopicPartition, now_ms: i64) {
         let backlog = self.backlog.borrow();
         if backlog.deletions.contains(log) {

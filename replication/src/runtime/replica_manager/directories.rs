@@ -1,8 +1,9 @@
-//! Where the replicas of this broker lie, and what the controller is told of it (KIP-858).
+//! Which log directory holds each replica, and what the controller is told about it (KIP-858).
 //!
-//! A broker with several log directories tells in which one each replica lies. Any broker tells when a replica cannot
-//! be used where it lies, so that another one leads: its log has failed or could not be opened, or it leads and found
-//! the disk full. It tells the directory again when it can be used.
+//! A broker with several log directories reports the directory of each replica. Any broker reports
+//! a replica as lost when it cannot be used, so that the controller elects another leader: its log
+//! has failed or could not be opened, or it leads and has found the disk full. When the replica can
+//! be used again, the broker reports its directory.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -25,14 +26,15 @@ use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
 use crate::runtime::partition::Partition;
 use crate::state::missing_log::{Fate, Standing, Verdict, decide};
 
-/// A disk that was full has space again when this share of it is free, or so many bytes.
+/// A disk that was full counts as having space again when one part in `FREE_SHARE` of it is free,
+/// or `FREE_BYTES`.
 const FREE_SHARE: u64 = 20;
 const FREE_BYTES: u64 = 1 << 30;
 
 impl ReplicaManager {
-    /// Tells the ids of the log directories, by their paths. Only the first call does anything.
+    /// Sets the ids of the log directories, by their paths. Only the first call has an effect.
     pub fn set_directory_ids(&self, ids: BTreeMap<PathBuf, Uuid>) {
-        // A second call would come from a second start, which there is not.
+        // The directories do not change while the broker runs.
         let _ = self.directory_ids.set(ids);
     }
 
@@ -44,8 +46,9 @@ impl ReplicaManager {
         cordoned.map(|(_, id)| *id).collect()
     }
 
-    /// What the controller is to be told of where replicas lie. To be looked at again when
-    /// [`places_changed`](crate::runtime::context::ReplicaContext::places_changed) says so.
+    /// The AssignReplicasToDirs entries that the controller needs: one for each replica whose log
+    /// directory, or loss, the metadata does not show yet. Call it again after each
+    /// [`places_changed`](crate::runtime::context::ReplicaContext::places_changed).
     pub fn wanted_assignments(&self) -> Vec<DirectoryAssignment> {
         let Some(ids) = self.directory_ids.get() else {
             return Vec::new();
@@ -71,7 +74,9 @@ impl ReplicaManager {
                     is_only_directory: ids.len() == 1,
                 };
                 let directory = wanted_directory(partition, self.local_broker(), place);
-                // Also an only replica: while the metadata name a directory that is here, no election helps it.
+                // A replica that moved to a missing directory is reported lost even if it is the
+                // only one: while the metadata names a directory that is here, no election can help
+                // it.
                 let is_moved_away =
                     place.lies_in.is_none() && self.moved_away.lock().contains(&(topic.id, index));
                 let directory = directory.or(is_moved_away.then_some(LOST_DIRECTORY));
@@ -85,7 +90,8 @@ impl ReplicaManager {
         wanted
     }
 
-    /// The directory of a replica; `None` when it cannot be used, or better is not.
+    /// The id of the log directory to report for an open replica. `None` reports it as lost: its
+    /// log has failed, or its disk is full and another replica can lead.
     fn place_of(
         &self,
         partition: &Partition,
@@ -99,7 +105,8 @@ impl ReplicaManager {
             let own = self.local_broker();
             let others_are_in_sync = image.isr.iter().any(|id| *id != own);
             let is_told = image.directory_of(own) == LOST_DIRECTORY;
-            // The last in-sync replica leads on: what it has can be read, and nobody else has all of it.
+            // The last in-sync replica keeps leading on a full disk: it can still serve reads, and
+            // no other replica has all records.
             if others_are_in_sync || is_told {
                 return None;
             }
@@ -107,14 +114,16 @@ impl ReplicaManager {
         ids.get(&partition.log().log_dir()).copied()
     }
 
-    /// Whether the metadata name the directory of our `replica` of `partition`, or need not.
+    /// Whether the controller needs no report about the directory of this broker's `replica` of
+    /// `partition`: the metadata names the right one, or the broker has only one.
     pub(super) fn is_place_known(&self, partition: &PartitionImage, replica: &Replica) -> bool {
         let known = partition.directory_of(self.local_broker());
         self.directory_ids.get().is_none_or(|ids| {
             let need_not = ids.len() == 1 && is_unassigned(known);
             need_not
                 || match replica {
-                    // It may have moved on while the controller was told of an earlier place.
+                    // The log may have moved again while the controller was told of an earlier
+                    // directory.
                     Replica::Online(online) => ids.get(&online.log().log_dir()) == Some(&known),
                     Replica::Elsewhere | Replica::Offline { .. } => {
                         ids.len() == 1 && ids.values().any(|id| *id == known)
@@ -123,10 +132,10 @@ impl ReplicaManager {
         })
     }
 
-    /// Whether a replica that has no log here may begin with an empty one.
+    /// Checks that a replica without a log on this broker may begin with an empty one.
     ///
     /// # Errors
-    /// When [`decide`] has it wait.
+    /// When [`decide`] keeps the replica offline. The error tells the operator why.
     pub(super) fn check_may_create(
         &self,
         topic_id: TopicId,
@@ -181,8 +190,8 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// What has become of a log that is not here, and whose directory in the metadata is `known`. The answer is noted,
-    /// since the metadata may soon name another directory.
+    /// Finds out why a replica has no log here. `known` is its directory in the metadata. The cause
+    /// is remembered, since the metadata may soon name another directory.
     fn fate_of(&self, topic_id: TopicId, topic_partition: &TopicPartition, known: Uuid) -> Fate {
         let key = (topic_id, topic_partition.partition);
         let ids = self.directory_ids.get();
@@ -209,6 +218,8 @@ impl ReplicaManager {
         }
     }
 
+    /// The role of this broker's replica in `partition`, as far as the rules for a missing log
+    /// care.
     fn standing_in(
         &self,
         topic_partition: &TopicPartition,
@@ -236,7 +247,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Takes notice of disks that were full and have space again. To be called from time to time.
+    /// Checks whether the disks of partitions that ran out of space have room again, and if so lets
+    /// those replicas be reported as usable. To be called periodically.
     pub fn look_for_space(&self) {
         if !self.context.may_lack_space.swap(false, Ordering::Acquire) {
             return;
@@ -262,12 +274,12 @@ impl ReplicaManager {
                 partition.on_space();
             }
         }
-        // Also without space: others may be in sync by now.
+        // Even without space: another replica may have joined the ISR, and can take over now.
         self.context.on_places_changed();
     }
 
-    /// One look of the watchdog. A directory hangs while a call in it has outlasted `max_looks` intervals between looks.
-    /// Waits for nothing.
+    /// One tick of the disk watchdog. A log directory counts as hung while a call in it has lasted
+    /// more than `max_looks` ticks. Logs when that begins and ends. Does not touch the disk.
     #[doc(hidden)]
     pub fn look_at_disks(&self, max_looks: u64) {
         for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {
@@ -280,8 +292,9 @@ impl ReplicaManager {
         }
     }
 
-    /// Whether a log directory hangs and other brokers can take over. The broker has to give way as a whole: its network
-    /// threads, its fetchers and the thread that applies the metadata all serve every directory, and get stuck in turn.
+    /// Whether this broker should ask to be fenced: a log directory hangs, and other brokers can
+    /// take over. The whole broker has to step back, because its network threads, its fetchers and
+    /// the thread that applies metadata serve every directory, and get stuck one after another.
     #[doc(hidden)]
     pub fn wants_fence(&self) -> bool {
         let own = self.local_broker();
@@ -289,11 +302,11 @@ impl ReplicaManager {
         self.logs.hangs() && self.partitions().iter().any(has_stand_in)
     }
 
-    /// From now on retires the replicas whose logs fail. Gives the task that does it.
+    /// Subscribes to failures of logs, and returns the task that takes each failed replica offline.
     pub(super) fn watch_log_failures(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
         let (sender, mut failed) = mpsc::unbounded_channel();
         self.logs.watch_failures(Arc::new(move |topic_partition| {
-            // Nobody listens once this broker stops.
+            // The receiver is gone once this broker stops.
             let _ = sender.send(topic_partition.clone());
         }));
         let replicas: Weak<Self> = Arc::downgrade(self);
@@ -310,7 +323,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Has a replica whose log has failed neither lead nor follow any more, and another one lead.
+    /// Takes a replica offline if its log has failed, so that the controller is asked for another
+    /// leader.
     fn retire(&self, topic_partition: &TopicPartition) {
         let _changes = self.changes.lock();
         let partition = {
@@ -323,7 +337,8 @@ impl ReplicaManager {
         }
     }
 
-    /// As [`retire`](Self::retire), with the lock on changes held.
+    /// Stops a replica with a failed log from leading and following, and has it reported to the
+    /// controller as lost. The caller holds the `changes` lock.
     pub(super) fn retire_failed(&self, partition: &Partition) {
         self.unfollow(partition.topic_id(), partition.topic_partition().partition);
         partition.resign();

@@ -1,4 +1,4 @@
-//! Failed logs that the controller does not hear of (`log.dir.failure.timeout.ms`).
+//! Notices failed logs that the controller has not heard of within `log.dir.failure.timeout.ms`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,8 +30,8 @@ impl FailedLogs {
 }
 
 impl ReplicaManager {
-    /// Ends when a log has been failed for `timeout` and the metadata do not say so yet, so that no other replica can
-    /// take over. For one waiter.
+    /// Completes with a partition whose log failed `timeout` ago and is still not marked lost in
+    /// the metadata, so that no other replica can take over. For one waiter.
     pub async fn until_failure_is_unreported(&self, timeout: Duration) -> TopicPartition {
         loop {
             let oldest = self.failed.waiting.lock().front().copied();
@@ -47,6 +47,8 @@ impl ReplicaManager {
         }
     }
 
+    /// The name of the partition, if its log here has failed and the controller still has to be
+    /// told.
     fn unreported(&self, topic_id: TopicId, index: i32) -> Option<TopicPartition> {
         let replica = self.hosted.load().by_id.get(&topic_id)?.hosted(index)?;
         replica.log().failure()?;

@@ -1,4 +1,4 @@
-//! What a broker hosts, by the name and by the id of the topics.
+//! The table of this broker's replicas, by topic name and by topic id.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use rpds::HashTrieMapSync;
 use crate::runtime::error::PartitionError;
 use crate::runtime::partition::Partition;
 
-/// All topics of which this broker has heard. A change makes a copy, which shares all other topics, so that a look-up
-/// takes no lock.
+/// All topics of which this broker has heard. The table is immutable, so that a look-up takes no
+/// lock; a change makes a copy that shares all other topics.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Hosted {
     pub(super) by_name: HashTrieMapSync<Arc<str>, Arc<HostedTopic>>,
@@ -25,21 +25,23 @@ pub(super) struct HostedTopic {
     pub(super) replicas: Vec<Replica>,
 }
 
+/// What this broker has of one partition.
 #[derive(Debug, Clone)]
 pub(super) enum Replica {
-    /// Another broker's, or one whose log waits in the backlog.
+    /// The partition has no replica here, or its log waits in the backlog.
     Elsewhere,
-    /// Ours, with an open log, which may have failed since.
+    /// A replica with an open log, which may have failed since.
     Online(Arc<Partition>),
-    /// Ours, but its log could not be opened.
+    /// A replica whose log could not be opened.
     Offline {
         reason: Arc<str>,
-        /// Space, descriptors or memory were short, which may pass.
+        /// Space, file descriptors or memory were short, so another attempt may succeed.
         may_open_later: bool,
     },
 }
 
 impl Hosted {
+    /// A copy of the table in which `topic` is added or replaced.
     pub(super) fn with(&self, topic: &Arc<HostedTopic>) -> Self {
         Self {
             by_name: (self.by_name).insert(Arc::clone(&topic.name), Arc::clone(topic)),
@@ -47,7 +49,8 @@ impl Hosted {
         }
     }
 
-    /// The name of the topic may be another one's by now.
+    /// A copy of the table without the topic `id`. The entry for `name` stays if a newer topic has
+    /// taken that name.
     pub(super) fn without(&self, name: &str, id: TopicId) -> Self {
         let mut rest = self.clone();
         if rest.by_name.get(name).is_some_and(|named| named.id == id) {
@@ -57,6 +60,7 @@ impl Hosted {
         rest
     }
 
+    /// How many replicas have a log that has failed or could not be opened.
     pub(super) fn offline_count(&self) -> usize {
         let replicas = self.by_name.values().flat_map(|topic| &topic.replicas);
         replicas
@@ -70,6 +74,7 @@ impl Hosted {
 }
 
 impl HostedTopic {
+    /// The usable replica of `partition`, or the error for a request to it: not hosted, or offline.
     pub(super) fn replica(&self, partition: i32) -> Result<Arc<Partition>, PartitionError> {
         let index = usize::try_from(partition).map_err(|_| PartitionError::NotHosted)?;
         match self.replicas.get(index) {
@@ -93,6 +98,7 @@ impl HostedTopic {
         }
     }
 
+    /// The offline partitions whose logs are worth another attempt to open.
     pub(super) fn waiting_to_open(&self) -> BTreeSet<i32> {
         let waits = |replica: &Replica| {
             matches!(
@@ -109,6 +115,7 @@ impl HostedTopic {
         waiting.map(|(partition, _)| partition).collect()
     }
 
+    /// The replicas with an open log, including those whose log has failed since.
     pub(super) fn online(&self) -> impl Iterator<Item = &Arc<Partition>> {
         self.replicas.iter().filter_map(|replica| match replica {
             Replica::Online(partition) => Some(partition),

@@ -1,4 +1,5 @@
-//! Carrying out what the metadata says: making and deleting logs, and taking roles.
+//! Carries out what the metadata says about a topic: creates and deletes logs, and gives replicas
+//! their roles.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::runtime::partition::{FetcherChange, Leadership, Partition};
 use crate::runtime::topic_settings::TopicSettings;
 
 impl ReplicaManager {
-    /// The topic is gone, and with it our replicas. Returns the logs to delete.
+    /// Removes a deleted topic, and stops its replicas on this broker. Returns the logs to delete.
     pub(super) fn give_up_topic(&self, topic: &TopicImage) -> Vec<TopicPartition> {
         self.leaderless.on_deleted(topic.id);
         self.backlog
@@ -30,7 +31,8 @@ impl ReplicaManager {
             .collect()
     }
 
-    /// A replica is taken from this broker. Returns the log to delete, also one that could not be opened.
+    /// Stops a replica that this broker no longer hosts. Returns its log for deletion, even one
+    /// that could not be opened.
     fn give_up(&self, topic: &TopicImage, index: i32, replica: &Replica) -> Option<TopicPartition> {
         self.missing.lock().remove(&(topic.id, index));
         self.moved_away.lock().remove(&(topic.id, index));
@@ -50,8 +52,9 @@ impl ReplicaManager {
         }
     }
 
-    /// Takes up `partitions` of a topic: new ones get a log, known ones hear who leads, and those
-    /// that went elsewhere are given up. What has to wait goes to the backlog.
+    /// Brings `partitions` of `topic` in line with `image`: new replicas get a log, all get their
+    /// role, and those that were reassigned away are deleted. Logs that cannot be opened or deleted
+    /// before `deadline` go to the backlog.
     pub(super) fn host(
         &self,
         image: &ClusterImage,
@@ -74,7 +77,8 @@ impl ReplicaManager {
             replicas.resize(topic.partitions.len(), Replica::Elsewhere);
         }
         let settings = self.topic_settings(image, &topic.name);
-        // A coordinator needs its partition as soon as the metadata make this broker the leader.
+        // Internal topics never go to the backlog: a coordinator needs its partition as soon as the
+        // metadata makes this broker the leader.
         let may_wait = !is_internal(&topic.name);
         let (mut is_place_unknown, mut has_offline) = (false, false);
         let (mut given_up, mut later) = (Vec::new(), BTreeSet::new());
@@ -120,7 +124,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Gives the replica in `slot` its role, and opens its log first if need be.
+    /// Makes the replica in `slot` leader or follower as `leadership` says, and opens its log first
+    /// if need be. If either fails, `slot` becomes offline.
     fn take_role(
         &self,
         topic: &TopicImage,
@@ -131,7 +136,7 @@ impl ReplicaManager {
         now_ms: i64,
     ) {
         if leadership.leader == Some(self.local_broker()) {
-            // Before it leads.
+            // The fetcher lets go of the partition before it leads.
             self.unfollow(topic.id, index);
         }
         let opened = match slot {
@@ -164,6 +169,8 @@ impl ReplicaManager {
         }
     }
 
+    /// Opens the log of a replica, or creates it if it may begin empty, and wraps it in a
+    /// [`Partition`] without a role.
     fn open(
         &self,
         topic: &TopicImage,
@@ -188,7 +195,8 @@ impl ReplicaManager {
                 .get_or_create(&topic_partition, Some(topic.id), config, now_ms)
         };
         let log = match create() {
-            // It belongs to another topic of this name, whose deletion this broker has not seen.
+            // The log belongs to an earlier topic of this name, whose deletion this broker has not
+            // seen.
             Err(StorageError::InconsistentTopicId { .. }) => {
                 self.logs.set_aside(&topic_partition, now_ms)?;
                 create()?
@@ -206,7 +214,7 @@ impl ReplicaManager {
         Ok(Arc::new(partition))
     }
 
-    /// Does with the fetchers what a change of role means for them.
+    /// Starts, restarts or stops the fetching of `partition` after a change of its role.
     fn on_fetcher_change(&self, partition: &Arc<Partition>, change: FetcherChange) {
         match change {
             FetcherChange::None => {}
@@ -231,7 +239,8 @@ impl ReplicaManager {
         }
     }
 
-    /// The log of a follower cannot be written: the replica is offline until the next start.
+    /// Marks the log of a follower as failed after a write `error`. The replica is offline until
+    /// the next start.
     pub(super) fn on_log_failure(&self, partition: &Arc<Partition>, error: StorageError) {
         let _changes = self.changes.lock();
         partition.log().set_failed(error);

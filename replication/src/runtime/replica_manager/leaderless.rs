@@ -1,6 +1,8 @@
-//! The replicas of partitions without a leader, whose log ends the controller compares.
+//! Reports the log ends of this broker's replicas of leaderless partitions. The controller compares
+//! them to elect the most complete log.
 //!
-//! They are reported again with every heartbeat, so a lost request or a new controller needs no special care.
+//! The reports are repeated with every heartbeat, so a lost request or a new controller needs no
+//! special care.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -16,6 +18,7 @@ use crate::cluster::image::TopicImage;
 use crate::cluster::log_ends::{LogEnd, LogEndReport, MAX_EPOCHS, MAX_REPORTS};
 use crate::state::holes::end_offset_in_election;
 
+/// The partitions without a leader of which this broker has a replica.
 #[derive(Debug, Default)]
 pub(super) struct Leaderless {
     state: Mutex<State>,
@@ -26,12 +29,14 @@ pub(super) struct Leaderless {
 #[derive(Debug, Default)]
 struct State {
     partitions: BTreeMap<(TopicId, i32), PartitionEpoch>,
-    /// Where to go on, when not all fitted into the last heartbeat.
+    /// The first partition of the next heartbeat, when not all fitted into the last one.
     next: Option<(TopicId, i32)>,
 }
 
 impl Leaderless {
-    /// To be called once the replicas have taken their roles: without a leader their logs grow no more.
+    /// Notes which of the partitions `indexes` of `topic` have a replica on `broker` and no leader.
+    /// Call it after the replicas have taken their roles: only then have their logs stopped
+    /// growing.
     pub(super) fn on_hosted(
         &self,
         broker: BrokerId,
@@ -54,12 +59,14 @@ impl Leaderless {
         }
     }
 
+    /// Forgets the partitions of a deleted topic.
     pub(super) fn on_deleted(&self, topic: TopicId) {
         let mut state = self.state.lock();
         state.partitions.retain(|(id, _), _| *id != topic);
     }
 
-    /// A log that exists but cannot be opened is left out, so that the controller waits for it as for a dead broker.
+    /// The log end reports for the next heartbeat. A log that may exist but cannot be opened is
+    /// left out, so that the controller waits for it as for a dead broker.
     pub(super) fn next_reports(
         &self,
         hosted: &ArcSwap<Hosted>,
@@ -83,6 +90,8 @@ impl Leaderless {
         self.next_batch().into_iter().filter_map(report).collect()
     }
 
+    /// The next leaderless partitions to report, as many as fit into one heartbeat. Successive
+    /// calls go round all of them.
     fn next_batch(&self) -> Vec<((TopicId, i32), PartitionEpoch)> {
         let State { partitions, next } = &mut *self.state.lock();
         let from = next.map_or(Bound::Unbounded, Bound::Included);
@@ -97,10 +106,13 @@ impl Leaderless {
     }
 }
 
+/// Describes the end of `log` for an election: its end offset, which a hole lowers, and its latest
+/// leader epochs with their start offsets.
 fn log_end(log: &Log) -> LogEnd {
     let log_start = log.log_start_offset();
     let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
-        // An older copy has set the high watermark back too. If no record is missing, the others lose nothing to this log.
+        // Restoring an older copy of the files also sets the high watermark back. If no record is
+        // actually missing, the whole log counts, and the other replicas lose nothing to it.
         let committed = if log.lacks_records() {
             log.high_watermark()
         } else {

@@ -10,16 +10,19 @@ use crate::cluster::image::{ClusterImage, PartitionImage};
 use crate::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 
 impl ReplicaManager {
-    /// Opens the logs in the log directories, hosts what `image` assigns to this broker, and sets the other logs aside.
+    /// Opens the logs in the log directories, hosts what `image` assigns to this broker, and sets
+    /// the other logs aside.
     ///
-    /// `image` must hold the registration of this run of the broker. An older one may lack topics that have records
-    /// here, and what it says of leaders and in-sync replicas is about a run that may have had more.
+    /// `image` must contain the registration of this run of the broker. An older image may lack
+    /// topics that have records here. It may also name this broker as leader or in sync on account
+    /// of records that the restart has lost.
     pub fn load(&self, image: &Arc<ClusterImage>, now_ms: i64) {
         self.load_since(image, image, now_ms);
     }
 
-    /// As [`load`](Self::load), for a broker that has caught up from `stored`, the metadata on its disk. Replicas that
-    /// were taken from it in between are deleted, as they would have been while it ran.
+    /// Like [`load`](Self::load), for a broker that has caught up from `stored`, the metadata on
+    /// its disk, to `image`. Replicas that it lost in between are deleted, as they would have been
+    /// had it been running.
     pub fn load_since(&self, stored: &ClusterImage, image: &Arc<ClusterImage>, now_ms: i64) {
         let config_of = |topic: &str| self.topic_settings(image, topic).log;
         let missing = self.logs.missing_logs();
@@ -66,7 +69,8 @@ impl ReplicaManager {
     fn belongs_here(&self, image: &ClusterImage, log: &Log) -> bool {
         let TopicPartition { topic, partition } = log.topic_partition();
         if **topic == *CLUSTER_METADATA_TOPIC {
-            // It is in no image: it is what images are made of, and its controller's own.
+            // The metadata log appears in no image: images are built from it, and the controller
+            // owns it.
             return true;
         }
         let assigned = image.topic(topic).filter(|topic| {
@@ -74,12 +78,13 @@ impl ReplicaManager {
                 |partition: &Arc<PartitionImage>| partition.replicas.contains(&self.local_broker());
             topic.partition(*partition).is_some_and(ours)
         });
-        // A log that was made but never given an id belongs to whoever has its name.
+        // A log that was created but never given a topic id belongs to the topic that has its name.
         assigned.is_some_and(|topic| log.topic_id().is_none_or(|id| id == topic.id))
     }
 
-    /// A partition has logs in two directories: a disk is back that was away when the replica, or the topic, was made
-    /// anew. The one that the metadata mean counts.
+    /// Chooses between two logs of one partition, the one in use and `second`, and sets the other
+    /// aside. There are two when a disk returns that was away while the replica was created again.
+    /// The right topic id wins, then the directory that the metadata names, then the longer log.
     fn settle(&self, image: &ClusterImage, second: &Arc<Log>) {
         let topic_partition = second.topic_partition();
         let topic = image.topic(&topic_partition.topic);

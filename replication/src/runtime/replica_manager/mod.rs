@@ -1,4 +1,24 @@
-//! The partitions that this broker hosts, kept as the cluster's metadata says.
+//! The replicas that this broker hosts, kept in line with the cluster's metadata.
+//!
+//! [`ReplicaManager::apply`] takes each new image with its delta. It deletes and creates logs,
+//! gives each [`Partition`] its role, and hands followers to the fetchers. Requests find their
+//! partition with [`ReplicaManager::partition`].
+//!
+//! # Invariants
+//!
+//! - Changes are applied one at a time, under the `changes` lock. Looking a partition up takes no
+//!   lock.
+//! - Within one image, topic settings are applied before roles and ISRs.
+//! - A log is deleted only if the metadata once assigned it to this broker and no longer does. A
+//!   log that the metadata does not explain is set aside.
+//!
+//! # Example
+//!
+//! A reassignment moves a partition from brokers [1, 2] to [2, 3]. Broker 3 sees itself among the
+//! replicas, creates a log and fetches from broker 1. Once broker 3 is in the ISR, the controller
+//! drops broker 1 and elects broker 2 in the next leader epoch. On that image broker 1 resigns and
+//! deletes its log, broker 2 stops fetching and leads, and broker 3 moves the partition to a
+//! fetcher for broker 2.
 
 mod backlog;
 mod directories;
@@ -41,31 +61,34 @@ use crate::cluster::delta::ClusterDelta;
 use crate::cluster::image::{ClusterImage, ResourceType};
 use crate::cluster::log_ends::LogEndReport;
 
-/// No new log for this long ends a burst of creations.
+/// A burst of log creations counts as over after this long without a new one.
 const CREATION_PAUSE: Duration = Duration::from_millis(250);
 
-/// Hosts partitions: makes and deletes their logs, tells them who leads, and has them follow.
+/// Hosts this broker's replicas: creates and deletes their logs, gives them their roles, and starts
+/// their fetchers.
 #[derive(Debug)]
 pub struct ReplicaManager {
     context: Arc<ReplicaContext>,
     logs: Arc<LogManager>,
     log_defaults: ArcSwap<LogDefaults>,
     hosted: ArcSwap<Hosted>,
-    /// A replica has been found offline since they were last tried again.
+    /// A replica has gone offline since [`reopen_offline`](Self::reopen_offline) last ran.
     may_reopen: AtomicBool,
-    /// Held while what is hosted changes; no request takes it.
+    /// Held while replicas are added, removed or change roles. Produce and fetch requests never
+    /// take it.
     changes: Mutex<()>,
     backlog: watch::Sender<Backlog>,
     backlog_due: Notify,
-    /// Once there is a way to other brokers.
+    /// Set by [`start`](Self::start), once there are connections to other brokers.
     fetchers: OnceLock<ReplicaFetcherManager>,
     tasks: Mutex<JoinSet<()>>,
     directory_ids: OnceLock<BTreeMap<PathBuf, Uuid>>,
     /// Replicas whose logs this broker once had and has no more.
     missing: Mutex<BTreeSet<(TopicId, i32)>>,
-    /// Replicas that moved to a directory which is gone, and that the metadata still place in their old one.
+    /// Replicas that moved to a log directory which is gone, while the metadata still names their
+    /// old one.
     moved_away: Mutex<BTreeSet<(TopicId, i32)>>,
-    /// A log was created for a partition that has other replicas.
+    /// Notified when a log was created for a partition that has other replicas.
     created: Notify,
     move_started: Notify,
     failed: FailedLogs,
@@ -97,13 +120,14 @@ impl ReplicaManager {
         }
     }
 
-    /// Follows a change of the metadata: deletes, creates, changes configurations and leaders.
+    /// Applies a change of the metadata: deletes and creates logs, and updates topic settings,
+    /// leaders and ISRs.
     pub fn apply(&self, image: &Arc<ClusterImage>, delta: &ClusterDelta, now_ms: i64) {
         self.apply_until(image, delta, now_ms, None);
     }
 
-    /// As [`apply`](Self::apply), but from `deadline` on it leaves logs to be created and deleted by
-    /// [`work_on_backlog`](Self::work_on_backlog).
+    /// Like [`apply`](Self::apply), but once `deadline` has passed it leaves the creation and
+    /// deletion of logs to [`work_on_backlog`](Self::work_on_backlog).
     #[doc(hidden)]
     pub fn apply_until(
         &self,
@@ -119,8 +143,9 @@ impl ReplicaManager {
             .iter()
             .flat_map(|topic| self.give_up_topic(topic));
         self.delete_logs(&Vec::from_iter(deleted), now_ms, deadline);
-        // Before the partitions: a leader that heard of a smaller ISR first, and then of a higher
-        // min.insync.replicas, would commit in between what eligible leader replicas do not have.
+        // Settings go before partitions. A leader that saw a smaller ISR first, and a higher
+        // min.insync.replicas afterwards, would in between commit records that the eligible leader
+        // replicas lack.
         for resource in &delta.changed_configs {
             if resource.resource_type == ResourceType::Topic {
                 self.reconfigure(image, &resource.name);
@@ -142,8 +167,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Tries once more to open the partitions that lacked space, descriptors or memory, as the metadata has them
-    /// that was followed last. Changes of the metadata go on meanwhile.
+    /// Tries again to open the logs that could not be opened for lack of space, file descriptors or
+    /// memory. Metadata changes can be applied between two topics.
     pub fn reopen_offline(&self, now_ms: i64) {
         if !self.may_reopen.swap(false, Ordering::SeqCst) {
             return;
@@ -173,11 +198,13 @@ impl ReplicaManager {
         }
     }
 
-    /// The metadata that the partitions' roles come from. While it is applied, it is ahead of the published image.
+    /// The metadata that the partitions' roles come from. While a change is being applied, it is
+    /// ahead of the image that the broker has published.
     pub fn image(&self) -> arc_swap::Guard<Arc<ClusterImage>> {
         self.context.image()
     }
 
+    /// Applies the settings that `topic` has in `image` to its replicas on this broker.
     fn reconfigure(&self, image: &ClusterImage, topic: &str) {
         let Some(hosted) = self.hosted.load().by_name.get(topic).cloned() else {
             return;
@@ -192,7 +219,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Whether `partition` acts as leader although another broker has led since, or may have.
+    /// Whether `partition` still acts as leader although, by `image`, another broker has led since
+    /// or may have.
     fn has_lost_leadership(&self, image: &ClusterImage, partition: &Partition) -> bool {
         let view = partition.view();
         let topic = image.topic_by_id(partition.topic_id());
@@ -203,23 +231,27 @@ impl ReplicaManager {
             })
     }
 
-    /// Waits until logs were created for replicated partitions. Checkpoints are due then: they are how the next start
-    /// tells a lost log from one that was never created. For one waiter.
+    /// Waits until a burst of log creations for replicated partitions has ended. The caller then
+    /// writes the checkpoints, by which the next start tells a lost log from one that was never
+    /// created. For one waiter.
     pub async fn replica_created(&self) {
         self.created.notified().await;
-        // Once for a whole burst: each creation waits for a checkpoint that is being written.
+        // One checkpoint for the whole burst, because each creation has to wait for a checkpoint
+        // that is being written.
         while timeout(CREATION_PAUSE, self.created.notified())
             .await
             .is_ok()
         {}
     }
 
-    /// What the next heartbeat reports about the replicas of partitions without a leader.
+    /// The log ends of this broker's replicas of leaderless partitions, for the next heartbeat. The
+    /// controller elects by them.
     pub fn next_log_end_reports(&self) -> Vec<LogEndReport> {
         self.leaderless.next_reports(&self.hosted, &self.logs)
     }
 
-    /// Waits until there are such reports that were not sent yet. For one waiter.
+    /// Waits until there are [log end reports](Self::next_log_end_reports) that should not wait for
+    /// the next regular heartbeat. For one waiter.
     pub async fn log_end_reports_due(&self) {
         self.leaderless.due.notified().await;
     }
@@ -272,6 +304,7 @@ impl ReplicaManager {
         self.partitions_where(|_| true)
     }
 
+    /// The replicas with an open log for which `is_wanted` holds.
     fn partitions_where(&self, is_wanted: impl Fn(&Partition) -> bool) -> Vec<Arc<Partition>> {
         let hosted = self.hosted.load();
         let online = hosted.by_name.values().flat_map(|topic| topic.online());
@@ -283,14 +316,13 @@ impl ReplicaManager {
         self.hosted.load().offline_count()
     }
 
-    /// Wakes every parked request, so that it looks again: the broker stops.
+    /// Wakes every parked request of every partition, for a broker that stops.
     pub fn wake_all(&self) {
         for partition in self.partitions() {
             partition.wake_all();
         }
     }
 
-    /// All logs.
     pub fn logs(&self) -> &Arc<LogManager> {
         &self.logs
     }

@@ -9,10 +9,12 @@ use super::ReplicaManager;
 use crate::runtime::error::PartitionError;
 
 impl ReplicaManager {
-    /// Starts or cancels a move, see [`LogManager::move_log`](highwater_storage::LogManager::move_log). Waits for the disk.
+    /// Starts or cancels the move of a replica to `log_dir` on this broker (AlterReplicaLogDirs).
+    /// Waits for the disk.
     ///
     /// # Errors
-    /// As there.
+    /// Those of [`LogManager::move_log`](highwater_storage::LogManager::move_log), with a storage
+    /// error for a replica that is offline.
     pub fn move_replica(
         &self,
         topic_partition: &TopicPartition,
@@ -41,7 +43,8 @@ impl ReplicaManager {
         self.move_started.notified().await;
     }
 
-    /// Moves replicas until none is left to move or the moves are stopped. Blocks for as long.
+    /// Copies replicas to their new log directories until no move is left or the moves are stopped.
+    /// Blocks for as long.
     pub fn run_moves(&self) {
         loop {
             match self.logs.run_move() {
@@ -55,8 +58,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Deletes the old directories of moved replicas once the metadata name the new ones. Until then they keep a start
-    /// without the new disk from creating an empty log.
+    /// Deletes the old directories of moved replicas once the metadata names the new ones. Until
+    /// then, the old directory keeps a start without the new disk from creating an empty log.
     pub(super) fn clean_up_moves(&self) {
         self.logs.clean_up_moves(&|name| {
             let (image, own) = (self.context.image(), self.local_broker());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::runtime::alter_partition::AlterPartitionChannel;
 use crate::runtime::leader_endpoint::LeaderEndpointFactory;
 
-/// The ways to the other nodes.
+/// The connections to the other nodes.
 #[derive(Debug, Clone)]
 pub struct Peers {
     /// To the brokers that lead what we follow.

@@ -1,5 +1,5 @@
-//! What a broker with others beside it does on its own: it follows, watches the lag of those who
-//! follow it, and asks the controller for other in-sync replicas.
+//! The background tasks of replication: the fetchers, the lag check, and the sender of ISR
+//! proposals.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -14,10 +14,9 @@ use crate::runtime::partition::{Partition, RoleView};
 use crate::runtime::settings::ReplicaSettings;
 
 impl ReplicaManager {
-    /// Begins to replicate, on `runtime`: to follow, once the epoch of this broker's run is told
-    /// to the [context](super::ReplicaContext::set_broker_epoch), to send proposals of in-sync
-    /// replicas, and to look each half of `replica.lag.time.max.ms` who lags. Only the first call
-    /// does anything.
+    /// Starts the background tasks on `runtime`: the fetchers, the sender of ISR proposals, the lag
+    /// check and the watch for failed logs. The fetchers wait for the [broker
+    /// epoch](super::ReplicaContext::set_broker_epoch). Only the first call has an effect.
     pub fn start(self: &Arc<Self>, peers: Peers, runtime: &Handle) {
         let _changes = self.changes.lock();
         let on_storage_error: StorageErrorHandler = {
@@ -45,12 +44,13 @@ impl ReplicaManager {
         );
         tasks.spawn_on(watch_lag(Arc::downgrade(self)), runtime);
         tasks.spawn_on(self.watch_log_failures(), runtime);
-        // What the metadata said before there was a way to other brokers.
+        // Replicas that became followers before there were fetchers.
         for partition in self.partitions() {
             self.follow_leader_of(&partition);
         }
     }
 
+    /// Hands `partition` to a fetcher, if it is a follower and has a leader.
     fn follow_leader_of(&self, partition: &Arc<Partition>) {
         let view = partition.view();
         if let (RoleView::Follower, Some(leader), Some(fetchers)) =
@@ -60,8 +60,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Takes up new settings. With another number of fetchers, partitions go to the fetchers that
-    /// are theirs now.
+    /// Applies new settings. If `num.replica.fetchers` has changed, the partitions are spread over
+    /// the fetchers again.
     pub fn configure(&self, settings: ReplicaSettings) {
         let _changes = self.changes.lock();
         let before = self.context.settings().num_replica_fetchers;
@@ -74,7 +74,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Follows nobody any more, and sends and looks for nothing. Waits until all tasks have ended.
+    /// Stops the fetchers and the other background tasks, and waits until they have ended.
     pub async fn stop(&self) {
         if let Some(fetchers) = self.fetchers.get() {
             fetchers.stop().await;
@@ -83,14 +83,15 @@ impl ReplicaManager {
         tasks.shutdown().await;
     }
 
-    /// Looks who lags: proposes that they leave the in-sync replicas.
+    /// Runs the lag check on every partition that this broker leads, which proposes to remove
+    /// lagging followers from the ISR.
     pub fn run_lag_check(&self) {
         for partition in self.partitions() {
             partition.on_lag_check();
         }
     }
 
-    /// What can be said of the fetchers.
+    /// Totals over all fetchers, for the metrics.
     pub fn fetcher_summary(&self) -> FetcherSummary {
         self.fetchers
             .get()
@@ -98,7 +99,8 @@ impl ReplicaManager {
     }
 }
 
-/// The lag timer.
+/// Runs the lag check every half of `replica.lag.time.max.ms`, until the replica manager is
+/// dropped.
 async fn watch_lag(replicas: Weak<ReplicaManager>) {
     loop {
         let Some(half) = replicas.upgrade().map(|replicas| {

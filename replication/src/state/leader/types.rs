@@ -23,7 +23,7 @@ impl Default for LeaderConfig {
     }
 }
 
-/// What is to be done after an event.
+/// What the caller has to do after an event of the [leader](super::LeaderState).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[must_use = "effects are to be carried out"]
 pub struct LeaderEffects {
@@ -32,17 +32,17 @@ pub struct LeaderEffects {
     pub epoch_start: Option<(LeaderEpoch, i64)>,
     /// Move the high watermark here.
     pub high_watermark: Option<i64>,
-    /// Send this to the controller.
+    /// Send this proposal to the controller.
     pub proposal: Option<IsrProposal>,
-    /// The committed or the maximal in-sync replicas are others than before.
+    /// The committed or the maximal ISR may have changed, so waiting requests have to check again.
     pub isr_changed: bool,
 }
 
-/// Why a follower's fetch is not taken note of.
+/// Why a follower's fetch does not count as an acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FollowerFetchRefusal {
-    /// Its offsets were checked in another leader epoch than the present one, and say nothing in
-    /// this one.
+    /// The leader epoch has changed since the fetch was checked for divergence, so its offset
+    /// proves nothing.
     #[error("the fetch was checked in leader epoch {checked}, now it is {current}")]
     AnotherLeaderEpoch {
         /// The epoch in which it was checked.
@@ -50,10 +50,10 @@ pub enum FollowerFetchRefusal {
         /// The epoch in which this broker leads now.
         current: LeaderEpoch,
     },
-    /// It is not among the assigned replicas, as far as this broker has heard.
+    /// The fetcher is not among the assigned replicas, as far as this broker has heard.
     #[error("broker {0} is not a replica of the partition")]
     NotAReplica(BrokerId),
-    /// It comes from a run of the broker that is over.
+    /// The fetcher has restarted since it sent the fetch.
     #[error(transparent)]
     StaleBrokerEpoch(#[from] StaleBrokerEpoch),
 }
@@ -61,14 +61,14 @@ pub enum FollowerFetchRefusal {
 /// What became of a proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProposalOutcome {
-    /// The answer is to another proposal than the pending one, or to one of another epoch.
+    /// The reply is to another proposal than the pending one, or is of another epoch.
     Ignored,
     /// The controller's in-sync replicas are now the committed ones.
     Committed,
     /// Refused for certain; the committed in-sync replicas are as before.
     RolledBack,
-    /// It stays pending until the metadata tells.
+    /// The proposal stays pending until new metadata shows its outcome.
     AwaitingMetadata,
-    /// It stays pending and is in the effects to be sent again.
+    /// The proposal stays pending, and the effects ask to send it again.
     Retry,
 }

@@ -1,5 +1,23 @@
-//! AlterPartition: a leader asks for another ISR (KIP-497); the controller compares epochs and members first, in
-//! Kafka's order (KIP-841, KIP-903).
+//! AlterPartition: a leader proposes a new ISR (KIP-497), and the controller accepts it only if the
+//! proposal is based on the current metadata and every member is eligible (KIP-841, KIP-903).
+//!
+//! # Invariants
+//!
+//! - A proposal is a compare-and-set on the partition epoch. A delayed or repeated request cannot
+//!   undo a later change.
+//! - No broker enters the ISR on the strength of a fetch from before its last restart.
+//!
+//! # Example
+//!
+//! Broker 1 leads at partition epoch 7, with the ISR {1, 2}. Broker 3 catches up, fetching with
+//! broker epoch 40, and broker 1 proposes {1, 2, 3}.
+//!
+//! | before the request arrives | reply |
+//! |---|---|
+//! | nothing happens | accepted: partition epoch 8, in the same leader epoch |
+//! | broker 2 is fenced, which makes partition epoch 8 | INVALID_UPDATE_VERSION |
+//! | broker 3 restarts with an empty disk, as broker epoch 55 | INELIGIBLE_REPLICA |
+//! | broker 2 is elected | FENCED_LEADER_EPOCH |
 
 use std::collections::BTreeSet;
 
@@ -21,22 +39,21 @@ pub struct IsrProposal {
     pub leader_epoch: LeaderEpoch,
     /// The version of the partition that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
-    /// The members with the epochs that they fetched with; `None` when one is not known.
+    /// The members, each with the broker epoch of its last fetch; `None` where the leader does not
+    /// know it.
     pub new_isr: Vec<(BrokerId, Option<BrokerEpoch>)>,
     /// Whether the leader still recovers from an unclean election.
     pub recovering: bool,
 }
 
-/// What a leader is told of a partition.
+/// A partition as an AlterPartition reply describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionState {
     pub leader: Option<BrokerId>,
     pub leader_epoch: LeaderEpoch,
-    /// The in-sync replicas.
     pub isr: Vec<BrokerId>,
     /// Whether the leader still recovers from an unclean election.
     pub recovering: bool,
-    /// Version of the partition.
     pub partition_epoch: PartitionEpoch,
 }
 
@@ -52,10 +69,11 @@ impl From<&PartitionImage> for PartitionState {
     }
 }
 
-/// What became of one proposal.
+/// The partition after one proposal, or why the proposal was refused.
 pub type IsrProposalResult = Result<PartitionState, ClusterError>;
 
-/// The records of what can be changed, and a result for each proposal in its order. An error refuses the whole request.
+/// Decides an AlterPartition request of the leader `broker_id`. Returns the records of the accepted
+/// changes, and a result for each proposal, in order. An error refuses the whole request.
 pub fn alter_partition(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -71,7 +89,7 @@ pub fn alter_partition(
         .map(|proposal| {
             let key = (proposal.topic_id, proposal.partition);
             if changed.contains(&key) {
-                // The first proposal for the partition has raised its epoch.
+                // An earlier proposal of this request has already raised the partition epoch.
                 return Err(stale_partition_epoch(
                     &format!("partition {}", proposal.partition),
                     proposal,
@@ -89,6 +107,9 @@ pub fn alter_partition(
     Ok((records, results))
 }
 
+/// Validates one proposal and adds its record to `records`, unless it changes nothing. Returns the
+/// partition as it will be. A change that completes a reassignment and moves the leadership is made
+/// too, but answered with NEW_LEADER_ELECTED.
 fn judge(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -117,7 +138,7 @@ fn judge(
     let leader = record.leader;
     records.push(record.into());
     if leader != NO_LEADER_CHANGE && leader != sender.0 {
-        // The change ended a reassignment: it is made, and the sender leads no longer.
+        // The change has completed a reassignment that removes the sender.
         return Err(ClusterError::NewLeaderElected(format!(
             "the change of {}-{} took the leadership from broker {sender}",
             topic.name, proposal.partition
@@ -126,8 +147,8 @@ fn judge(
     Ok(PartitionState::from(&after))
 }
 
-/// Refuses a proposal that is out of date or breaks a rule. The order of the checks is Kafka's: clients act on which
-/// fails first.
+/// Refuses an ISR proposal that is out of date or breaks a rule. The checks are in Kafka's order,
+/// because the leader's reaction depends on which error it gets.
 fn validate(
     image: &ClusterImage,
     rules: &TopicRules,
@@ -197,6 +218,8 @@ fn validate(
     }
 }
 
+/// Why broker `id` may not be in the ISR, for the error message; `None` if it may. `epoch` is the
+/// broker epoch with which it fetched.
 fn why_ineligible(
     image: &ClusterImage,
     rules: &TopicRules,

@@ -1,5 +1,8 @@
-//! Records make the next image. Nothing is decided here: what a record says happens, and a record that does not fit
-//! the image is an error, since then the log was not written against it.
+//! Applies metadata records to an image, which gives the next image.
+//!
+//! Nothing is decided here: whatever a record says happens. Every node applies the same records and
+//! so builds the same image. A record that does not fit the image is an error, since the log cannot
+//! have been written against that image.
 
 use std::sync::Arc;
 
@@ -17,9 +20,11 @@ use super::records::*;
 pub use super::apply_error::ApplyError;
 
 impl ClusterImage {
-    /// The image after `records`, whose last has `last_offset` and was written in `epoch`, and what changed.
+    /// Returns the image after `records`, and what they changed. `last_offset` is the offset of the
+    /// last record, and `epoch` that of the controller which wrote it.
     ///
-    /// Markers of transactions are skipped here; [`super::replay::Replay`] groups the records between them first.
+    /// Transaction markers are skipped here; [`super::replay::Replay`] groups the records between
+    /// them first.
     pub fn apply(
         &self,
         records: &[MetadataRecord],
@@ -196,6 +201,9 @@ impl ClusterImage {
         Ok(())
     }
 
+    /// The registration that a record names, for changing it, and notes the broker in `delta`.
+    /// Fails unless the broker is registered with exactly this epoch. `record` is the record's
+    /// type, for the error.
     fn broker_mut(
         &mut self,
         record: &'static str,
@@ -272,7 +280,7 @@ impl ClusterImage {
         Ok(())
     }
 
-    /// Changes the list of topics whose names are the same as `name` but for dots and underscores.
+    /// Applies `change` to the list of topics whose names equal `name` once `.` is read as `_`.
     fn change_collisions(&mut self, name: &str, change: impl FnOnce(&mut Vec<Arc<str>>)) {
         if !has_collision_chars(name) {
             return;
@@ -369,6 +377,8 @@ impl ClusterImage {
         Ok(())
     }
 
+    /// The topic that a record names, for changing it; it is copied if an earlier image shares it.
+    /// `record` is the record's type, for the error.
     fn topic_mut(
         &mut self,
         record: &'static str,
@@ -411,7 +421,8 @@ impl ClusterImage {
         Ok(())
     }
 
-    /// Forgets the eligible leader replicas, where there are any: the change counts as one of the partition.
+    /// Clears the eligible leader replicas and the last known ones of the record's topic, or of all
+    /// topics. Each partition that had some gets a new partition epoch.
     fn apply_clear_elr(&mut self, record: &ClearElrRecord, delta: &mut ClusterDelta) {
         let ids: Vec<TopicId> = match record.topic_name.as_str() {
             "" => self.topics.keys().copied().collect(),

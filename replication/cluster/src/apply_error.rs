@@ -30,7 +30,7 @@ pub enum ApplyError {
     /// A topic record for a name or an id that is in use.
     #[error("topic record for {name}, which exists")]
     TopicExists { name: String },
-    /// The record names a broker that is not registered, or another run of it.
+    /// The record names a broker that is not registered, or is registered with another epoch.
     #[error("{record} for broker {broker_id} with epoch {broker_epoch}, which is not registered")]
     UnknownBroker {
         /// Type of the record.

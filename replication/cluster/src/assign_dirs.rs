@@ -1,4 +1,5 @@
-//! AssignReplicasToDirs: a broker with several log directories says in which one a replica lies (KIP-858).
+//! AssignReplicasToDirs: a broker reports which log directory holds a replica, or that the replica
+//! is lost (KIP-858).
 
 use std::collections::BTreeMap;
 
@@ -12,17 +13,18 @@ use super::partition_change::PartitionChangeBuilder;
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// Where one replica of the broker lies.
+/// The log directory of one replica of the reporting broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DirectoryAssignment {
-    /// The log directory.
+    /// The id of the log directory.
     pub directory: Uuid,
     pub topic_id: TopicId,
     pub partition: i32,
 }
 
-/// The records of the assignments, and one result for each in its order. A replica in a directory that is offline
-/// leaves ISR and leadership. An error refuses the whole request.
+/// Decides an AssignReplicasToDirs request. Returns its records, and a result for each assignment,
+/// in order. A replica in an offline directory leaves the ISR and stops leading. An error refuses
+/// the whole request.
 pub fn assign_replicas_to_dirs(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -32,7 +34,7 @@ pub fn assign_replicas_to_dirs(
 ) -> Result<(Vec<MetadataRecord>, Vec<EntryResult>), ClusterError> {
     check_broker_epoch(image, broker_id, broker_epoch)?;
     let mut records = Vec::new();
-    // A partition that is there twice: the later one is judged on what the earlier one made.
+    // If a partition is named twice, the second entry is applied to the result of the first.
     let mut after: BTreeMap<(TopicId, i32), PartitionImage> = BTreeMap::new();
     let mut results = Vec::with_capacity(assignments.len());
     for assignment in assignments {

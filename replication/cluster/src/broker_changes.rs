@@ -1,7 +1,8 @@
-//! What happens to the partitions of a broker that is fenced, unfenced, stopping, leaving or losing a log directory.
+//! What happens to the partitions of a broker that is fenced, unfenced, shuts down, is unregistered
+//! or loses a log directory.
 //!
-//! A broker leaves its ISRs before the record that takes it out of service, and comes back into service before it is
-//! elected (KIP-841).
+//! The records are ordered so that no prefix of them shows a fenced broker as a leader: a broker
+//! gives up its partitions before it is fenced, and is unfenced before it is elected (KIP-841).
 
 use highwater_types::{BrokerEpoch, BrokerId};
 use uuid::Uuid;
@@ -13,18 +14,20 @@ use super::partition_change::PartitionChangeBuilder;
 use super::records::{BrokerRegistrationChangeRecord, MetadataRecord, UnregisterBrokerRecord};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// What becomes of a broker, as far as its partitions care.
+/// A change of a broker's state, as far as it affects partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Transition {
-    /// It leaves the ISR and cannot lead.
+    /// The broker leaves the ISR and cannot lead.
     Departs(BrokerId),
-    /// It can lead again.
+    /// The broker can lead again.
     Arrives(BrokerId),
-    /// It may have lost records: it leaves the ISR and the eligible leader replicas.
+    /// The broker may have lost records: it leaves the ISR and the eligible leader replicas.
     UncleanShutdown(BrokerId),
 }
 
-/// The changes of the partitions that `is_affected` picks, in the order of topic names and partition numbers.
+/// Adds to `records` the change that a broker's `transition` causes in each partition that
+/// `is_affected` selects, with an election where one is needed. The order is by topic name and
+/// partition.
 pub(super) fn partition_changes(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -33,7 +36,7 @@ pub(super) fn partition_changes(
     records: &mut Vec<MetadataRecord>,
 ) {
     for topic in image.topics() {
-        // Most topics have nothing to do with the broker.
+        // The rules are read lazily, because most topics are not affected.
         let mut rules = None;
         for (partition_id, partition) in topic.partitions.iter().enumerate() {
             if !is_affected(partition) {
@@ -52,7 +55,7 @@ pub(super) fn partition_changes(
     }
 }
 
-/// The changes of all partitions that have this broker in their ISR when it goes.
+/// The partition changes that take broker `id` out of every ISR and move its leaderships.
 fn departures(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -69,7 +72,7 @@ fn departures(
     records
 }
 
-/// The records that take a broker out of service: out of its ISRs first, then fenced.
+/// The records that fence a broker: it first leaves its ISRs and leaderships, and then is fenced.
 pub fn fence_broker(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -81,7 +84,8 @@ pub fn fence_broker(
     Ok(records)
 }
 
-/// The records that put a registered broker into service: unfenced first, then elected where nobody leads.
+/// The records that unfence a registered broker, and then elect it where a partition has no leader
+/// and the broker may lead.
 pub fn unfence_broker(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -102,8 +106,8 @@ pub fn unfence_broker(
     Ok(records)
 }
 
-/// The records that begin the controlled shutdown of a broker: it is told to everybody first, then its leaderships
-/// move and it leaves its ISRs.
+/// The records that begin a broker's controlled shutdown: it is marked as shutting down, so that it
+/// joins no ISR, and then gives up its leaderships and leaves its ISRs.
 pub fn begin_controlled_shutdown(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -120,7 +124,8 @@ pub fn begin_controlled_shutdown(
     Ok(records)
 }
 
-/// The records that take a broker out of the cluster for good.
+/// The records that remove a broker from the cluster: it leaves its ISRs and leaderships, and its
+/// registration is deleted.
 pub fn unregister_broker(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -138,8 +143,9 @@ pub fn unregister_broker(
     Ok(records)
 }
 
-/// The records for log directories that a broker reports as offline (KIP-858): its replicas in them leave ISR and
-/// leadership, then the registration loses them. None when they were offline before.
+/// The records for log directories that a broker reports as offline (KIP-858): its replicas in them
+/// leave the ISR and stop leading, and then the directories are dropped from its registration.
+/// Empty if they were already offline.
 pub fn take_directories_offline(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -173,10 +179,12 @@ pub fn take_directories_offline(
     Ok(records)
 }
 
+/// A filter for the partitions that have broker `id` in their ISR.
 pub(super) fn in_isr(id: BrokerId) -> impl Fn(&PartitionImage) -> bool {
     move |partition| partition.isr.contains(&id)
 }
 
+/// The registration of broker `id`, or BROKER_ID_NOT_REGISTERED.
 fn registered(image: &ClusterImage, id: BrokerId) -> Result<&BrokerRegistration, ClusterError> {
     let broker = image.broker(id).ok_or_else(|| {
         ClusterError::BrokerIdNotRegistered(format!("Broker ID {id} is not currently registered"))
@@ -184,7 +192,7 @@ fn registered(image: &ClusterImage, id: BrokerId) -> Result<&BrokerRegistration,
     Ok(broker)
 }
 
-/// The record that changes in the registration of `broker` what `set` sets.
+/// A record that changes the registration of `broker`, with the fields that `set` fills in.
 fn registration_change(
     broker: &BrokerRegistration,
     set: impl FnOnce(&mut BrokerRegistrationChangeRecord),

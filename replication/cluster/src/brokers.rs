@@ -1,11 +1,12 @@
-//! Which run of a broker a request comes from.
+//! Fencing by broker epoch: a request counts only if it comes from the broker's current
+//! registration.
 
 use highwater_types::{BrokerEpoch, BrokerId};
 
 use super::error::ClusterError;
 use super::image::ClusterImage;
 
-/// Refuses a request of a broker that is not registered, or not in this run.
+/// Refuses with STALE_BROKER_EPOCH unless broker `id` is registered with exactly this `epoch`.
 pub fn check_broker_epoch(
     image: &ClusterImage,
     id: BrokerId,

@@ -1,6 +1,8 @@
-//! `metadata.state.max.bytes`: how much memory the topics, settings, ACLs, quotas and credentials of clients may take.
+//! `metadata.state.max.bytes`: a limit on the memory that clients can fill with topics, settings,
+//! ACLs, quotas and credentials.
 //!
-//! The active controller judges by its own memory, and counts the replicas that it hosts itself.
+//! The active controller estimates the memory on its own node, including the replicas that it hosts
+//! itself.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,19 +14,21 @@ use super::records::{ConfigRecord, MetadataRecord};
 use super::scram::ScramMechanism;
 use super::topic_name::is_internal;
 
-/// The memory of an entry of the image besides its texts.
+/// The memory of an entry of the image, without its strings.
 const ENTRY_BYTES: usize = 512;
-/// A setting, quota or credential may be the only one of its owner, with a table of its own.
+/// The memory of a setting, quota or credential. It may be the only one of its owner, and then has
+/// a map to itself.
 const SETTING_BYTES: usize = 1024;
-/// An open log.
+/// The memory of an open log.
 const REPLICA_BYTES: usize = 7 * 1024;
-/// A text is in the image, and for a moment in a snapshot's records and bytes.
+/// A string is held in the image, and briefly in a snapshot's records and in its bytes.
 const TEXT_COPIES: usize = 3;
-/// A change up to this size that makes no partition may also use the last eighth: a full cluster still has to take a
-/// new password or a shorter retention.
+/// A change up to this size that creates no partition may also use the last eighth of the budget: a
+/// full cluster still has to accept a new password or a shorter retention.
 const SMALL_CHANGE_BYTES: usize = 4096;
 
-/// Judges the changes that clients ask for. Clones share their state.
+/// Admits or refuses the metadata changes that clients ask for, by the memory that they need.
+/// Clones share their state.
 #[derive(Debug, Clone)]
 pub struct MetadataBudget {
     limit: usize,
@@ -32,7 +36,7 @@ pub struct MetadataBudget {
     known: Arc<Mutex<Known>>,
 }
 
-/// The size of the image as it was last measured, with all that was admitted since.
+/// The size of the image when it was last measured, plus all that was admitted since.
 #[derive(Debug, Default)]
 struct Known {
     /// The controller's epoch and the image's offset at that time.
@@ -47,7 +51,8 @@ impl MetadataBudget {
         MetadataBudget { limit, node, known }
     }
 
-    /// Takes note of records that are to be added to `image`.
+    /// Checks that `records` fit into the budget on top of `image`, and counts them. The image is
+    /// measured again only under a new controller, or before a refusal.
     ///
     /// # Errors
     /// POLICY_VIOLATION if there is no room for them.
@@ -69,8 +74,8 @@ impl MetadataBudget {
         let topics = records
             .iter()
             .filter(|it| matches!(it, MetadataRecord::Topic(_)));
+        // A coordinator cannot work without its internal topic, so that may exceed the budget.
         let room = if is_needed && topics.count() == 1 {
-            // Without its topic a coordinator serves nobody, so that may even exceed the budget.
             self.limit.saturating_mul(2)
         } else if is_small {
             self.limit
@@ -93,7 +98,7 @@ impl MetadataBudget {
         Ok(())
     }
 
-    /// The memory of the entries that records make.
+    /// Estimates the memory of the image entries and local logs that `records` create.
     fn bytes_of(&self, records: &[MetadataRecord]) -> usize {
         let each = records.iter().map(|record| match record {
             MetadataRecord::Partition(partition) => {
@@ -117,7 +122,7 @@ impl MetadataBudget {
     }
 }
 
-/// The setting, credential or token of `image` whose place `record` takes.
+/// The setting, credential or token in `image` that `record` overwrites, as a record.
 fn replaced(image: &ClusterImage, record: &MetadataRecord) -> Option<MetadataRecord> {
     Some(match record {
         MetadataRecord::Config(config) => {

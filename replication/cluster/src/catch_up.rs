@@ -9,20 +9,22 @@ use highwater_types::{BrokerId, TopicId};
 use super::image::ClusterImage;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// What one run of a broker has yet to catch up with.
+/// Tracks the replicas of a broker that have not been in the ISR since its start.
 #[derive(Debug, Default)]
 pub struct CatchUp {
-    /// The partitions, by topic, that no look has found in sync. `None` before the first look at the unfenced broker.
+    /// The partitions, by topic, that no check has found in sync. `None` until the first check that
+    /// finds the broker active.
     behind: Option<Vec<(TopicId, Vec<i32>)>>,
 }
 
 impl CatchUp {
-    /// Looks at the latest metadata, which must have the registration of this run of `broker`.
+    /// Checks against the latest metadata whether `broker` has caught up since its start. `image`
+    /// must contain the broker's current registration.
     ///
     /// # Errors
-    /// What the broker waits for.
+    /// What the broker still waits for, in words.
     pub fn look(&mut self, image: &ClusterImage, broker: BrokerId) -> Result<(), String> {
-        // Until it is unfenced, the ISRs may still be those of its last run.
+        // Until the broker is unfenced, the ISRs may still be those from before its restart.
         if self.behind.is_none() && !image.is_active(broker) {
             return Err("this broker is fenced".to_owned());
         }
@@ -39,7 +41,7 @@ impl CatchUp {
                 return false;
             }
             indexes.retain(|&index| {
-                // Nobody counts on a replica that a reassignment is still adding.
+                // A replica that a reassignment is still adding does not hold up a restart.
                 let partition = topic.partition(index).filter(|it| {
                     it.replicas.contains(&broker)
                         && !it.isr.contains(&broker)

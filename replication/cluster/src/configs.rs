@@ -11,22 +11,22 @@ use super::topic_rules::{MIN_INSYNC_REPLICAS, OBSERVER_REPLICAS, parse_observers
 /// Longest value of a configuration.
 const MAX_CONFIG_VALUE_LENGTH: usize = i16::MAX as usize;
 
-/// What the keys mean: the tables of keys live elsewhere.
+/// The server's knowledge of configuration keys: their types, defaults and valid values.
 pub trait ConfigRules {
     /// Whether the key's value is a list, to which something can be added.
     fn is_list(&self, resource_type: ResourceType, key: &str) -> bool;
     /// The value of the key when nothing is set.
     fn default_value(&self, resource_type: ResourceType, key: &str) -> Option<String>;
-    /// Refuses `configs`, all that would then be set on the resource, if something is wrong with them. `previous` is
-    /// what is set now.
+    /// Refuses `configs`, the complete configuration that the resource would have after a change,
+    /// if it is invalid. `previous` is the configuration now.
     fn validate(
         &self,
         resource: &ConfigResource,
         configs: &ConfigMap,
         previous: &ConfigMap,
     ) -> Result<(), ClusterError>;
-    /// Whether the node votes in the quorum. It can then have settings before it has registered, which the only voter
-    /// never does.
+    /// Whether the node is a voter of the quorum. A voter may have settings without being
+    /// registered: the only voter of a cluster never registers.
     #[doc(hidden)]
     fn is_voter(&self, _node_id: i32) -> bool {
         false
@@ -61,7 +61,7 @@ pub(super) fn config_record(
     .into()
 }
 
-/// IncrementalAlterConfigs for one resource: all of the operations or none.
+/// The records of IncrementalAlterConfigs for one resource. Either all operations succeed or none.
 pub fn incremental_alter_configs(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -74,7 +74,8 @@ pub fn incremental_alter_configs(
     Ok(records)
 }
 
-/// The configurations of a resource that the same request makes, and that is therefore not in the image.
+/// The configuration records for a resource that the same request creates, and that is therefore
+/// not in the image yet.
 pub(super) fn alter_new_resource(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -85,7 +86,7 @@ pub(super) fn alter_new_resource(
     validated_records(image, resource, changes, rules)
 }
 
-/// AlterConfigs for one resource: afterwards these keys are set and no other.
+/// The records of AlterConfigs for one resource: afterwards exactly the keys of `configs` are set.
 pub fn legacy_alter_configs(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -106,7 +107,7 @@ pub fn legacy_alter_configs(
     Ok(records)
 }
 
-/// Turns operations into the value that each key has afterwards.
+/// Turns operations into the value that each key has afterwards; `None` for a deleted key.
 fn resolve_operations(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -158,7 +159,9 @@ fn resolve_operations(
     operations.iter().map(resolve).collect()
 }
 
-/// The records for `changes`, if the configurations are good afterwards.
+/// Validates the configuration that `changes` would give the resource, and returns their records. A
+/// change of `min.insync.replicas` also clears the eligible leader replicas, and a change of the
+/// observers takes those out of the ISRs.
 fn validated_records(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -212,8 +215,9 @@ fn validated_records(
     Ok(records)
 }
 
-/// Clearing the eligible leader replicas also clears the last leader, without which a partition that has no leader
-/// would never get one. These records name it again. An empty `topic_name` means all topics.
+/// The records that restore `last_known_elr` of leaderless partitions after a `ClearElrRecord`,
+/// which clears it too. Without it such a partition would never get a leader again. An empty
+/// `topic_name` means all topics.
 fn keep_last_leaders(image: &ClusterImage, topic_name: &str) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     for topic in image
@@ -239,7 +243,8 @@ fn keep_last_leaders(image: &ClusterImage, topic_name: &str) -> Vec<MetadataReco
     records
 }
 
-/// Leader and controller must agree on min.insync.replicas while eligible leader replicas are in use (KIP-966).
+/// While eligible leader replicas are in use, refuses to set `min.insync.replicas` for one broker
+/// or to remove the cluster's default: leaders and controller must agree on the value (KIP-966).
 fn check_min_isr_change(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -263,7 +268,8 @@ fn check_min_isr_change(
     }
 }
 
-/// Configurations can be set on what exists only; groups and subscriptions exist by having configurations.
+/// Refuses to configure a topic or node that does not exist. Groups and client metrics
+/// subscriptions need not exist beforehand.
 fn check_existence(
     image: &ClusterImage,
     resource: &ConfigResource,

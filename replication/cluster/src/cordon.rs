@@ -6,14 +6,14 @@ use uuid::Uuid;
 use super::image::{BrokerRegistration, ClusterImage};
 use super::records::{BrokerRegistrationChangeRecord, MetadataRecord};
 
-/// Whether no log directory of the broker takes new replicas.
+/// Whether all log directories of the broker are cordoned, so that it takes no new replicas.
 pub fn is_cordoned(broker: &BrokerRegistration) -> bool {
     let cordoned = broker.cordoned_log_dirs.as_deref().unwrap_or_default();
     !broker.log_dirs.is_empty() && broker.log_dirs.iter().all(|id| cordoned.contains(id))
 }
 
-/// The record that notes which directories the broker `id` has cordoned; `None` if the metadata say so already.
-/// Directories that it has not registered do not count.
+/// The record that notes which directories broker `id` has cordoned; `None` if the metadata says so
+/// already. Directories that the broker has not registered are ignored.
 pub fn cordon_record(
     image: &ClusterImage,
     id: BrokerId,

@@ -12,22 +12,22 @@ use super::records::MetadataRecord;
 use super::topic_name::SHARE_GROUP_STATE_TOPIC;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// One topic that shall have more partitions.
+/// One topic of a CreatePartitions request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MorePartitions {
-    /// Name of the topic.
     pub name: String,
-    /// How many partitions it shall have in all.
+    /// How many partitions the topic is to have in total.
     pub count: i32,
     /// The brokers of each additional partition; `None` to have them placed.
     pub assignments: Option<Vec<Vec<i32>>>,
 }
 
-/// One name of the request and what became of it.
+/// A topic of the request, and its result.
 pub type CreatePartitionsResult = (String, Result<(), ClusterError>);
 
-/// The records that add what can be added, and the result of each name: each name that was there twice, then the
-/// others in the order of the request. An error refuses the whole request.
+/// Decides a CreatePartitions request. Returns the records of the new partitions, and a result for
+/// each topic: first those that were named twice, then the others in the request's order. An error
+/// refuses the whole request.
 pub fn create_partitions(
     image: &ClusterImage,
     topics: &[MorePartitions],
@@ -35,10 +35,11 @@ pub fn create_partitions(
     create_partitions_within(image, topics, &mut |_| true)
 }
 
-/// As [`create_partitions`], under a quota.
+/// Like [`create_partitions`], but refuses a topic whose new partitions the client's quota,
+/// `admit`, does not allow.
 ///
 /// # Errors
-/// As there.
+/// When the request needs more records than one batch may have.
 pub fn create_partitions_within(
     image: &ClusterImage,
     topics: &[MorePartitions],
@@ -54,7 +55,7 @@ pub fn create_partitions_within(
         .iter()
         .partition(|topic| times[topic.name.as_str()] == 1);
     for topic in repeated {
-        // Answered once: the entry is taken.
+        // Removing the name answers it only once.
         if times.remove(topic.name.as_str()).is_some() {
             let error = ClusterError::InvalidRequest("Duplicate topic name.".to_owned());
             results.push((topic.name.clone(), Err(error)));
@@ -83,6 +84,8 @@ pub fn create_partitions_within(
     Ok((records, results))
 }
 
+/// Validates the request for one topic, and returns the records of its new partitions, placed as
+/// the client says or by `placer`.
 fn add_partitions(
     image: &ClusterImage,
     placer: &mut Placer,

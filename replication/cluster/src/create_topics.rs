@@ -32,7 +32,7 @@ pub struct NewTopic {
     pub configs: Vec<(String, Option<String>)>,
 }
 
-/// What a topic gets that does not say.
+/// The broker's defaults for a topic whose request says -1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TopicDefaults {
     /// `num.partitions`.
@@ -41,7 +41,7 @@ pub struct TopicDefaults {
     pub replication_factor: i16,
 }
 
-/// A topic that is made.
+/// A topic that the records of a request create.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CreatedTopic {
     /// Id of the new topic.
@@ -52,13 +52,14 @@ pub struct CreatedTopic {
     pub replication_factor: i16,
 }
 
-/// One name of the request and what became of it.
+/// A topic of the request, and its result.
 pub type CreateTopicResult = (String, Result<CreatedTopic, ClusterError>);
 
-/// The records that make what can be made of `topics`, and the result of each name: those of the request in its
-/// order, then each name that was there twice. An error refuses the whole request.
+/// Decides a CreateTopics request. Returns the records of the topics that can be created, and a
+/// result for each name: in the request's order, with duplicate and forbidden names last. An error
+/// refuses the whole request.
 ///
-/// `new_id` draws the id of each topic; two runs with the same ids give the same records.
+/// `new_id` supplies the id of each topic; with the same ids, the records are the same.
 pub fn create_topics(
     image: &ClusterImage,
     topics: &[NewTopic],
@@ -69,10 +70,11 @@ pub fn create_topics(
     create_topics_within(image, topics, defaults, rules, new_id, &mut |_| true)
 }
 
-/// As [`create_topics`], under a quota.
+/// Like [`create_topics`], but refuses a topic whose partitions the client's quota, `admit`, does
+/// not allow.
 ///
 /// # Errors
-/// As there.
+/// When the request has more partitions, or needs more records, than one batch may have.
 pub fn create_topics_within(
     image: &ClusterImage,
     topics: &[NewTopic],
@@ -131,6 +133,7 @@ pub fn create_topics_within(
     Ok((records, results))
 }
 
+/// Refuses a request whose topics together have more than [`MAX_PARTITIONS_PER_BATCH`] partitions.
 fn check_partition_count<'a>(
     topics: impl Iterator<Item = &'a NewTopic>,
     defaults: TopicDefaults,
@@ -149,6 +152,8 @@ fn check_partition_count<'a>(
     }
 }
 
+/// Validates one topic, places its replicas, and adds its topic, configuration and partition
+/// records to `records`.
 fn create_topic(
     image: &ClusterImage,
     topic: &NewTopic,
@@ -190,6 +195,8 @@ fn create_topic(
     Ok(created)
 }
 
+/// Refuses a topic name that exists, is illegal, or differs from an existing one only in `.` and
+/// `_`.
 fn validate_new_name(image: &ClusterImage, name: &str) -> Result<(), ClusterError> {
     if image.topic(name).is_some() {
         return Err(ClusterError::TopicAlreadyExists(name.to_owned()));
@@ -206,6 +213,7 @@ fn validate_new_name(image: &ClusterImage, name: &str) -> Result<(), ClusterErro
     }
 }
 
+/// Validates the configuration of a new topic, and returns its records.
 fn config_records(
     image: &ClusterImage,
     topic: &NewTopic,
@@ -245,7 +253,8 @@ fn config_records(
     }
 }
 
-/// The brokers whose replicas of the topic only observe.
+/// The brokers that the configuration of a new topic names as observers. Refuses unregistered or
+/// repeated ones.
 fn observers_of(image: &ClusterImage, topic: &NewTopic) -> Result<Vec<BrokerId>, ClusterError> {
     let key_is = |(key, _): &&(String, Option<String>)| key == OBSERVER_REPLICAS;
     // A key that is there twice has the later value.
@@ -256,6 +265,7 @@ fn observers_of(image: &ClusterImage, topic: &NewTopic) -> Result<Vec<BrokerId>,
     Ok(observers)
 }
 
+/// The partitions of a new topic with a manual assignment, after validating it.
 fn assign_partitions(
     image: &ClusterImage,
     topic: &NewTopic,
@@ -294,7 +304,8 @@ fn assign_partitions(
     }
 }
 
-/// A new partition on the brokers that a client chose.
+/// A new partition on the `brokers` that a client chose. Refused if the first is an observer, or if
+/// none can lead.
 pub(super) fn manual_partition(
     image: &ClusterImage,
     partition: i32,
@@ -311,6 +322,7 @@ pub(super) fn manual_partition(
     })
 }
 
+/// The partitions of a new topic without a manual assignment, on brokers that `placer` chooses.
 fn place_partitions(
     image: &ClusterImage,
     placer: &mut Placer,
@@ -355,7 +367,7 @@ fn place_partitions(
         .collect()
 }
 
-/// The error when no assigned broker may lead.
+/// The error for a new partition none of whose brokers can lead.
 pub(super) fn all_fenced(replication_factor: i16) -> ClusterError {
     ClusterError::InvalidReplicationFactor(format!(
         "Unable to replicate the partition {replication_factor} time(s): All brokers are currently fenced or in \

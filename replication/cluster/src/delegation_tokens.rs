@@ -6,7 +6,7 @@ use super::records::{DelegationTokenRecord, MetadataRecord, RemoveDelegationToke
 /// How long tokens live, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TokenTimes {
-    /// `delegation.token.max.lifetime.ms`: in all.
+    /// `delegation.token.max.lifetime.ms`: the limit that no renewal extends.
     pub max_lifetime_ms: i64,
     /// `delegation.token.expiry.time.ms`: from its creation or a renewal.
     pub expiry_time_ms: i64,
@@ -32,22 +32,23 @@ pub enum TokenError {
     PrincipalTooLong,
 }
 
-/// A token that is asked for. Principals have their type: `User:alice`.
+/// A request for a new token. Principals include their type: `User:alice`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewToken {
     /// A random id.
     pub token_id: String,
-    /// Whom a login by it acts as.
+    /// The principal that a login with the token acts as.
     pub owner: String,
-    /// Who asks.
+    /// The principal that asks for the token.
     pub requester: String,
-    /// Who else may renew and expire it.
+    /// The principals besides the owner that may renew and expire it.
     pub renewers: Vec<String>,
-    /// How long it may live in all; 0 or less for as long as tokens may.
+    /// The limit that no renewal extends; 0 or less for the broker's maximum.
     pub max_lifetime_ms: i64,
 }
 
-/// `limit`, or `asked` if that is a shorter time, after `now_ms`.
+/// The end of a period that begins at `now_ms` and lasts for `asked` ms, but at most `limit`. An
+/// `asked` of 0 or less means `limit`.
 fn after(now_ms: i64, asked: i64, limit: i64) -> i64 {
     now_ms.saturating_add(if asked > 0 { asked.min(limit) } else { limit })
 }
@@ -55,7 +56,7 @@ fn after(now_ms: i64, asked: i64, limit: i64) -> i64 {
 /// The record that creates `token`.
 ///
 /// # Errors
-/// When it names a principal that it cannot have.
+/// When a renewer is not of type `User`, or a principal is too long.
 pub fn create_token(
     token: NewToken,
     times: TokenTimes,
@@ -141,17 +142,21 @@ impl DelegationTokenRecord {
         self.requester == principal || self.check_renewer(principal).is_ok()
     }
 
+    /// Refuses a `principal` that is neither the token's owner nor one of its renewers.
     fn check_renewer(&self, principal: &str) -> Result<(), TokenError> {
         let may =
             self.owner == principal || self.renewers.iter().any(|renewer| renewer == principal);
         may.then_some(()).ok_or(TokenError::OwnerMismatch)
     }
 
+    /// Refuses a token that has expired by `now_ms`.
     fn check_alive(&self, now_ms: i64) -> Result<(), TokenError> {
         let is_alive = now_ms <= self.expiration_timestamp.min(self.max_timestamp);
         is_alive.then_some(()).ok_or(TokenError::Expired)
     }
 
+    /// The record that moves the token's expiry to `timestamp`, capped by its maximum lifetime, and
+    /// that expiry.
     fn expiring_at(&self, timestamp: i64) -> (MetadataRecord, i64) {
         let expiration_timestamp = timestamp.min(self.max_timestamp);
         let record = Self {
@@ -161,6 +166,7 @@ impl DelegationTokenRecord {
         (record.into(), expiration_timestamp)
     }
 
+    /// The record that deletes the token.
     fn removal(&self) -> MetadataRecord {
         let token_id = self.token_id.clone();
         RemoveDelegationTokenRecord { token_id }.into()

@@ -8,7 +8,7 @@ use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::ClusterImage;
 use super::records::{MetadataRecord, RemoveTopicRecord};
 
-/// One topic that shall go: a name, an id, or (refused) both or neither.
+/// One topic of a DeleteTopics request, by name or by id. Both or neither is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicToDelete {
     /// The name, if the topic is named.
@@ -17,10 +17,10 @@ pub struct TopicToDelete {
     pub id: TopicId,
 }
 
-/// What became of one topic of the request.
+/// The result for one topic of the request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeleteTopicResult {
-    /// Name of the topic, as far as it may be told.
+    /// The topic's name; `None` if the request gave only an id and is refused for it.
     pub name: Option<String>,
     /// Id of the topic, zero if it is not known.
     pub id: TopicId,
@@ -28,7 +28,8 @@ pub struct DeleteTopicResult {
     pub result: Result<(), ClusterError>,
 }
 
-/// The records that delete what can be deleted, and one result for each topic. An error refuses the whole request.
+/// Decides a DeleteTopics request. Returns the records of the topics that can be deleted, and the
+/// results. An error refuses the whole request.
 pub fn delete_topics(
     image: &ClusterImage,
     topics: &[TopicToDelete],
@@ -36,10 +37,11 @@ pub fn delete_topics(
     delete_topics_within(image, topics, &mut |_| true)
 }
 
-/// As [`delete_topics`], under a quota.
+/// Like [`delete_topics`], but refuses a topic whose partitions the client's quota, `admit`, does
+/// not allow.
 ///
 /// # Errors
-/// As there.
+/// When the request needs more records than one batch may have.
 pub fn delete_topics_within(
     image: &ClusterImage,
     topics: &[TopicToDelete],

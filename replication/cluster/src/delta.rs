@@ -1,4 +1,4 @@
-//! What changed between two images, for those who act on changes.
+//! What changed between two images, so that a broker need not compare them whole.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use highwater_types::{BrokerId, TopicId};
 
 use super::image::{ClusterImage, ConfigResource, TopicImage};
 
-/// What changed from one image to a later one. Act on it in this order: deleted topics, then changed partitions (of
-/// created topics too), then configurations.
+/// What changed from one image to a later one. Act on deleted topics first, since a created topic
+/// may reuse a name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterDelta {
     /// Topics that are gone, as they were before; a name among them may be in use again under another id.
@@ -19,7 +19,7 @@ pub struct ClusterDelta {
     pub changed_partitions: BTreeMap<TopicId, BTreeSet<i32>>,
     /// Resources whose configurations changed; deleted topics that had some are among them.
     pub changed_configs: BTreeSet<ConfigResource>,
-    /// Brokers that registered, left, or were fenced or unfenced.
+    /// Brokers whose registration was added, changed or removed.
     pub changed_brokers: BTreeSet<BrokerId>,
     /// Whether a finalized feature level changed.
     pub features_changed: bool,
@@ -37,12 +37,13 @@ impl ClusterDelta {
         self == &Self::default()
     }
 
+    /// Notes a partition as new or changed.
     pub(super) fn add_partition(&mut self, topic_id: TopicId, partition: i32) {
         let of_topic = self.changed_partitions.entry(topic_id).or_default();
         of_topic.insert(partition);
     }
 
-    /// Adds what changed right after this delta, as if it were one change.
+    /// Folds the delta that follows this one into it, so that it spans both.
     pub fn merge(&mut self, later: ClusterDelta) {
         for topic in later.deleted_topics {
             self.changed_partitions.remove(&topic.id);

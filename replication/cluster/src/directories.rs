@@ -1,21 +1,22 @@
-//! Which log directory a replica lies in, and whether it can be used there (KIP-858).
+//! The log directory of a replica in the metadata, and whether the replica can be used there
+//! (KIP-858).
 
 use highwater_types::{BrokerId, TopicPartition};
 use uuid::Uuid;
 
 use super::image::{ClusterImage, PartitionImage};
 
-/// The log directory of a replica whose broker has not said where it lies.
+/// The directory id of a replica whose broker has not reported one.
 pub const UNASSIGNED_DIRECTORY: Uuid = Uuid::nil();
 /// The log directory of a replica that its broker cannot use: the directory, or the log in it, has failed.
 pub const LOST_DIRECTORY: Uuid = Uuid::from_u128(1);
 /// The log directory of a replica of a broker that had no directory ids.
 pub const MIGRATING_DIRECTORY: Uuid = Uuid::from_u128(2);
 
-/// One replica of a broker, as the broker finds it.
+/// Where a broker finds one of its replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaLocation {
-    /// The log directory in which it lies; `None` when it cannot be used there.
+    /// The log directory that holds the replica; `None` when the replica cannot be used.
     pub lies_in: Option<Uuid>,
     /// Whether the broker has no other log directory.
     pub is_only_directory: bool,
@@ -24,10 +25,12 @@ pub struct ReplicaLocation {
 /// Another name of [`ReplicaLocation`].
 pub type ReplicaPlace = ReplicaLocation;
 
-/// What a broker has to tell the controller of where its replica lies; `None` when the controller knows.
+/// The directory id that `broker` has to report for its replica of `partition`; `None` when no
+/// report is needed.
 ///
-/// A replica that cannot be used is told to be lost, so that another one leads. The only replica of a partition is not:
-/// nobody else could lead, and clients get the reason from the leader.
+/// A replica that cannot be used is reported as [lost](LOST_DIRECTORY), so that another one is
+/// elected. The only replica of a partition is not: no other could lead, and clients learn the
+/// reason from the leader.
 #[must_use]
 pub fn wanted_directory(
     partition: &PartitionImage,
@@ -38,21 +41,25 @@ pub fn wanted_directory(
     match place.lies_in {
         None => (partition.replicas.len() > 1 && known != LOST_DIRECTORY).then_some(LOST_DIRECTORY),
         Some(directory) if directory == known => None,
-        // There is no choice, so nobody needs to know.
+        // With one directory the controller needs no report.
         Some(_) if place.is_only_directory && is_unassigned(known) => None,
         Some(directory) => Some(directory),
     }
 }
 
-/// Whether this stands for a directory that nobody has named.
+/// Whether `directory` is a placeholder for a directory that the broker has not reported.
 #[must_use]
 pub fn is_unassigned(directory: Uuid) -> bool {
     matches!(directory, UNASSIGNED_DIRECTORY | MIGRATING_DIRECTORY)
 }
 
-/// Whether `broker`, which has caught up from `stored` to `image`, gives up records that have no topic id, as a power
-/// cut before a log's first flush can leave them. It does if the name has changed hands, or if it can copy a leader and
-/// cannot be elected before it has.
+/// Whether `broker` should set aside a `log` that has records but no topic id, as a power cut
+/// before its first flush can leave it. `stored` is the metadata on the broker's disk, and `image`
+/// the current one.
+///
+/// It should if the topic was deleted and created again in between. It also should if that is
+/// harmless: the partition has a leader to copy from, and this replica cannot be elected before it
+/// has done so.
 #[must_use]
 pub fn may_be_of_earlier_topic(
     stored: &ClusterImage,
@@ -73,7 +80,8 @@ pub fn may_be_of_earlier_topic(
 }
 
 impl ClusterImage {
-    /// Whether a replica on `broker` can be used in this directory, as far as the broker has said.
+    /// Whether `directory` of `broker` is usable according to the metadata. An unassigned directory
+    /// counts as usable.
     pub fn is_directory_online(&self, broker: BrokerId, directory: Uuid) -> bool {
         let Some(registration) = self.broker(broker) else {
             return false;
@@ -87,7 +95,7 @@ impl ClusterImage {
         }
     }
 
-    /// Whether the replica of `partition` on `broker` lies in a directory that can be used.
+    /// Whether the replica of `partition` on `broker` is in a usable log directory.
     pub fn has_online_directory(&self, broker: BrokerId, partition: &PartitionImage) -> bool {
         self.is_directory_online(broker, partition.directory_of(broker))
     }

@@ -1,4 +1,5 @@
-//! ElectLeaders: elections that an administrator asks for, and those that the controller makes by itself.
+//! Elections that no broker's failure causes: those of an ElectLeaders request, and the
+//! controller's periodic ones. The choice of the leader itself is in `partition_change`.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +15,10 @@ use super::unclean_recovery::UncleanRecovery;
 /// Which kind of election is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ElectionType {
-    /// Of the preferred leader.
+    /// Gives the leadership back to the preferred replica, if that is in sync.
     Preferred,
-    /// Of any live replica, where there is no leader.
+    /// Elects a live replica for a partition without a leader, even one that lacks committed
+    /// records.
     Unclean,
 }
 
@@ -33,14 +35,15 @@ impl ElectionType {
     }
 }
 
-/// What became of one partition: its number and the result.
+/// A partition of an ElectLeaders request, and its result.
 pub type PartitionElection = (i32, EntryResult);
 
 /// The results of one topic.
 pub type TopicElections = (String, Vec<PartitionElection>);
 
-/// The records of the elections, and the results. `partitions` are topics with their partitions; `None` is all there
-/// are, and then partitions that need no election are left out. An error refuses the whole request.
+/// Decides an ElectLeaders request. Returns the records of the elections, and the results.
+/// `partitions` lists topics with their partitions; `None` means all, and then those that need no
+/// election are left out of the results. An error refuses the whole request.
 pub fn elect_leaders(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -51,7 +54,8 @@ pub fn elect_leaders(
     elect_leaders_by_log_ends(image, defaults, &no_reports, election_type, partitions)
 }
 
-/// As [`elect_leaders`]; an unclean election takes the most complete live replica that `recovery` knows of.
+/// Like [`elect_leaders`], but an unclean election takes the live replica with the most complete
+/// log, as far as brokers have reported their logs to `recovery`.
 pub fn elect_leaders_by_log_ends(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -112,6 +116,7 @@ pub fn elect_leaders_by_log_ends(
     Ok((records, results))
 }
 
+/// Partition `id` of `topic`, or UNKNOWN_TOPIC_OR_PARTITION with the topic's `name`.
 fn find<'a>(
     topic: Option<&'a TopicImage>,
     name: &str,
@@ -123,6 +128,8 @@ fn find<'a>(
     Ok(partition.ok_or_else(|| unknown(format!("No such partition as {name}-{id}")))?)
 }
 
+/// The record of one preferred or unclean election, or the error that says that it is not needed or
+/// has no candidate. `unclean_leader` is the replica to take if none can lead without loss.
 fn elect(
     image: &ClusterImage,
     rules: &TopicRules,
@@ -157,8 +164,9 @@ fn elect(
         .ok_or(unavailable)
 }
 
-/// Gives leaderships back to preferred leaders that can have them, at most `max` in one pass. The flag says that there
-/// may be more: then the next pass is due at once.
+/// The records that give leaderships back to preferred leaders that are in sync
+/// (`auto.leader.rebalance.enable`), at most `max` in one pass. The flag says that there may be
+/// more: then the next pass is due at once.
 pub fn balance_leaders(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -169,8 +177,9 @@ pub fn balance_leaders(
     elections(image, defaults, max, ElectionType::Preferred, imbalanced)
 }
 
-/// Elects any live replica where there is no leader and the topic allows it, at most `max` in one pass. The flag says
-/// that there may be more: then the next pass is due at once. Where logs can be compared, [`UncleanRecovery`] elects.
+/// The records of unclean elections for leaderless partitions whose topic allows them, at most
+/// `max` in one pass. The flag says that there may be more: then the next pass is due at once.
+/// Partitions whose replicas' logs can be compared are left to [`UncleanRecovery`].
 pub fn elect_unclean_leaders(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -182,6 +191,8 @@ pub fn elect_unclean_leaders(
     elections(image, defaults, max, ElectionType::Unclean, electable)
 }
 
+/// Tries an election of `election_type` in each partition for which `is_due` holds. Returns at most
+/// `max` records, and whether the pass stopped at that limit.
 fn elections(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,

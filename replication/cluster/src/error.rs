@@ -24,7 +24,7 @@ pub enum ClusterError {
     /// INVALID_CONFIG: a key or a value is not allowed.
     #[error("{0}")]
     InvalidConfig(String),
-    /// POLICY_VIOLATION: more than the controller does in one go.
+    /// POLICY_VIOLATION: the request exceeds a limit of the controller.
     #[error("{0}")]
     PolicyViolation(String),
     /// UNKNOWN_TOPIC_OR_PARTITION, with a text of its own.
@@ -36,7 +36,7 @@ pub enum ClusterError {
     /// BROKER_ID_NOT_REGISTERED.
     #[error("{0}")]
     BrokerIdNotRegistered(String),
-    /// STALE_BROKER_EPOCH: the request comes from an earlier run of the broker.
+    /// STALE_BROKER_EPOCH: the broker has registered again since it sent the request.
     #[error("{0}")]
     StaleBrokerEpoch(String),
     /// INCONSISTENT_CLUSTER_ID: the broker belongs to another cluster.
@@ -45,13 +45,13 @@ pub enum ClusterError {
     /// DUPLICATE_BROKER_REGISTRATION: another process with this broker id is alive.
     #[error("{0}")]
     DuplicateBrokerRegistration(String),
-    /// INVALID_REGISTRATION: what a broker says of itself cannot be.
+    /// INVALID_REGISTRATION: the registration's directories or features are not acceptable.
     #[error("{0}")]
     InvalidRegistration(String),
     /// UNSUPPORTED_VERSION: the broker or the controller cannot work at a finalized feature level.
     #[error("{0}")]
     UnsupportedVersion(String),
-    /// NOT_CONTROLLER: the requester knows more than this controller.
+    /// NOT_CONTROLLER: the requester has newer metadata than this controller.
     #[error("{0}")]
     NotController(String),
     /// FENCED_LEADER_EPOCH: the requester no longer leads.
@@ -84,13 +84,13 @@ pub enum ClusterError {
     /// THROTTLING_QUOTA_EXCEEDED.
     #[error("The throttling quota has been exceeded.")]
     ThrottlingQuotaExceeded,
-    /// UNKNOWN_SERVER_ERROR: the metadata leaves no room for an answer.
+    /// UNKNOWN_SERVER_ERROR: the metadata is inconsistent, or the producer ids are used up.
     #[error("{0}")]
     UnknownServerError(String),
 }
 
 impl ClusterError {
-    /// The error for a topic name that nobody has, with Kafka's general text.
+    /// UNKNOWN_TOPIC_OR_PARTITION with Kafka's default message.
     pub fn unknown_topic() -> Self {
         Self::UnknownTopicOrPartition("This server does not host this topic-partition.".to_owned())
     }
@@ -101,16 +101,17 @@ impl ClusterError {
     }
 }
 
-/// What became of one entry of a request.
+/// The result for one entry of a request.
 pub type EntryResult = Result<(), ClusterError>;
 
-/// Counts so many partitions that a request creates or deletes against its client's quota; false refuses them.
+/// Charges a number of partitions that a request creates or deletes to its client's quota.
+/// Returning false refuses them.
 pub type AdmitPartitions<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 /// How many records one request may need.
 pub const MAX_RECORDS_PER_USER_OP: usize = 10_000;
 
-/// Refuses a request that needs more records than one request may.
+/// Refuses a request that needs more than [`MAX_RECORDS_PER_USER_OP`] records.
 pub(super) fn check_record_count(count: usize) -> Result<(), ClusterError> {
     if count <= MAX_RECORDS_PER_USER_OP {
         Ok(())

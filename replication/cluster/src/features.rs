@@ -21,8 +21,9 @@ pub const ADDED_FEATURES: &[&str] = &[
     TRANSACTION_VERSION_FEATURE,
 ];
 
-/// Level 0 leaves no trace in a snapshot, so an operator's choice is kept as a setting of this broker, which cannot
-/// exist. Earlier releases and Apache Kafka keep such a setting and ignore it.
+/// The broker id under whose settings an operator's choice of feature levels is stored. Level 0
+/// leaves no trace in a snapshot, so the choice needs a record of its own. No broker can have this
+/// id; earlier releases and Apache Kafka keep such settings and ignore them.
 const CHOICES: BrokerId = BrokerId(-1);
 
 /// In which direction a level may go.
@@ -50,7 +51,7 @@ impl UpgradeType {
     }
 }
 
-/// A level that a feature shall have.
+/// One entry of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeatureUpdate {
     pub name: String,
@@ -60,18 +61,19 @@ pub struct FeatureUpdate {
     pub upgrade_type: UpgradeType,
 }
 
-/// The controllers that must be able to work at a level.
+/// The controllers that have to support a feature level before it is finalized.
 #[derive(Debug, Clone, Copy)]
 pub struct ControllerFeatures<'a> {
     /// The id of the active controller.
     pub node_id: i32,
-    /// What it supports.
+    /// The feature levels that the active controller supports.
     pub supported: &'a [FeatureRange],
     /// The ids of all controllers of the quorum; each must have registered.
     pub quorum: &'a [i32],
 }
 
-/// The records that change the levels: all of them, or the refusal of the first that cannot be changed.
+/// Decides an UpdateFeatures request. Returns the records of all updates, or the error of the first
+/// that is refused.
 pub fn update_features(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -103,19 +105,22 @@ pub fn update_features(
     Ok(records)
 }
 
-/// The record that keeps [`finalize_added_features`] to the level that an operator chose, if one is needed.
+/// The record that stores an operator's choice of `level` for one of the [`ADDED_FEATURES`], so
+/// that [`finalize_added_features`] does not override it. `None` if no record is needed.
 pub fn remember_choice(image: &ClusterImage, name: &str, level: i16) -> Option<MetadataRecord> {
     let is_needed = ADDED_FEATURES.contains(&name) && chosen_level(image, name) != Some(level);
     let resource = ConfigResource::broker(CHOICES);
     is_needed.then(|| config_record(&resource, name, Some(level.to_string())))
 }
 
+/// The level that an operator has chosen for feature `name`, if any.
 fn chosen_level(image: &ClusterImage, name: &str) -> Option<i16> {
     let choices = image.configs(&ConfigResource::broker(CHOICES))?;
     choices.get(name)?.parse().ok()
 }
 
-/// Turns on the features that are off only because an earlier release lacked them, once every node supports them.
+/// The records that turn on the features which are off only because an earlier release lacked them,
+/// once every node supports them.
 pub fn finalize_added_features(
     image: &ClusterImage,
     controllers: ControllerFeatures<'_>,
@@ -135,6 +140,8 @@ pub fn finalize_added_features(
     controllers.supported.iter().filter_map(finalize).collect()
 }
 
+/// Refuses a feature level that some node does not support, a change against the update's
+/// direction, and any downgrade of `metadata.version`.
 fn check_update(
     image: &ClusterImage,
     controllers: ControllerFeatures<'_>,
@@ -179,7 +186,8 @@ fn check_update(
     Ok(())
 }
 
-/// Who cannot work at this level, in words.
+/// A message that names the first controller or broker that does not support `level` of feature
+/// `name`; `None` if all do.
 fn why_not_supported(
     image: &ClusterImage,
     controllers: ControllerFeatures<'_>,
@@ -234,6 +242,7 @@ fn why_not_supported(
     ))
 }
 
+/// A message if the node `who`, with this supported `range`, cannot work at `level`.
 fn why_outside(who: &str, range: Option<(i16, i16)>, level: i16) -> Option<String> {
     match range {
         _ if level == 0 && range.is_none() => None,
@@ -245,8 +254,8 @@ fn why_outside(who: &str, range: Option<(i16, i16)>, level: i16) -> Option<Strin
     }
 }
 
-/// Before eligible leader replicas are kept, leader and controller must agree on min.insync.replicas: the cluster has
-/// one, and no broker has its own (KIP-966).
+/// The records that give the cluster one default `min.insync.replicas` and remove those of single
+/// brokers. Eligible leader replicas need leaders and controller to agree on the value (KIP-966).
 fn settle_min_isr(image: &ClusterImage, defaults: &ReplicationDefaults) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     let cluster = ConfigResource::default_broker();

@@ -1,4 +1,17 @@
-//! BrokerHeartbeat: whether a broker is fenced, in service, stopping, or may stop now.
+//! BrokerHeartbeat: the state machine by which the controller fences, unfences and shuts down
+//! brokers.
+//!
+//! | state | heartbeat | next state |
+//! |---|---|---|
+//! | fenced | wants no fence, and has applied its own registration | unfenced |
+//! | fenced | wants to shut down | may shut down |
+//! | unfenced | wants a fence | fenced, or may shut down if it wants that too |
+//! | unfenced | wants to shut down | controlled shutdown, or may shut down if it leads nothing |
+//! | controlled shutdown | leads nothing, and all active brokers know that | may shut down |
+//!
+//! For example, broker 1 asks to shut down, and the records that move its leaderships end at
+//! metadata offset 900. It keeps running until every active broker has reported offset 900 or
+//! later. Before that, a broker could still send clients to it.
 
 use highwater_types::{BrokerEpoch, BrokerId};
 use uuid::Uuid;
@@ -13,7 +26,7 @@ use super::liveness::BrokerLiveness;
 use super::records::MetadataRecord;
 use super::topic_rules::ReplicationDefaults;
 
-/// What a broker tells of itself and asks for.
+/// The content of a BrokerHeartbeat request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerHeartbeat {
     pub id: BrokerId,
@@ -28,16 +41,16 @@ pub struct BrokerHeartbeat {
     pub offline_log_dirs: Vec<Uuid>,
 }
 
-/// What a broker may do.
+/// The state that the controller gives a broker in reply to a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BrokerControlState {
-    /// It is out of service.
+    /// The broker may neither lead nor join an ISR.
     Fenced,
-    /// It is in service.
+    /// The broker may lead and be in ISRs.
     Unfenced,
-    /// Its leaderships are moving; it stays until everybody knows.
+    /// The broker's leaderships are moving. It keeps running until all active brokers know that.
     ControlledShutdown,
-    /// It is out of service and may stop.
+    /// The broker is fenced and may stop.
     ShutdownNow,
 }
 
@@ -46,15 +59,16 @@ pub enum BrokerControlState {
 pub struct HeartbeatReply {
     /// Whether the broker has applied the metadata up to its registration.
     pub is_caught_up: bool,
-    /// What it may do from now on.
+    /// The broker's state from now on.
     pub state: BrokerControlState,
-    /// In controlled shutdown: the offset from which on it leads nothing. To be told to
-    /// [`BrokerLiveness::on_controlled_shutdown`] once the records are committed.
+    /// In controlled shutdown: the metadata offset from which on the broker leads nothing. The
+    /// caller passes it to [`BrokerLiveness::on_controlled_shutdown`] once the records are
+    /// committed.
     pub controlled_shutdown_offset: Option<i64>,
 }
 
 impl HeartbeatReply {
-    /// Whether the broker is out of service.
+    /// Whether the broker is fenced, which includes one that may shut down.
     pub fn is_fenced(&self) -> bool {
         matches!(
             self.state,
@@ -68,7 +82,9 @@ impl HeartbeatReply {
     }
 }
 
-/// The records that a heartbeat causes, and its answer. `liveness` must have been told of the heartbeat.
+/// Decides a BrokerHeartbeat request: returns the records that fence, unfence or shut down the
+/// broker or take its failed directories offline, and the reply. `liveness` must already have been
+/// told of the heartbeat.
 pub fn broker_heartbeat(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -98,7 +114,7 @@ pub fn broker_heartbeat(
     };
     if !heartbeat.offline_log_dirs.is_empty() {
         let offline = &heartbeat.offline_log_dirs;
-        // Judged against what the records so far make of the cluster.
+        // The directories are handled on the image that the records so far produce.
         let last_offset = image.offset() + records.len() as i64;
         let (changed, _) = image
             .apply(&records, last_offset, image.epoch())
@@ -115,6 +131,7 @@ pub fn broker_heartbeat(
     Ok((records, reply))
 }
 
+/// The state that a broker's registration shows.
 fn current_state(broker: &BrokerRegistration) -> BrokerControlState {
     match (broker.fenced, broker.in_controlled_shutdown) {
         (true, _) => BrokerControlState::Fenced,
@@ -123,6 +140,7 @@ fn current_state(broker: &BrokerRegistration) -> BrokerControlState {
     }
 }
 
+/// The state to which a heartbeat moves `broker`, by the table at the top of this module.
 fn next_state(
     image: &ClusterImage,
     liveness: &BrokerLiveness,
@@ -143,7 +161,8 @@ fn next_state(
         _ if leads_anything(image, broker.id) => ControlledShutdown,
         _ => match liveness.controlled_shutdown_offset(broker.id, broker.epoch) {
             Some(offset) if offset <= liveness.lowest_active_offset(image) => ShutdownNow,
-            // The move was begun under another controller: what is known now is late enough.
+            // An active broker has not seen the move yet, or an earlier controller began it. In
+            // that case the reply supplies the current offset, which is late enough.
             _ => ControlledShutdown,
         },
     }

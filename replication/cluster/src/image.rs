@@ -1,7 +1,26 @@
-//! What the cluster is at one offset of the metadata log: immutable, shared by `Arc`, cheap to derive the next from.
+//! The image: the cluster's metadata at one offset of the metadata log.
 //!
-//! The maps of topics and configurations are persistent trees: a new version shares all but the changed paths with
-//! the one before it, so that a change costs the same with 10,000 partitions as with one.
+//! # Invariants
+//!
+//! - An image never changes. Applying records makes a new one, so a request that holds an `Arc` of
+//!   it sees one consistent state without a lock.
+//! - An image is a function of the records up to its offset, so all nodes agree on it.
+//! - Each change of a partition raises its partition epoch by one. Leader epochs never go back.
+//!
+//! The maps of topics and configurations are persistent trees: a new image shares every topic that
+//! has not changed with the one before it.
+//!
+//! # Example
+//!
+//! | offset | record | the image then has |
+//! |---|---|---|
+//! | 40 | `RegisterBroker` 3 | broker 3 with broker epoch 40, fenced |
+//! | 41 | `BrokerRegistrationChange` 3, unfenced | broker 3 active |
+//! | 42 | `Topic` orders | a topic without partitions |
+//! | 43 | `Partition` 0, replicas and ISR [3, 1], leader 3 | leader epoch 0, partition epoch 0 |
+//! | 44 | `PartitionChange` ISR [3] | leader epoch 0, partition epoch 1 |
+//! | 45 | `PartitionChange` ISR [3, 1] | leader epoch 0, partition epoch 2 |
+//! | 46 | `PartitionChange` leader 1 | leader epoch 1, partition epoch 3 |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -80,7 +99,6 @@ impl fmt::Display for ResourceType {
 /// Something that has configurations.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigResource {
-    /// What it is.
     pub resource_type: ResourceType,
     /// Its name; a broker's is its id, empty for the default of all brokers.
     pub name: Arc<str>,
@@ -128,9 +146,11 @@ pub struct PartitionImage {
     pub adding_replicas: Vec<BrokerId>,
     /// Log directory of each replica, in the order of `replicas` (KIP-858).
     pub directories: Vec<Uuid>,
-    /// Eligible leader replicas (KIP-966).
+    /// Replicas outside the ISR that still have every committed record, because they left it while
+    /// it was below `min.insync.replicas` (KIP-966).
     pub eligible_leader_replicas: Vec<BrokerId>,
-    /// Last known leader while nobody is eligible (KIP-966).
+    /// The last leader of a partition whose ISR has become empty (KIP-966). Metadata that was
+    /// rebuilt from the brokers' disks lists every replica that may have led last.
     pub last_known_elr: Vec<BrokerId>,
     /// The leader, if there is one.
     pub leader: Option<BrokerId>,
@@ -141,11 +161,11 @@ pub struct PartitionImage {
     pub partition_epoch: PartitionEpoch,
 }
 
-/// One incarnation of a topic.
+/// A topic and its partitions. A topic that is deleted and created again has the same name and a
+/// new id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicImage {
     pub name: Arc<str>,
-    /// Id of this incarnation.
     pub id: TopicId,
     /// The partitions, by number.
     pub partitions: Vec<Arc<PartitionImage>>,
@@ -158,11 +178,11 @@ impl TopicImage {
     }
 }
 
-/// What the metadata says of one broker run.
+/// A broker's registration, which lasts from one start of its process to the next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistration {
     pub id: BrokerId,
-    /// Offset of the registration's record.
+    /// The broker epoch: the offset of the registration's record.
     pub epoch: BrokerEpoch,
     /// Id of this run of the process.
     pub incarnation_id: Uuid,
@@ -171,7 +191,7 @@ pub struct BrokerRegistration {
     /// Supported features.
     pub features: Vec<FeatureRange>,
     pub rack: Option<String>,
-    /// A fenced broker leads nothing and is in no ISR.
+    /// A fenced broker cannot be elected or join an ISR.
     pub fenced: bool,
     /// Whether it is shutting down in a controlled way.
     pub in_controlled_shutdown: bool,
@@ -187,7 +207,7 @@ impl BrokerRegistration {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Where it is reached over the listener of this name.
+    /// The address that the broker advertises for the listener of this name.
     pub fn end_point(&self, listener: &str) -> Option<&Endpoint> {
         let mut end_points = self.end_points.iter();
         end_points.find(|end_point| end_point.name == listener)
@@ -216,13 +236,14 @@ pub struct ClusterImage {
     pub(super) controllers: Arc<BTreeMap<i32, Arc<ControllerRegistration>>>,
     pub(super) topic_ids: RedBlackTreeMapSync<Arc<str>, TopicId>,
     pub(super) topics: HashTrieMapSync<TopicId, Arc<TopicImage>>,
-    /// Topics whose names collide once `.` is read as `_`: unified name to the topics that have it.
+    /// The topics whose names contain `.` or `_`, by that name with each `.` replaced by `_`.
     pub(super) collisions: HashTrieMapSync<Arc<str>, Arc<Vec<Arc<str>>>>,
     pub(super) configs: RedBlackTreeMapSync<ConfigResource, Arc<ConfigMap>>,
     pub(super) next_producer_id: i64,
     pub(super) producer_ids_record_seen: bool,
     pub(super) partition_count: usize,
-    /// Kept up with each record, so that placing a topic need not walk the partitions.
+    /// The replicas and preferred leaderships of each broker, updated with each record so that
+    /// placing a topic need not walk all partitions.
     pub(super) loads: Arc<Loads>,
     pub(super) acls: Acls,
     pub(super) client_quotas: ClientQuotas,
@@ -402,17 +423,15 @@ impl ClusterImage {
             .first()
     }
 
-    /// Who may do what.
     pub fn acls(&self) -> &Acls {
         &self.acls
     }
 
-    /// How much of a broker its clients may use.
     pub fn client_quotas(&self) -> &ClientQuotas {
         &self.client_quotas
     }
 
-    /// What a user's login by `mechanism` is checked against.
+    /// The SCRAM credential of `user` for `mechanism`.
     pub fn scram_credential(
         &self,
         user: &str,
@@ -421,12 +440,11 @@ impl ClusterImage {
         self.scram_credentials.get(user, mechanism)
     }
 
-    /// All SCRAM credentials.
     pub fn scram_credentials(&self) -> &ScramCredentials {
         &self.scram_credentials
     }
 
-    /// The delegation token with this id. An expired one stays until the controller sweeps.
+    /// The delegation token with this id. An expired one stays until the controller removes it.
     pub fn delegation_token(&self, id: &str) -> Option<&DelegationTokenRecord> {
         self.delegation_tokens.get(id)
     }
@@ -436,7 +454,8 @@ impl ClusterImage {
         self.delegation_tokens.values()
     }
 
-    /// Which of these four kinds the image has.
+    /// Which of ACLs, client quotas, SCRAM credentials and delegation tokens the image has, so that
+    /// a node that does not enforce them can warn.
     pub fn inert_kinds(&self) -> BTreeSet<InertKind> {
         let kinds = [
             (InertKind::AccessControlEntry, self.acls.is_empty()),
@@ -455,12 +474,13 @@ impl ClusterImage {
     }
 }
 
-/// The name under which names that differ in `.` and `_` only are the same: metric names cannot tell them apart.
+/// `name` with each `.` replaced by `_`. Topics for which this is the same collide, because metric
+/// names cannot tell them apart.
 pub(super) fn unify_collision_chars(name: &str) -> String {
     name.replace('.', "_")
 }
 
-/// Whether a name may collide with another.
+/// Whether `name` has a `.` or `_`, and so may collide with another topic's.
 pub(super) fn has_collision_chars(name: &str) -> bool {
     name.contains(['.', '_'])
 }

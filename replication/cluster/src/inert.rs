@@ -14,19 +14,20 @@ pub enum InertKind {
     DelegationToken,
 }
 
-/// What an [`InertRecord`] is about. There is no value of it.
+/// The key of an [`InertRecord`]. The type has no values.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InertKey(Infallible);
 
 impl InertKey {
-    /// What kind of thing it is about.
+    /// Never called, since the type has no values.
     pub fn kind(&self) -> InertKind {
         match self.0 {}
     }
 }
 
-/// A record that is kept without being understood. There is no value of it: every record that is read has a type of its
-/// own in [`MetadataRecord`](super::MetadataRecord). It stays for the code that names it.
+/// A record that is kept without being understood. The type has no values, because every record has
+/// its own variant of [`MetadataRecord`](super::MetadataRecord). It remains as part of the released
+/// API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InertRecord(pub(super) Infallible);
 

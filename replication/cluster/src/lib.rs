@@ -1,8 +1,39 @@
-//! The metadata of the cluster: records, the image they make, what changed, and for each kind of request the function
-//! that turns it into records. Pure: no I/O, no clock, no randomness; ids that must be random are handed in.
+//! The cluster's metadata, and the controller's rules for changing it.
 //!
-//! A request is judged against the latest image and becomes records; the records go to the metadata log; replaying
-//! them makes the next image. Only records change anything.
+//! The crate does no I/O, reads no clock and draws no random numbers of its own: times and new ids
+//! are arguments. Each kind of request has a function that takes the latest [`ClusterImage`] and
+//! returns [`MetadataRecord`]s. The controller commits those to the metadata log, and every node
+//! [applies](ClusterImage::apply) them to get the next image.
+//!
+//! | subject | modules |
+//! |---|---|
+//! | the metadata | [`records`], [`image`], [`apply`], [`delta`] |
+//! | a broker's life | [`registration`], [`heartbeat`], [`liveness`], [`broker_changes`] |
+//! | ISRs and elections | `partition_change`, [`alter_partition`], [`elect_leaders`], [`unclean_recovery`] |
+//! | topics | [`create_topics`], [`create_partitions`], [`delete_topics`], [`reassign`], [`configs`] |
+//! | clients | [`acls`], [`quotas`], [`scram`], [`delegation_tokens`] |
+//!
+//! A *run* of a broker is the time from one start of its process to its end. Each run registers,
+//! and gets a new broker epoch.
+//!
+//! # Invariants
+//!
+//! - Only records change the metadata. What the active controller keeps beside it, such as
+//!   sessions, a new controller can learn again from heartbeats.
+//! - A clean election chooses a replica that has every committed record: a member of the ISR, or if
+//!   that is empty an eligible leader replica.
+//! - Every change of a partition's leader raises its leader epoch.
+//!
+//! # Example: a leader dies
+//!
+//! A partition has the replicas and the ISR [1, 2, 3]. Broker 1 leads in leader epoch 5, at
+//! partition epoch 9, and stops sending heartbeats.
+//!
+//! 1. [`BrokerLiveness::expired_broker`](liveness::BrokerLiveness::expired_broker) names broker 1.
+//! 2. [`fence_broker`](broker_changes::fence_broker) returns two records: a partition change to the
+//!    ISR [2, 3] and leader 2, and the fencing of broker 1.
+//! 3. Once they are committed, every node applies them. The partition is then at leader epoch 6 and
+//!    partition epoch 10, and the [`ClusterDelta`] tells brokers 2 and 3 to take their new roles.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

@@ -1,7 +1,20 @@
-//! Which brokers are alive, as the active controller sees it: when each was last heard of, how far it has followed the
-//! metadata, and whether its connection is gone. None of it is in the metadata; a new controller begins afresh.
+//! Which brokers are alive, as the active controller sees it: when each last sent a heartbeat, how
+//! far it has applied the metadata, and whether its connection has closed. None of this is in the
+//! metadata log; a new controller starts afresh.
 //!
-//! Times are milliseconds of a clock that never goes back; they are arguments.
+//! A session ends, and its broker is fenced, at the first of these:
+//!
+//! | evidence | with a session timeout of 9 s |
+//! |---|---|
+//! | no heartbeat, as in Kafka | after 9 s |
+//! | the heartbeat connection has closed | after a quarter of the timeout, 2.25 s |
+//! | the connection has closed, and nothing listens at the broker's address | at once |
+//!
+//! A broker that comes back after one of the two early verdicts has shown that they are wrong for
+//! it, and gets the full timeout from then on. Fencing a live broker costs an election, but no
+//! committed record.
+//!
+//! Times are arguments, in milliseconds of a clock that never goes back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,28 +42,31 @@ impl LivenessConfig {
         }
     }
 
-    /// How often to look for sessions that ended.
+    /// How often the controller checks for expired sessions.
     pub fn check_interval_ms(&self) -> i64 {
         (self.session_timeout_ms / 8).max(1)
     }
 }
 
-/// One run of a broker, as far as it was heard of.
+/// What this controller knows about one run of a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Session {
     epoch: BrokerEpoch,
     last_contact_ms: i64,
-    /// It has not spoken to this controller, which has its session from the metadata.
+    /// The broker has not contacted this controller yet: it was unfenced when the controller became
+    /// active.
     is_inherited: bool,
-    /// When the connection of its last heartbeat ended, if it was not heard of since.
+    /// When the connection of its last heartbeat closed, if no heartbeat has come since.
     disconnected_at_ms: Option<i64>,
-    /// Since then nobody listens where it is reached: its process has ended.
+    /// Since that disconnection, nothing listens at the broker's address: its process has ended.
     is_process_gone: bool,
-    /// It was fenced for a lost connection and came back: a lost connection proves nothing about it.
+    /// The broker has come back after a closed connection had ended its session, so only the
+    /// session timeout applies to it.
     survives_disconnects: bool,
-    /// Last metadata offset that it said to have applied, -1 before the first heartbeat.
+    /// The last metadata offset that it has reported as applied, -1 before the first heartbeat.
     metadata_offset: i64,
-    /// Since when its heartbeats have named that same offset, although the metadata has more.
+    /// Since when its heartbeats have reported that same offset, although the metadata log is
+    /// longer.
     behind_since_ms: Option<i64>,
     /// Offset at which its leaderships have moved, once it is in controlled shutdown.
     controlled_shutdown_offset: Option<i64>,
@@ -63,15 +79,15 @@ pub struct BrokerLiveness {
     sessions: BTreeMap<BrokerId, Session>,
     /// The nodes that the quorum last reported as gone.
     gone_controllers: BTreeSet<i32>,
-    /// Brokers that were fenced when this controller became active, and have not spoken to it since. One that is still
-    /// opening its logs looks like a dead one until its next heartbeat.
+    /// Brokers that were fenced when this controller became active, and have not contacted it
+    /// since. One that is still opening its logs looks like a dead one until its next heartbeat.
     unheard: BTreeSet<BrokerId>,
     active_since_ms: i64,
 }
 
 impl BrokerLiveness {
-    /// What a controller knows when it becomes the active one: nothing, so every broker in service gets a whole session
-    /// to be heard of.
+    /// The state of a controller that has just become active. It has heard no heartbeat yet, so
+    /// every unfenced broker gets a full session.
     pub fn new(config: LivenessConfig, image: &ClusterImage, now_ms: i64) -> Self {
         let fenced = image.brokers().values().filter(|broker| broker.fenced);
         let mut liveness = Self {
@@ -90,17 +106,16 @@ impl BrokerLiveness {
         liveness
     }
 
-    /// How long brokers may be silent.
     pub fn config(&self) -> &LivenessConfig {
         &self.config
     }
 
-    /// Changes how long brokers may be silent.
     pub fn set_config(&mut self, config: LivenessConfig) {
         self.config = config;
     }
 
-    /// A broker run registered: its session begins, that of an earlier run ends.
+    /// Starts or renews the session of a broker that has registered with `epoch`. It replaces the
+    /// session of an earlier epoch, never that of a later one.
     pub fn on_registered(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) {
         match self.sessions.get_mut(&id) {
             Some(session) if session.epoch > epoch => {}
@@ -112,7 +127,8 @@ impl BrokerLiveness {
         }
     }
 
-    /// A heartbeat came in, whatever will be answered. One that is not of the registered run says nothing.
+    /// Renews a broker's session, and notes how far it has applied the metadata. A heartbeat with
+    /// another broker epoch than the registered one is ignored.
     pub fn on_heartbeat(
         &mut self,
         image: &ClusterImage,
@@ -141,15 +157,17 @@ impl BrokerLiveness {
         }
     }
 
-    /// The connection of a broker's heartbeats ended.
+    /// Notes that the connection of a broker's heartbeats has closed, which starts its grace
+    /// period.
     pub fn on_disconnected(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) {
         if let Some(session) = self.session_mut(id, epoch) {
             session.disconnected_at_ms.get_or_insert(now_ms);
         }
     }
 
-    /// The controllers of these nodes refuse connections, so their brokers count as disconnected. Each counts once: the
-    /// quorum notices a restart later than the next run registers.
+    /// Counts the brokers on the nodes in `gone`, whose controllers refuse connections, as
+    /// disconnected. A node counts only when it newly appears in `gone`, because the quorum may
+    /// still report it after the restarted broker has registered.
     pub fn on_controllers_gone(&mut self, image: &ClusterImage, gone: &BTreeSet<i32>, now_ms: i64) {
         let known = std::mem::replace(&mut self.gone_controllers, gone.clone());
         for id in gone.difference(&known) {
@@ -159,8 +177,10 @@ impl BrokerLiveness {
         }
     }
 
-    /// Brokers in service whose connection ended and that were not heard of since, for somebody to look whether their
-    /// processes are there. Not those who came back before.
+    /// The unfenced brokers whose heartbeat connection has closed and that have been silent since.
+    /// The caller probes their addresses, and reports dead ones to
+    /// [`on_process_gone`](Self::on_process_gone). Brokers that came back after an earlier
+    /// disconnection are left out.
     pub fn suspects(&self, image: &ClusterImage) -> Vec<(BrokerId, BrokerEpoch)> {
         let is_suspect = |session: &Session| {
             let is_judged = session.survives_disconnects || session.is_process_gone;
@@ -177,59 +197,66 @@ impl BrokerLiveness {
             .collect()
     }
 
-    /// Nobody listens where a suspect is reached. Without grace it is given up for dead, unless it was heard of since.
+    /// Notes that nothing listens at the address of a [suspect](Self::suspects). Its session ends
+    /// without a grace period, unless a heartbeat has come meanwhile.
     pub fn on_process_gone(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         if let Some(session) = self.session_mut(id, epoch) {
             session.is_process_gone = session.disconnected_at_ms.is_some();
         }
     }
 
-    /// Another process has shown that it comes after this run. That is a restart, and the session is over, unless the
-    /// run is still connected: then the other process is a copy.
+    /// Ends the session of `epoch`, because a new process of the broker has proved that it is a
+    /// restart of that run. If the run is still connected, the new process is a copy instead, and
+    /// nothing changes.
     pub fn on_successor(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         if let Some(session) = self.session_mut(id, epoch)
             && (session.is_inherited || session.disconnected_at_ms.is_some())
         {
-            // Silent for ever, so that it is fenced even if its successor is refused.
+            // Marks the run as silent for ever, so that it is fenced even if its successor is
+            // refused.
             session.last_contact_ms = i64::MIN;
         }
     }
 
-    /// The leaderships of a stopping broker have moved with the records up to `offset`.
+    /// Notes that the records up to `offset` have moved the leaderships of a broker in controlled
+    /// shutdown. The first offset stays.
     pub fn on_controlled_shutdown(&mut self, id: BrokerId, epoch: BrokerEpoch, offset: i64) {
         if let Some(session) = self.session_mut(id, epoch) {
             session.controlled_shutdown_offset.get_or_insert(offset);
         }
     }
 
-    /// A broker was told to shut down, or left the cluster: another process may take its id at once.
+    /// Drops the session of a broker that was told to shut down or was unregistered, so that
+    /// another process may take its id at once.
     pub fn on_session_end(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         if self.session_mut(id, epoch).is_some() {
             self.sessions.remove(&id);
         }
     }
 
-    /// Whether this run of the broker was heard of within the session time-out.
+    /// Whether the broker has a session in this `epoch` that has not expired.
     pub fn has_live_session(&self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) -> bool {
         let session = self.sessions.get(&id);
         session.is_some_and(|session| session.epoch == epoch && !self.is_over(session, now_ms))
     }
 
-    /// When the session ends that a fenced broker may have had with an earlier controller. `None` once that time has
-    /// come, or the broker has spoken to this controller.
+    /// Until when a fenced broker may be alive without this new controller knowing: one session
+    /// timeout after the controller became active. `None` once that has passed, or the broker has
+    /// made contact.
     pub(super) fn unheard_until_ms(&self, id: BrokerId, now_ms: i64) -> Option<i64> {
         let timeout_ms = self.config.session_timeout_ms;
         let until_ms = self.active_since_ms.saturating_add(timeout_ms);
         (self.unheard.contains(&id) && now_ms < until_ms).then_some(until_ms)
     }
 
-    /// The broker in service that has been silent for too long; of several the one that was silent longest. Fence one,
-    /// then ask again, so that each sees the effect of the one before.
+    /// An unfenced broker whose session has expired; of several, the one that has been silent
+    /// longest. Fence it and then ask again, so that each fencing sees the ISRs that the one before
+    /// has left.
     pub fn expired_broker(&mut self, image: &ClusterImage, now_ms: i64) -> Option<BrokerId> {
         let in_service = image.brokers().values().filter(|broker| !broker.fenced);
         for broker in in_service.clone() {
             if self.session_mut(broker.id, broker.epoch).is_none() {
-                // Unfenced by an earlier controller after this one has looked.
+                // An earlier controller unfenced it, in a record that was applied after `new`.
                 self.on_registered(broker.id, broker.epoch, now_ms);
             }
         }
@@ -242,7 +269,8 @@ impl BrokerLiveness {
             .map(|(_, broker)| broker.id)
     }
 
-    /// The offset of the metadata that every active broker has applied; the highest there is when none is active.
+    /// The highest metadata offset that every active broker has applied; `i64::MAX` when none is
+    /// active.
     pub fn lowest_active_offset(&self, image: &ClusterImage) -> i64 {
         let active = image.brokers().values().filter(|broker| broker.is_active());
         let offsets = active.map(|broker| match self.sessions.get(&broker.id) {
@@ -260,7 +288,8 @@ impl BrokerLiveness {
             .filter(|_| session.epoch == epoch)
     }
 
-    /// The metadata offset that a broker said to have applied; `None` before its first heartbeat.
+    /// The metadata offset that a broker has last reported as applied; `None` before its first
+    /// heartbeat.
     pub fn metadata_offset(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<i64> {
         let session = self
             .sessions
@@ -283,6 +312,7 @@ impl BrokerLiveness {
         })
     }
 
+    /// Gives the broker a fresh session, in place of any earlier one.
     fn begin_session(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) {
         let session = Session {
             epoch,
@@ -299,12 +329,14 @@ impl BrokerLiveness {
         self.unheard.remove(&id);
     }
 
+    /// The broker's session, if it is of this `epoch`.
     fn session_mut(&mut self, id: BrokerId, epoch: BrokerEpoch) -> Option<&mut Session> {
         self.sessions
             .get_mut(&id)
             .filter(|session| session.epoch == epoch)
     }
 
+    /// Whether `session` has ended: by silence, or earlier because its connection has closed.
     fn is_over(&self, session: &Session, now_ms: i64) -> bool {
         let silent_ms = now_ms.saturating_sub(session.last_contact_ms);
         if silent_ms > self.config.session_timeout_ms {

@@ -18,6 +18,7 @@ pub(super) struct Load {
 pub(super) struct Loads(BTreeMap<BrokerId, Load>);
 
 impl Loads {
+    /// The replica and leader counts of `broker`; zero if it has no replicas.
     pub(super) fn of(&self, broker: BrokerId) -> Load {
         self.0.get(&broker).copied().unwrap_or_default()
     }
@@ -31,7 +32,7 @@ impl Loads {
         }
     }
 
-    /// Takes back an [`add`](Self::add).
+    /// Stops counting a partition that was [added](Self::add) with these replicas.
     pub(super) fn remove(&mut self, replicas: impl IntoIterator<Item = BrokerId>) {
         for (position, broker) in replicas.into_iter().enumerate() {
             let load = self.0.entry(broker).or_default();

@@ -1,4 +1,6 @@
-//! What brokers report in their heartbeats about their replicas of partitions without a leader.
+//! The log ends that brokers report in their heartbeats for partitions without a leader, so that
+//! [unclean recovery](crate::unclean_recovery) can compare the logs. The reports are Highwater's
+//! own extension of the protocol.
 
 use highwater_types::{LeaderEpoch, PartitionEpoch, TopicId};
 use uuid::Uuid;
@@ -9,15 +11,16 @@ use highwater_types::primitives::{ReadError, Reader};
 
 /// The tagged field of BrokerHeartbeat that carries the reports; far above the tags that Kafka assigns.
 pub const LOG_ENDS_TAG: i32 = 0x4858;
-/// Reports in one heartbeat.
+/// The most reports that one heartbeat carries.
 pub const MAX_REPORTS: usize = 2000;
-/// Leader epochs in one report.
+/// The most leader epochs that one report carries.
 pub const MAX_EPOCHS: usize = 8;
 
 const FEATURE: &str = "highwater.log.end.reports";
 const NO_LOG: i64 = -1;
 
-/// What a broker that sends reports adds to its registration. It is never finalized, so any controller accepts it.
+/// The feature by which a broker says in its registration that it sends reports. It is never
+/// finalized, so any controller accepts it.
 pub fn log_ends_feature() -> FeatureRange {
     FeatureRange {
         name: FEATURE.to_owned(),
@@ -27,12 +30,13 @@ pub fn log_ends_feature() -> FeatureRange {
 }
 
 impl BrokerRegistration {
+    /// Whether this broker sends log end reports. Kafka's brokers and earlier releases do not.
     pub(super) fn reports_log_ends(&self) -> bool {
         self.features.iter().any(|range| range.name == FEATURE)
     }
 }
 
-/// How a log ends.
+/// The end offset of a log, and its last leader epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEnd {
     pub offset: i64,
@@ -41,11 +45,13 @@ pub struct LogEnd {
 }
 
 impl LogEnd {
+    /// The log's latest leader epoch, if it has any.
     pub(super) fn epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.first().map(|(epoch, _)| *epoch)
     }
 
-    /// Whether this log has records of a later epoch at offsets where `other` has its own.
+    /// Whether this log has records of a later epoch than `other`'s last, at offsets where `other`
+    /// has records too. The two logs have then diverged.
     pub(super) fn overwrites(&self, other: &Self) -> bool {
         other.epoch().is_some_and(|last| {
             let mut epochs = self.epochs.iter();
@@ -54,18 +60,19 @@ impl LogEnd {
     }
 }
 
-/// One replica of a partition without a leader.
+/// A broker's report on its replica of one partition without a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEndReport {
     pub topic_id: TopicId,
     pub partition: i32,
-    /// The state of the partition that the broker had acted on before it looked at the log.
+    /// The partition epoch that the broker had applied before it read the log's end. The report is
+    /// void in any other, since the log may have changed.
     pub partition_epoch: PartitionEpoch,
     /// `None` when the log is missing or could not be opened.
     pub end: Option<LogEnd>,
 }
 
-/// The value of [`LOG_ENDS_TAG`].
+/// Encodes `reports` as the value of the tagged field [`LOG_ENDS_TAG`].
 pub fn encode_reports(reports: &[LogEndReport]) -> Vec<u8> {
     let mut out = Vec::new();
     for report in reports {
@@ -102,6 +109,7 @@ pub fn decode_reports(bytes: &[u8]) -> Result<Vec<LogEndReport>, ReadError> {
     Ok(reports)
 }
 
+/// Reads the log end of one report; `None` if the broker has no log.
 fn decode_end(reader: &mut Reader<'_>) -> Result<Option<LogEnd>, ReadError> {
     let offset = reader.int64()?;
     if offset == NO_LOG {

@@ -1,5 +1,7 @@
-//! The only broker of a cluster whose only controller is the same process starts again: nobody else could have led
-//! meanwhile, and nobody is to be told first, so it is registered and in service with one write and keeps what it leads.
+//! The start of a single-node cluster, whose only broker and only controller are one process.
+//!
+//! No other broker can have led while it was down, and none has to be told first. So the broker is
+//! registered and unfenced in one batch of records, and keeps its leaderships.
 
 use highwater_types::BrokerEpoch;
 
@@ -10,10 +12,12 @@ use super::records::{BrokerRegistrationChangeRecord, MetadataRecord, PartitionCh
 use super::registration::{BrokerRegistrationRequest, check_registration, registration_record};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// The records that register the only broker, unfence it and elect it where nobody leads, and its epoch.
+/// The records that register the only broker, unfence it and elect it where a partition has no
+/// leader, and its new broker epoch.
 ///
-/// `last_stop_was_clean` says whether every log directory was closed cleanly by the run that registered last. If not,
-/// what it leads gets a new leader epoch, so that records lost with an unsynced tail cannot be mistaken for new ones.
+/// `last_stop_was_clean` says whether the previous run closed every log directory cleanly. If not,
+/// the partitions that the broker leads get a new leader epoch, so that new records cannot be
+/// mistaken for lost ones at the same offsets.
 pub fn register_lone_broker(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,

@@ -1,4 +1,4 @@
-//! What a record of a change makes of a partition.
+//! Applies a `PartitionChangeRecord` to a partition.
 
 use highwater_types::{BrokerId, LeaderEpoch, PartitionEpoch};
 use uuid::Uuid;
@@ -9,8 +9,8 @@ use super::image::PartitionImage;
 use super::records::{NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord};
 
 impl PartitionImage {
-    /// Makes the change of `record`. Each change raises the partition epoch; one that names a leader, be it the same,
-    /// raises the leader epoch too.
+    /// Applies `record` to this partition. Every change raises the partition epoch. A change that
+    /// names a leader, even the same one, raises the leader epoch too.
     pub fn merge(&mut self, record: &PartitionChangeRecord) -> Result<(), ApplyError> {
         let replace = |target: &mut Vec<BrokerId>, change: &Option<Vec<i32>>| {
             if let Some(ids) = change {
@@ -40,7 +40,8 @@ impl PartitionImage {
         Ok(())
     }
 
-    /// The log directory of the replica on `broker`, zero when nobody has said.
+    /// The log directory of the replica on `broker`; [`UNASSIGNED_DIRECTORY`] if the metadata has
+    /// none.
     pub fn directory_of(&self, broker: BrokerId) -> Uuid {
         let position = self.replicas.iter().position(|id| *id == broker);
         let directory = position.and_then(|position| self.directories.get(position));
@@ -57,10 +58,13 @@ pub(super) fn broker_ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 
+/// The `leader` field of a record as a broker id; `None` for -1.
 pub(super) fn leader(id: i32) -> Option<BrokerId> {
     (id != NO_LEADER).then_some(BrokerId(id))
 }
 
+/// Whether a record's `leader_recovery_state` means RECOVERING. `record` is the record's type, for
+/// the error on an unknown value.
 pub(super) fn recovering(record: &'static str, state: i8) -> Result<bool, ApplyError> {
     match state {
         0 => Ok(false),

@@ -1,4 +1,9 @@
-//! Which logs of a partition without a leader are the most complete.
+//! Compares the reported logs of a partition without a leader, for an unclean election.
+//!
+//! The log with the latest leader epoch wins, and among those the longest. For example, a log that
+//! ends at offset 90 in epoch 6 beats one that ends at 120 in epoch 5: the leader of epoch 6 had
+//! every committed record, so the longer tail of epoch 5 is a deposed leader's.
+//! [`may_be_committed`] explains the exception.
 
 use highwater_types::BrokerId;
 
@@ -6,14 +11,16 @@ use super::image::PartitionImage;
 use super::log_ends::LogEnd;
 use super::topic_rules::TopicRules;
 
-/// The brokers with the best of `logs`, the last leader first: the latest epoch counts, then the log end offset.
+/// The brokers whose `logs` are the most complete: by the latest leader epoch, and then by the log
+/// end offset. Among equals the last leader comes first.
 pub(super) fn most_complete(
     rules: &TopicRules,
     partition: &PartitionImage,
     mut logs: Vec<(BrokerId, &LogEnd)>,
 ) -> Vec<BrokerId> {
     let is_last_leader = |id: &BrokerId| partition.last_known_elr.contains(id);
-    // Where rebuilt metadata names several, nobody knows which of them led last.
+    // Metadata that was rebuilt from the brokers' disks may name several last leaders, and then
+    // none of them is known to have led last.
     if partition.last_known_elr.len() == 1
         && let Some(&(_, of_leader)) = logs.iter().find(|(id, _)| is_last_leader(id))
         && may_be_committed(rules, partition, of_leader, &logs)
@@ -29,11 +36,13 @@ pub(super) fn most_complete(
     logs.into_iter().map(|(id, _)| id).collect()
 }
 
-/// Whether the tail of the last leader's log may be committed, even if others have later epochs in its place.
+/// Whether the tail of the last leader's log, `of_leader`, may be committed although other `logs`
+/// have records of later epochs at its offsets.
 ///
-/// A leader commits records of earlier epochs without writing any itself, so a later epoch can be what a deposed
-/// leader left behind. The tail is outdated, as in a restored copy, if the last leadership itself wrote over it or if
-/// too few replicas can have it.
+/// A leader can commit records of earlier epochs without writing any itself, so a later epoch
+/// elsewhere can be what a deposed leader left behind. The tail is outdated, as in a restored
+/// backup, if the last leader's own epoch has overwritten it elsewhere, or if too few replicas can
+/// have it to reach `min.insync.replicas`.
 fn may_be_committed(
     rules: &TopicRules,
     partition: &PartitionImage,

@@ -1,6 +1,8 @@
-//! Observers: replicas that follow and serve reads, but are never in the ISR and never elected. A topic's
-//! `highwater.observer.replicas` names the brokers whose replicas they are; where a partition has no replica on such a
-//! broker, it has one observer less. Highwater's own.
+//! Observers, an extension of Highwater: replicas that follow and serve reads, but are never in the
+//! ISR and never elected.
+//!
+//! A topic's `highwater.observer.replicas` lists brokers. Each replica of the topic on one of those
+//! brokers is an observer.
 
 use highwater_types::BrokerId;
 
@@ -26,7 +28,7 @@ pub(super) fn check_observers(
     Ok(())
 }
 
-/// Refuses an assignment whose preferred leader could never lead.
+/// Refuses an assignment whose first replica, the preferred leader, is an observer.
 pub(super) fn check_first_replica(
     replicas: &[BrokerId],
     observers: &[BrokerId],
@@ -41,8 +43,8 @@ pub(super) fn check_first_replica(
     }
 }
 
-/// The changes of a topic's partitions when its observers become these: they leave ISR and leadership. Refused where
-/// that would leave nobody with all records.
+/// The partition changes for making `observers` the observers of `topic`: their replicas leave the
+/// ISRs and stop leading. Refused if a partition would have no in-sync replica left.
 pub(super) fn become_observers(
     image: &ClusterImage,
     topic: &TopicImage,
@@ -77,6 +79,7 @@ pub(super) fn become_observers(
     Ok(records)
 }
 
+/// INVALID_CONFIG for the topic's observers, with `reason`.
 fn invalid<T>(reason: String) -> Result<T, ClusterError> {
     Err(ClusterError::InvalidConfig(format!(
         "Invalid value for configuration {OBSERVER_REPLICAS}: {reason}"

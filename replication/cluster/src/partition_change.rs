@@ -1,8 +1,39 @@
-//! One change of one partition: finishes a reassignment, keeps the eligible leader replicas, elects, and raises the
-//! leader epoch where it must. Every change of a partition's leader, ISR or assignment is built here.
+//! Elections and eligible leader replicas: builds the record of one change of a partition's leader,
+//! ISR or assignment.
 //!
-//! The steps and their order are those of Kafka's controller; KIP-841 (fenced brokers), KIP-858 (log directories) and
-//! KIP-966 (eligible leader replicas) are part of them.
+//! The caller states what it wants, such as "broker 2 is leaving".
+//! [`PartitionChangeBuilder::build`] adds what follows from that, in the order of Kafka's
+//! controller: it completes a reassignment, updates the eligible leader replicas (ELR, KIP-966),
+//! and elects a leader if one is needed.
+//!
+//! # Invariants
+//!
+//! - Every member of the ISR and of the ELR has every committed record. A replica enters the ELR
+//!   when it leaves an ISR that is then below `min.insync.replicas`, for the leader commits nothing
+//!   from then on. It leaves the ELR when it restarts after a crash, which may have cost it records
+//!   that were not flushed.
+//! - A clean election takes a member of the ISR, or of the ELR if the ISR is empty. Any other
+//!   election is unclean, and marks the partition as recovering.
+//! - Only an active broker with a usable log directory is elected (KIP-841, KIP-858), and never an
+//!   observer.
+//! - Without ELR the ISR never becomes empty: its last member stays listed.
+//!
+//! # Example
+//!
+//! The replicas are [1, 2, 3], with `min.insync.replicas=2`.
+//!
+//! | event | leader | leader epoch | ISR | ELR |
+//! |---|---|---|---|---|
+//! | at first | 1 | 5 | 1, 2, 3 | |
+//! | broker 3 is fenced | 1 | 5 | 1, 2 | |
+//! | broker 2 is fenced | 1 | 5 | 1 | 2 |
+//! | broker 1 loses power and is fenced | none | 6 | | 1, 2 |
+//! | broker 1 registers after its crash | none | 6 | | 2 |
+//! | brokers 1 and 3 are unfenced | none | 6 | | 2 |
+//! | broker 2, which was only cut off, is unfenced | 2 | 7 | 2 | |
+//!
+//! Broker 3 misses what was committed after it left, and broker 1 may have lost its page cache.
+//! Only broker 2 is certain to have everything, so the partition waits for it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,18 +49,20 @@ use super::records::{NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord};
 use super::to_records::raw_ids;
 use super::topic_rules::TopicRules;
 
-/// Which replica shall lead.
+/// The kind of election, which says in what order replicas are considered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Election {
-    /// The preferred leader if it can, else as [`Election::Online`].
+    /// The preferred leader if it can lead, otherwise as [`Election::Online`].
     Preferred,
-    /// The current leader if it can, else the first that can without loss.
+    /// The current leader if it can lead, otherwise the first replica that can lead without losing
+    /// committed records.
     Online,
-    /// As [`Election::Online`], and when there is none, a live replica although records may be lost.
+    /// As [`Election::Online`], and failing that a live replica, although records may be lost.
     Unclean,
 }
 
-/// Builds the record of one change of one partition. What is not set stays.
+/// Builds the record of one change of one partition. The `target_*` fields begin as the partition's
+/// current state, and end as the state after the change.
 #[derive(Debug)]
 pub(super) struct PartitionChangeBuilder<'a> {
     image: &'a ClusterImage,
@@ -51,7 +84,8 @@ pub(super) struct PartitionChangeBuilder<'a> {
     target_directory: Option<(BrokerId, Uuid)>,
 }
 
-/// Who is elected, if anybody.
+/// The outcome of an election: the leader, if there is one, and whether it may lack committed
+/// records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Elected {
     leader: Option<BrokerId>,
@@ -59,7 +93,8 @@ struct Elected {
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
-    /// A change of `partition` that so far changes nothing but what must be.
+    /// A builder that so far asks for no change. Building it still completes a reassignment that is
+    /// ready, and replaces a leader that cannot lead.
     pub(super) fn new(
         image: &'a ClusterImage,
         rules: &'a TopicRules,
@@ -87,13 +122,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// How to elect if there must be an election.
+    /// Sets the kind of election; the default is [`Election::Online`].
     pub(super) fn election(mut self, election: Election) -> Self {
         self.election = election;
         self
     }
 
-    /// An unclean election if the topic's configuration allows it, else a clean one.
+    /// Allows an unclean election if the topic's `unclean.leader.election.enable` does.
     pub(super) fn election_of_topic(self) -> Self {
         if self.rules.unclean_leader_election {
             self.election(Election::Unclean)
@@ -102,7 +137,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Who leads if nobody can without loss. Without this, a choice between [contenders](Self::contenders) is left open.
+    /// Names the replica to elect if none can lead without loss. Without it, a partition with
+    /// several [contenders](Self::contenders) stays leaderless until their logs have been compared.
     pub(super) fn unclean_leader(mut self, leader: Option<BrokerId>) -> Self {
         self.unclean_leader = leader;
         self
@@ -129,44 +165,43 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// The in-sync replicas there shall be.
     pub(super) fn target_isr(mut self, isr: Vec<BrokerId>) -> Self {
         self.target_isr = isr;
         self
     }
 
-    /// The assignment there shall be.
     pub(super) fn target_replicas(mut self, replicas: Vec<BrokerId>) -> Self {
         self.target_replicas = replicas;
         self
     }
 
-    /// The replicas that are being removed.
+    /// Sets the replicas that the reassignment removes.
     pub(super) fn target_removing(mut self, removing: Vec<BrokerId>) -> Self {
         self.target_removing = removing;
         self
     }
 
-    /// The replicas that are being added.
+    /// Sets the replicas that the reassignment adds.
     pub(super) fn target_adding(mut self, adding: Vec<BrokerId>) -> Self {
         self.target_adding = adding;
         self
     }
 
-    /// Whether the leader still recovers from an unclean election.
+    /// Sets whether the leader is still recovering from an unclean election.
     pub(super) fn target_recovering(mut self, recovering: bool) -> Self {
         self.target_recovering = recovering;
         self
     }
 
-    /// The log directory of the replica on `broker`.
+    /// Sets the log directory of the replica on `broker`.
     pub(super) fn target_directory(mut self, broker: BrokerId, directory: Uuid) -> Self {
         self.target_directory = Some((broker, directory));
         self
     }
 
-    /// As [`build`](Self::build), but where every replica has lost its log directory, an unclean election gives one
-    /// of them a usable directory and elects it. It leads with whatever its broker finds there, usually nothing.
+    /// Like [`build`](Self::build), but if every replica has lost its log directory, an unclean
+    /// election gives one of them a usable directory and elects it. It leads with whatever its
+    /// broker finds there, usually an empty log.
     pub(super) fn build_or_begin_anew(mut self) -> Option<PartitionChangeRecord> {
         let partition = self.partition;
         let is_voter = |id: &&BrokerId| !self.rules.is_observer(**id);
@@ -182,7 +217,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.build()
     }
 
-    /// The record; `None` when it would change nothing.
+    /// Completes a reassignment if it can, updates the eligible leader replicas, elects a leader if
+    /// one is needed, and returns the record of all that; `None` when nothing changes.
     pub(super) fn build(mut self) -> Option<PartitionChangeRecord> {
         let unchanged = PartitionChangeRecord {
             partition_id: self.partition_id,
@@ -204,14 +240,15 @@ impl<'a> PartitionChangeBuilder<'a> {
         (record != unchanged).then_some(record)
     }
 
-    /// Ends a reassignment once all replicas that stay are in sync, and a cancelled one once enough of them are. Nothing
-    /// else takes a replica out of the assignment. Observers are never in sync and not waited for.
+    /// Completes a reassignment, by dropping the replicas that it removes, once all that stay are
+    /// in sync. A cancelled one completes once [enough](Self::have_enough_copies) of them are.
+    /// Observers are never in sync, and are not waited for.
     fn complete_reassignment(&mut self) {
         if self.target_removing.is_empty() && self.target_adding.is_empty() {
             return;
         }
         let stays = |id: &&BrokerId| !self.target_removing.contains(id);
-        // The replica that is about to lead is needed until the others have copied it.
+        // A replica that is about to be elected uncleanly stays until the others have copied it.
         if self
             .begins_anew
             .or(self.unclean_leader)
@@ -236,10 +273,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.target_adding.clear();
     }
 
-    /// Whether `min.insync.replicas` of the replicas that stay have every committed record.
+    /// Whether at least `min.insync.replicas` of the `staying` replicas have every committed
+    /// record, so that the others can be removed.
     ///
-    /// An eligible leader replica has them too, but it is usually down, and its disk may be the reason. So it counts
-    /// only if no replica that goes is in sync or eligible.
+    /// An eligible leader replica has those records too, but it is usually down, and its disk may
+    /// be the reason. So it counts only if none of the replicas to be removed is in sync or
+    /// eligible.
     fn have_enough_copies(&self, staying: &[BrokerId]) -> bool {
         let is_in_sync = |id: &BrokerId| self.target_isr.contains(id);
         let is_eligible = |id: &BrokerId| {
@@ -256,7 +295,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         copies.count() >= self.rules.effective_min_isr(staying).max(1)
     }
 
-    /// Who left the ISR while it was below min.insync.replicas has every committed record, unless it crashed.
+    /// Computes the new eligible leader replicas. While the new ISR is below `min.insync.replicas`,
+    /// they are the previous ones plus the replicas that leave the ISR, without a broker that has
+    /// crashed. Otherwise there are none.
     fn keep_eligible_leader_replicas(&mut self) {
         if !self.rules.is_elr_enabled {
             return;
@@ -280,6 +321,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.target_elr = candidates.into_iter().filter(is_eligible).collect();
     }
 
+    /// Runs the election and writes a change of leader into `record`. A winner that is unclean, or
+    /// comes from the eligible leader replicas, becomes the only member of the ISR.
     fn elect(&mut self, record: &mut PartitionChangeRecord) {
         let elected = self.elected();
         if elected.leader == self.partition.leader && self.begins_anew.is_none() {
@@ -290,7 +333,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             return;
         };
         if elected.unclean {
-            // What the new leader has is what there is.
+            // The new leader's log is the truth from now on, and no other replica is known to match
+            // it.
             record.isr = Some(vec![leader.0]);
             self.target_recovering = self.partition.recovering;
             if !self.partition.recovering {
@@ -302,6 +346,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
+    /// Chooses the leader. It tries the preferred replica (in a preferred election), the current
+    /// leader, and the replicas in their order, and takes the first that has all committed records
+    /// and may lead. Failing that, it takes an unclean leader if there is one.
     fn elected(&self) -> Elected {
         let clean = |leader: BrokerId| Elected {
             leader: Some(leader),
@@ -337,7 +384,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Who may lead at the risk of a loss when nothing is known of the logs: Kafka's choice.
+    /// The replica that Kafka would elect uncleanly, knowing nothing of the logs: the last known
+    /// leader, or, if unclean elections are allowed, the first replica that may lead.
     pub(super) fn default_unclean_leader(&self) -> Option<BrokerId> {
         self.last_known_leader().or_else(|| {
             let mut replicas = self.target_replicas.iter().copied();
@@ -345,9 +393,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         })
     }
 
-    /// The replicas whose logs may have to be compared before one leads at the risk of a loss. Empty when there is no
-    /// choice, or when one of the brokers does not report its logs. Fenced brokers are among them: the image cannot tell
-    /// a dead one from one that is opening its logs.
+    /// The replicas whose logs may have to be compared before an unclean election. Empty when there
+    /// is no choice, or when one of the brokers does not report its logs. Fenced brokers are
+    /// included, because the image cannot tell a dead one from one that is opening its logs.
     pub(super) fn contenders(&self) -> Vec<BrokerId> {
         let contends = |broker: &&Arc<BrokerRegistration>| {
             let is_never_awaited = self.election == Election::Unclean
@@ -371,8 +419,9 @@ impl<'a> PartitionChangeBuilder<'a> {
             || (self.target_isr.is_empty() && self.target_elr.contains(&broker))
     }
 
-    /// The last leader, when nobody else has all records and it is back (KIP-966; only if active, KAFKA-19522). Rebuilt
-    /// metadata names every replica that may have led last.
+    /// The last leader, if the ISR and the eligible leader replicas are empty and it may lead again
+    /// (KIP-966, KAFKA-19522). Metadata that was rebuilt from the brokers' disks names every
+    /// replica that may have led last.
     fn last_known_leader(&self) -> Option<BrokerId> {
         if !self.target_isr.is_empty() || !self.target_elr.is_empty() {
             return None;
@@ -386,6 +435,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.may_serve(broker) && self.has_online_directory(broker)
     }
 
+    /// Whether `broker` is registered, active and no observer, counting the fencing or unfencing
+    /// that this change is part of. Its log directory is not looked at.
     fn may_serve(&self, broker: BrokerId) -> bool {
         if Some(broker) == self.departing
             || Some(broker) == self.unclean_shutdown
@@ -402,8 +453,11 @@ impl<'a> PartitionChangeBuilder<'a> {
         })
     }
 
-    /// A replica that was lost counts as being where it is told to be now: it is the same log. One that comes up in
-    /// another directory than it lay in may be an empty one, and counts as being there only afterwards.
+    /// Whether the replica on `broker` is in a usable log directory.
+    ///
+    /// For a lost replica, the directory that this change reports counts at once, since it holds
+    /// the same log. For any other, the current directory counts: a replica that turns up in a new
+    /// one may be empty.
     fn has_online_directory(&self, broker: BrokerId) -> bool {
         let directory = match self.partition.directory_of(broker) {
             LOST_DIRECTORY => self.target_directory_of(broker),
@@ -412,7 +466,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.image.is_directory_online(broker, directory)
     }
 
-    /// A replica that is gone must not be taken for an in-sync one when it is added again, empty.
+    /// Raises the leader epoch, by naming the same leader again, if the change removes a replica.
+    /// That fences the replica's old fetches: if it is added again with an empty log, they must not
+    /// make it look in sync.
     fn raise_leader_epoch_when_a_replica_goes(&self, record: &mut PartitionChangeRecord) {
         let all_stay = self
             .partition
@@ -424,6 +480,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
+    /// Writes the eligible leader replicas into `record` if they have changed. An unclean election
+    /// clears them.
     fn set_elr(&mut self, record: &mut PartitionChangeRecord) {
         let is_unclean = record.isr.is_some();
         if is_unclean || !self.rules.is_elr_enabled {
@@ -434,7 +492,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Without eligible leader replicas the last in-sync replica stays listed, so that it is known who has all records.
+    /// Writes the ISR into `record` if it has changed. Without eligible leader replicas an empty
+    /// ISR is not written: the last member stays listed, as the one replica known to have all
+    /// records.
     fn set_isr(&self, record: &mut PartitionChangeRecord) {
         let may_be_empty = self.rules.is_elr_enabled;
         if record.isr.is_none()
@@ -445,13 +505,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
+    /// Maintains `last_known_elr` in `record`: it names the last leader when the ISR becomes empty,
+    /// and is cleared when the partition has a leader again.
     fn set_last_known_leader(&self, record: &mut PartitionChangeRecord) {
         let current = &self.partition.last_known_elr;
         if !self.rules.is_elr_enabled && current.is_empty() {
             return;
         }
         let isr_becomes_empty = record.isr.as_ref().is_some_and(Vec::is_empty);
-        // An ISR can outlast its leader. Without a name here, nobody would ever be elected again.
+        // An ISR can outlast its leader. Then a member is named, or the partition would never get a
+        // leader again.
         let last_complete = self
             .partition
             .leader
@@ -472,7 +535,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         if (will_have_leader || is_gone) && !current.is_empty() {
             record.last_known_elr = Some(Vec::new());
         }
-        // A cancelled reassignment may have taken the last leader away. The last eligible replica stands in for it.
+        // A cancelled reassignment may have removed the last leader. The last eligible replica
+        // takes its place.
         let is_nobody_left =
             self.target_isr.is_empty() && self.target_elr.is_empty() && current.is_empty();
         let mut were_eligible = self.partition.eligible_leader_replicas.iter();
@@ -484,6 +548,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
+    /// Writes into `record` those of the replicas, their directories, and the adding and removing
+    /// replicas that have changed.
     fn set_assignment(&self, record: &mut PartitionChangeRecord) {
         if !self.target_replicas.is_empty() {
             let directories: Vec<Uuid> = self
@@ -506,6 +572,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
+    /// The log directory of the replica on `broker` after this change. A new replica gets its
+    /// broker's default.
     fn target_directory_of(&self, broker: BrokerId) -> Uuid {
         match self.target_directory {
             Some((changed, directory)) if changed == broker => directory,

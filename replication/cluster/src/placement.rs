@@ -15,7 +15,7 @@ use super::records::MetadataRecord;
 use super::spread::{Candidate, spread};
 use highwater_types::{LeaderEpoch, PartitionEpoch};
 
-/// Where new partitions of one topic go.
+/// The new partitions of one topic that need brokers.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PlacementRequest<'a> {
     /// How many partitions.
@@ -28,7 +28,8 @@ pub(super) struct PlacementRequest<'a> {
     pub(super) existing: &'a [Arc<PartitionImage>],
 }
 
-/// What the topics of one request share while they are placed.
+/// The state that the topics of one request share while they are placed, so that they spread evenly
+/// together.
 #[derive(Debug)]
 pub(super) struct Placer {
     /// The image's counts, with the partitions that the request has made so far.
@@ -45,7 +46,8 @@ impl Placer {
         }
     }
 
-    /// Counts the partitions that these records make.
+    /// Adds the partitions that `records` create to the brokers' loads, for placing the request's
+    /// next topic.
     pub(super) fn count(&mut self, records: &[MetadataRecord]) {
         for record in records {
             if let MetadataRecord::Partition(partition) = record {
@@ -56,7 +58,8 @@ impl Placer {
     }
 }
 
-/// Places the replicas, one list a partition: by the rules of [`spread`], observers last.
+/// Chooses the brokers of each new partition by the rules of [`spread`], with the observers last.
+/// Refused if too few brokers can take replicas.
 pub(super) fn place(
     image: &ClusterImage,
     placer: &mut Placer,
@@ -113,7 +116,8 @@ pub(super) fn place(
     for partition in request.existing {
         of_topic.add(partition.staying_replicas());
     }
-    // A broker that is stopping or has stopped is expected back, so as many of them take replicas as are missing.
+    // A broker that is shutting down or has shut down is expected back. Such brokers take replicas
+    // only as far as the others are too few.
     let (mut stopped, running): (Vec<_>, Vec<_>) =
         voting().partition(|it| it.in_controlled_shutdown);
     stopped.sort_by_key(|broker| placer.loads.of(broker.id).replicas);
@@ -134,8 +138,9 @@ pub(super) fn place(
     Ok(placed)
 }
 
-/// Refuses a manual assignment of one partition that cannot be used. `replication_factor` is what earlier partitions
-/// have, if there are any.
+/// Refuses a manual assignment of one partition that is empty, or names a broker twice, an
+/// unregistered one or a cordoned one. `replication_factor` is the size that it must have, if
+/// earlier partitions fix it.
 pub(super) fn validate_manual_assignment(
     image: &ClusterImage,
     brokers: &[i32],
@@ -209,7 +214,8 @@ pub(super) fn new_partition(
     })
 }
 
-/// The only log directory of a broker; a broker with several chooses and says so later.
+/// The directory id for a new replica on broker `id`: its only log directory, or unassigned if it
+/// has several and will report its choice.
 pub(super) fn default_directory(image: &ClusterImage, id: BrokerId) -> Uuid {
     match image.broker(id).map(|broker| broker.log_dirs.as_slice()) {
         Some([only]) => *only,

@@ -1,5 +1,5 @@
-//! Blocks of producer ids (KIP-730): each id is given out once in the life of the cluster, since the record that moves
-//! the next block on is durable before the block is used.
+//! Blocks of producer ids (KIP-730). No id is given out twice in the life of the cluster, because
+//! the record that advances the next block is committed before a block is used.
 
 use std::ops::Range;
 
@@ -13,7 +13,8 @@ use super::records::{MetadataRecord, ProducerIdsRecord};
 /// How many producer ids one block has.
 pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 
-/// The next block of producer ids for a broker, and the record that makes it the broker's.
+/// Decides an AllocateProducerIds request: returns the record that reserves the next block of
+/// producer ids for a broker, and that block.
 pub fn allocate_producer_ids(
     image: &ClusterImage,
     broker_id: BrokerId,

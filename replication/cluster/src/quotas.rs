@@ -30,7 +30,8 @@ pub const CONTROLLER_MUTATION_RATE: &str = "controller_mutation_rate";
 /// New connections a second from one address (KIP-612).
 pub const CONNECTION_CREATION_RATE: &str = "connection_creation_rate";
 
-/// Whom quotas are for: a name for each of its entity types, `None` for the default of the type.
+/// The clients that a quota applies to: a name for each entity type, or `None` for the type's
+/// default.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QuotaEntity(pub BTreeMap<String, Option<String>>);
 
@@ -41,7 +42,8 @@ impl QuotaEntity {
         Self(parts.into_iter().map(owned).collect())
     }
 
-    /// `None` if the entity lacks the type, `Some(None)` if it has its default.
+    /// The entity's name of `entity_type`: `None` if it lacks the type, `Some(None)` if it has the
+    /// type's default.
     pub fn name(&self, entity_type: &str) -> Option<Option<&str>> {
         self.0.get(entity_type).map(Option::as_deref)
     }
@@ -61,7 +63,7 @@ impl QuotaEntity {
     }
 }
 
-/// As Kafka's messages name an entity.
+/// Formats an entity as Kafka's messages do.
 impl fmt::Display for QuotaEntity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = self
@@ -105,6 +107,7 @@ impl ClientQuotas {
         self.0.iter()
     }
 
+    /// Sets or removes the quota that `record` names.
     pub(super) fn apply(&mut self, record: &ClientQuotaRecord) {
         let parts = record.entity.iter();
         let entity =

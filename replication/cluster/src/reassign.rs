@@ -1,8 +1,23 @@
-//! AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
+//! AlterPartitionReassignments and ListPartitionReassignments (KIP-455): moving a partition's
+//! replicas to other brokers.
 //!
-//! The new replicas are added to the assignment; once all that stay are in sync, the others leave it. That last step is
-//! taken by whatever change of the ISR makes it possible, in the rules of partition changes (`super::partition_change`).
-//! A cancellation ends by the same step.
+//! The request only adds the new replicas to the assignment. The old ones are dropped by the later
+//! ISR change that brings the last new replica in sync, in `partition_change`.
+//!
+//! # Invariants
+//!
+//! - A reassignment drops no replica until every replica that stays, observers aside, is in the
+//!   ISR.
+//! - A cancellation is a reassignment that removes exactly what was being added. It drops those
+//!   replicas only when enough of the original ones have every committed record.
+//!
+//! # Example: from [1, 2, 3] to [2, 3, 4]
+//!
+//! | event | replicas | adding | removing | ISR | leader (epoch) |
+//! |---|---|---|---|---|---|
+//! | at first | 1, 2, 3 | | | 1, 2, 3 | 1 (5) |
+//! | the request | 2, 3, 4, 1 | 4 | 1 | 1, 2, 3 | 1 (5) |
+//! | broker 1 proposes broker 4 for the ISR | 2, 3, 4 | | | 2, 3, 4 | 2 (6) |
 
 use std::collections::BTreeSet;
 
@@ -16,17 +31,19 @@ use super::placement::validate_manual_assignment;
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// What is asked for one partition.
+/// One partition of an AlterPartitionReassignments request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reassignment {
     pub topic: String,
     pub partition: i32,
-    /// The replicas that it shall have, the preferred leader first; `None` to cancel what is going on.
+    /// The target replicas, the preferred leader first; `None` cancels the reassignment in
+    /// progress.
     pub replicas: Option<Vec<i32>>,
 }
 
-/// The records of what can be done, and one result for each entry in its order. An error refuses the whole request.
-/// Unless `allow_replication_factor_change`, the number of replicas must stay (KIP-860).
+/// Decides an AlterPartitionReassignments request. Returns its records, and a result for each
+/// entry, in order. An error refuses the whole request. Unless `allow_replication_factor_change`,
+/// the number of replicas must stay the same (KIP-860).
 pub fn alter_partition_reassignments(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -59,6 +76,8 @@ pub fn alter_partition_reassignments(
     Ok((records, results))
 }
 
+/// Validates one entry, and returns the record that starts, changes or cancels its reassignment;
+/// `None` if nothing changes.
 fn reassign(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -90,6 +109,8 @@ fn reassign(
     Ok(builder.build().map(MetadataRecord::from))
 }
 
+/// Sets `builder` up to reassign `partition` to `target`: the replicas become the target followed
+/// by those to be removed.
 fn change<'a>(
     builder: PartitionChangeBuilder<'a>,
     partition: &PartitionImage,
@@ -101,7 +122,8 @@ fn change<'a>(
     };
     let removing = difference(&partition.replicas, &target);
     let mut adding = difference(&target, &partition.replicas);
-    // What an earlier reassignment added stays noted, unless this one adds others or takes exactly those away again.
+    // The replicas that an earlier reassignment was adding stay marked, so that it can still be
+    // cancelled, unless this one adds others or removes exactly those.
     if adding.is_empty() && !is_cancelled(&partition.adding_replicas, &removing) {
         adding.clone_from(&partition.adding_replicas);
     }
@@ -113,15 +135,17 @@ fn change<'a>(
         .target_adding(adding)
 }
 
-/// Whether a reassignment was cancelled and waits for its original replicas: it removes exactly what it had added.
+/// Whether a reassignment has been cancelled and waits for its original replicas: it removes
+/// exactly what it was adding.
 pub(super) fn is_cancelled(adding: &[BrokerId], removing: &[BrokerId]) -> bool {
     !adding.is_empty()
         && adding.len() == removing.len()
         && adding.iter().all(|id| removing.contains(id))
 }
 
-/// Marks the replicas that were being added for removal. They may have records that too few of the original ones have,
-/// so they go only when enough of those are in sync, which is usually with this very change.
+/// Sets `builder` up to cancel the reassignment, by marking the added replicas for removal. They
+/// may have committed records that too few of the original replicas have. So they go only when
+/// enough of those are in sync, which is usually with this very change.
 fn cancel<'a>(
     builder: PartitionChangeBuilder<'a>,
     rules: &TopicRules,
@@ -144,6 +168,8 @@ fn cancel<'a>(
         .target_removing(added.clone()))
 }
 
+/// Refuses a `target` with another number of replicas than the partition has, not counting those
+/// that are being removed.
 fn check_replication_factor(
     partition: &PartitionImage,
     target: &[i32],
@@ -160,20 +186,18 @@ fn check_replication_factor(
     }
 }
 
-/// A reassignment that is going on.
+/// A reassignment in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OngoingReassignment {
     pub partition: i32,
-    /// All replicas, those that come and those that go.
+    /// All replicas, including those being added and removed.
     pub replicas: Vec<BrokerId>,
-    /// Those that come.
     pub adding_replicas: Vec<BrokerId>,
-    /// Those that go.
     pub removing_replicas: Vec<BrokerId>,
 }
 
-/// The reassignments that are going on, by topic: of these partitions, or of all there are. Topics and partitions
-/// without one, and unknown ones, are left out.
+/// The reassignments in progress, by topic, among `partitions` or with `None` among all. Topics and
+/// partitions without one, and unknown ones, are left out.
 pub fn list_partition_reassignments(
     image: &ClusterImage,
     partitions: Option<&[(String, Vec<i32>)]>,

@@ -7,18 +7,19 @@ use highwater_types::{BrokerEpoch, BrokerId, LeaderEpoch};
 use super::image::ClusterImage;
 use super::liveness::BrokerLiveness;
 
-/// Somebody could be elected, but other replicas may have more.
+/// The wait of one partition in which a replica could be elected, but others may have more records.
 #[derive(Debug)]
 pub(super) struct Wait {
     pub(super) leader_epoch: LeaderEpoch,
     since_ms: i64,
-    /// Since when each run of an awaited broker has been seen without a session.
+    /// Since when each awaited broker, in this broker epoch, has been seen without a session.
     absent_since_ms: BTreeMap<(BrokerId, BrokerEpoch), i64>,
-    /// It has lasted longer than the time-out, and that was reported.
+    /// The wait has outlasted the timeout, and that was reported.
     is_overdue: bool,
 }
 
-/// Which brokers are there at the time of a pass. Without `liveness`, none has a session.
+/// Which brokers are alive at the time of one pass over the partitions. Without `liveness`, none
+/// has a session.
 #[derive(Clone, Copy)]
 pub(super) struct Presence<'a> {
     pub(super) image: &'a ClusterImage,
@@ -36,10 +37,12 @@ impl Wait {
         }
     }
 
-    /// When the next of the `awaited` brokers without a session is given up; `None` if all of those are.
+    /// Updates which of the `awaited` brokers have no session, and returns the next time at which
+    /// the wait for one of them runs out; `None` if it has run out for all of those.
     ///
-    /// A broker's time runs from the pass that first misses its session, not from its last heartbeat: a controller that
-    /// was frozen has heard nobody. It begins anew with each session and each registration.
+    /// A broker's timeout starts with the first pass that finds it without a session, not with its
+    /// last heartbeat, because a controller that was paused has heard from no broker. It starts
+    /// again after each new session or registration.
     pub(super) fn next_time_out(
         &mut self,
         presence: Presence<'_>,
@@ -61,7 +64,8 @@ impl Wait {
         ends.filter(|end_ms| now_ms < *end_ms).min()
     }
 
-    /// True once, when the wait has lasted for `timeout_ms`.
+    /// Returns true the first time that it is called after the wait has lasted for `timeout_ms`, so
+    /// that this is reported once.
     pub(super) fn becomes_overdue(&mut self, timeout_ms: i64, now_ms: i64) -> bool {
         now_ms.saturating_sub(self.since_ms) >= timeout_ms
             && !std::mem::replace(&mut self.is_overdue, true)
@@ -69,6 +73,7 @@ impl Wait {
 }
 
 impl Presence<'_> {
+    /// Whether broker `id` has a live session with this controller.
     pub(super) fn has_session(self, id: BrokerId) -> bool {
         let known = self.liveness.zip(self.image.broker(id));
         known.is_some_and(|(liveness, broker)| {
@@ -76,11 +81,13 @@ impl Presence<'_> {
         })
     }
 
+    /// Until when a fenced broker may be alive without this new controller having heard from it.
     fn unheard_until_ms(self, id: BrokerId) -> Option<i64> {
         self.liveness?.unheard_until_ms(id, self.now_ms)
     }
 
-    /// Whether a broker is fenced, but may be on its way into service.
+    /// Whether broker `id` is fenced but may be starting up: it sends heartbeats, or this
+    /// controller is too new to know.
     pub(super) fn may_be_starting(self, id: BrokerId) -> bool {
         let broker = self.image.broker(id);
         broker.is_some_and(|broker| broker.fenced && !broker.in_controlled_shutdown)

@@ -1,4 +1,19 @@
 //! Registration of brokers and controllers (KIP-631, KIP-919).
+//!
+//! # Invariants
+//!
+//! - A broker epoch is the offset of its registration record, so each run of a broker has a higher
+//!   one than the run before.
+//! - A second process with the same broker id is refused while the first has a live session.
+//! - A new run starts fenced. If the previous run crashed, then with eligible leader replicas in
+//!   use the broker is in no ISR and no ELR by the time that it is registered.
+//!
+//! # Example
+//!
+//! Broker 1, with broker epoch 40, is an eligible leader replica of one partition, and restarts
+//! while the metadata log ends at offset 99. After a clean stop its request names 40 as the
+//! previous epoch: it stays eligible, and is registered with epoch 100. After a crash it names
+//! none: the record at 100 removes it from the ELR, and it is registered with epoch 101.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +33,7 @@ use super::topic_rules::ReplicationDefaults;
 /// Directory ids below this have meanings of their own (KIP-858).
 const RESERVED_DIRECTORY_IDS: u128 = 100;
 
-/// What a broker says of itself when it starts.
+/// The content of a BrokerRegistration request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistrationRequest {
     pub id: BrokerId,
@@ -33,14 +48,16 @@ pub struct BrokerRegistrationRequest {
     pub rack: Option<String>,
     /// Ids of its online log directories.
     pub log_dirs: Vec<Uuid>,
-    /// The epoch of the run that closed all log directories cleanly; `None` when they were not closed so.
+    /// The broker epoch of the run that closed all log directories cleanly; `None` after a crash or
+    /// on a first start.
     pub previous_broker_epoch: Option<BrokerEpoch>,
 }
 
 impl BrokerRegistrationRequest {
-    /// The epoch of the registered run, if this request proves that it has ended: that run closed the log directories
-    /// cleanly, or this one has locked the very directory that it had. Equal directory ids or addresses prove nothing: a
-    /// copy of the volume has them too.
+    /// The epoch of the registered run of this broker, if this request proves that the run has
+    /// ended: that run closed the log directories cleanly, or the sender holds the lock on the very
+    /// directory that it had (see [`incarnation_id`]). Equal directory ids or addresses prove
+    /// nothing, since a copy of the volume has them too.
     pub fn predecessor(&self, image: &ClusterImage) -> Option<BrokerEpoch> {
         check_cluster(image, self).ok()?;
         let known = image.broker(self.id)?;
@@ -52,18 +69,21 @@ impl BrokerRegistrationRequest {
     }
 }
 
-/// The id of a broker's run: a random half, and a half that is the same for all runs in one `place`. A place is a log
-/// directory as the running kernel knows it, so that only one process at a time can hold its lock.
+/// Builds the incarnation id of a broker's run from a `random` half and a `place`, which is the
+/// same for all runs on one log directory. `place` identifies the directory as the running kernel
+/// knows it. Only one process at a time can hold its lock, so a new run with the same `place`
+/// proves that the old one has ended.
 #[doc(hidden)]
 pub fn incarnation_id(random: Uuid, place: u64) -> Uuid {
     Uuid::from_u64_pair(random.as_u64_pair().0, place)
 }
 
-/// The records that register a broker run, and its epoch: the offset of its registration.
+/// Decides a BrokerRegistration request. Returns its records, and the broker epoch: the offset of
+/// the registration record.
 ///
-/// A new run starts fenced. Before its registration, the run before it is taken out of the ISRs; when that may have
-/// lost records, out of the eligible leader replicas too (KIP-966). The same run registering again keeps its epoch and
-/// whether it is fenced.
+/// A new run starts fenced. The records first take the broker out of its ISRs, and after a crash
+/// out of the eligible leader replicas too (KIP-966). A run that registers again keeps its epoch
+/// and whether it is fenced.
 pub fn register_broker(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -88,7 +108,8 @@ pub fn register_broker(
     check_registration(image, &request)?;
     let mut records = Vec::new();
     if same_run.is_none() {
-        // What lay in a directory that is gone, this run does not have, however the one before ended.
+        // A missing log directory loses records just as a crash may, however the previous run
+        // ended.
         let is_clean = existing.is_some_and(|existing| {
             let mut directories = existing.log_dirs.iter();
             request.previous_broker_epoch == Some(existing.epoch)
@@ -107,7 +128,9 @@ pub fn register_broker(
     Ok((records, epoch))
 }
 
-/// Whether the registered run keeps out the one that `request` is of.
+/// Whether the `registered` run may still be alive, so that the new one of `request` has to be
+/// refused as a duplicate. Under a new controller a fenced run gets the benefit of the doubt if the
+/// request may come from a copy of its disks.
 fn may_be_running(
     image: &ClusterImage,
     liveness: &BrokerLiveness,
@@ -122,7 +145,8 @@ fn may_be_running(
         || (may_be_copy && liveness.unheard_until_ms(registered.id, now_ms).is_some())
 }
 
-/// Refuses a broker of another cluster, of another release, or with directories that are not its own.
+/// Refuses a broker with another cluster id, with invalid or foreign log directories, or without
+/// support for the finalized features.
 pub(super) fn check_registration(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
@@ -132,7 +156,8 @@ pub(super) fn check_registration(
     check_features(image, &request.features)
 }
 
-/// The record of a registration; `same_run` is what is known of the same run already.
+/// The record that registers `request` with `epoch`. If the run is registered already, `same_run`
+/// is that registration, and the broker keeps its fenced and shutdown state.
 pub(super) fn registration_record(
     request: BrokerRegistrationRequest,
     epoch: BrokerEpoch,
@@ -153,7 +178,9 @@ pub(super) fn registration_record(
     }
 }
 
-/// What the end of an earlier run of a broker changes, of which nobody may have been told yet.
+/// Adds the partition changes for the end of a broker's previous run, which the controller may not
+/// have noticed yet: the broker leaves its ISRs, and unless `is_clean` the eligible leader replicas
+/// too.
 fn end_of_previous_run(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -178,6 +205,7 @@ fn end_of_previous_run(
     partition_changes(image, defaults, unclean, has_replica_that_counts, records);
 }
 
+/// Refuses a broker with another cluster id.
 fn check_cluster(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
@@ -193,6 +221,8 @@ fn check_cluster(
     }
 }
 
+/// Refuses a registration without log directories, or with a directory id that is reserved,
+/// repeated or another broker's.
 fn check_log_dirs(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
@@ -224,7 +254,8 @@ fn check_log_dirs(
     Ok(())
 }
 
-/// Every finalized level must lie in the range of the broker; a feature that it does not name has the range 0 to 0.
+/// Refuses a broker that does not support every finalized feature level. A feature that it does not
+/// name has the range 0 to 0.
 fn check_features(image: &ClusterImage, features: &[FeatureRange]) -> Result<(), ClusterError> {
     if !features
         .iter()
@@ -255,7 +286,7 @@ fn check_features(image: &ClusterImage, features: &[FeatureRange]) -> Result<(),
     Ok(())
 }
 
-/// What a controller says of itself when it starts.
+/// The content of a ControllerRegistration request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerRegistrationRequest {
     pub id: i32,

@@ -1,4 +1,4 @@
-//! Groups the records of the metadata log into what takes effect together (KIP-868).
+//! Metadata transactions (KIP-868): groups of records that take effect together or not at all.
 
 use super::records::MetadataRecord;
 
@@ -20,7 +20,8 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Takes the next records of the log and gives those that take effect now, in order.
+    /// Takes the next records of the log and returns those that take effect now, in order. The
+    /// records of a transaction come out at its end, or never if it is aborted.
     pub fn push(
         &mut self,
         records: impl IntoIterator<Item = MetadataRecord>,

@@ -1,5 +1,6 @@
-//! Which elections may have lost committed records. They are read from the images before and after a change, so the
-//! answer does not depend on the request that caused it.
+//! Finds the elections that may have lost committed records, so that they can be logged. They are
+//! read from the images before and after a change, so the answer does not depend on the request
+//! that caused it.
 
 use highwater_types::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 
@@ -11,13 +12,14 @@ use super::unclean_recovery::UncleanRecovery;
 /// Why the winner of an election may lack committed records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Risk {
-    /// It was neither in sync nor eligible.
+    /// The winner was neither in the ISR nor an eligible leader replica.
     NotInSync,
     /// No replica had a usable log.
     BeginsAnew,
-    /// It is the only broker, and leads on after a crash.
+    /// The winner is the only broker, and leads again after a crash.
     LoneBrokerCrashed,
-    /// It was the last in-sync replica. Without eligible leader replicas, nobody knows how it stopped.
+    /// The winner was the last in-sync replica. Without eligible leader replicas, the controller
+    /// does not track whether it crashed.
     StopUnknown,
 }
 
@@ -81,6 +83,8 @@ pub fn risky_elections(
         .collect()
 }
 
+/// Why `winner`, elected by the change from `old` to `new`, may lack committed records; `None` for
+/// a clean election.
 fn risk(
     before: &ClusterImage,
     after: &ClusterImage,
@@ -89,7 +93,7 @@ fn risk(
     winner: BrokerId,
 ) -> Option<Risk> {
     let was_complete = old.isr.contains(&winner) || old.eligible_leader_replicas.contains(&winner);
-    // Only the lone broker is registered and elected with one change.
+    // Only the broker of a single-node cluster is registered and elected in one change.
     let run = |image: &ClusterImage| image.broker(winner).map(|broker| broker.epoch);
     // An unclean election marks the partition as recovering, but the mark may be left from an earlier one.
     if new.recovering && !before.has_online_directory(winner, old) {
@@ -105,6 +109,7 @@ fn risk(
     }
 }
 
+/// Describes one broker's reported log end, for a log line.
 fn log_end(broker: BrokerId, report: Option<&LogEndReport>) -> String {
     let Some(report) = report else {
         return format!("broker {broker}: not reported");

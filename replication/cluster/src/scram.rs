@@ -18,7 +18,6 @@ pub enum ScramMechanism {
 }
 
 impl ScramMechanism {
-    /// Both.
     pub const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
 
     /// Kafka's code, as in requests and records.
@@ -109,7 +108,7 @@ pub enum ScramError {
     Unacceptable(&'static str),
 }
 
-/// What became of each user of a request.
+/// The result for each user of a request.
 pub type ScramResults = BTreeMap<String, Result<(), ScramError>>;
 
 /// The records of an AlterUserScramCredentials request, and a result for each user. A user may be named once.
@@ -159,6 +158,7 @@ pub fn alter_scram_credentials(
     Ok((records, results))
 }
 
+/// Refuses an empty user name or an unknown mechanism code, and returns the mechanism.
 fn check_subject(user: &str, mechanism: i8) -> Result<ScramMechanism, ScramError> {
     if user.is_empty() {
         return Err(ScramError::Unacceptable("Username must not be empty"));

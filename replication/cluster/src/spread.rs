@@ -1,10 +1,13 @@
 //! Spreads the new partitions of a topic over brokers.
 //!
-//! In this order of importance, a partition spans as many racks as it can, avoids fenced brokers, keeps its topic even,
-//! and goes to the brokers with the fewest leaders and replicas of all topics. Ties are drawn from a seed.
+//! In this order of importance, a partition spans as many racks as it can, avoids fenced brokers,
+//! keeps its topic even, and goes to the brokers with the fewest leaders and replicas of all
+//! topics. Ties are broken by a seeded random generator.
 //!
-//! A draw first deals out the leaders. Each leader then takes its followers in turns, so that many brokers share its
-//! partitions when it fails. Last, replicas are exchanged one by one for as long as that makes the counts more even.
+//! One attempt, a *draw*, first chooses all leaders. Then it chooses the followers, and varies the
+//! first follower among the partitions of a leader, so that many brokers share those partitions
+//! when the leader fails. Last, it exchanges replicas one by one for as long as that makes the
+//! counts more even.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,9 +17,9 @@ use highwater_types::BrokerId;
 
 use super::load::{Load, Loads};
 
-/// Few partitions leave few exchanges, so a small topic gets the best of up to so many draws.
+/// A small topic leaves few exchanges to even it out, so it gets the best of up to this many draws.
 const MAX_DRAWS: usize = 8;
-/// A topic gets a further draw only while all its draws together have at most so many partitions.
+/// A topic gets a further draw only while all its draws together have at most this many partitions.
 const PARTITIONS_OF_ALL_DRAWS: usize = 256;
 
 /// A broker that can take replicas.
@@ -26,9 +29,9 @@ pub(super) struct Candidate<'a> {
     /// Brokers without a rack are one rack.
     pub(super) rack: Option<&'a str>,
     pub(super) is_fenced: bool,
-    /// What it has of the topic.
+    /// The broker's leaders and replicas of this topic.
     pub(super) topic: Load,
-    /// What it has of all topics.
+    /// The broker's leaders and replicas of all topics.
     pub(super) total: Load,
 }
 
@@ -57,20 +60,23 @@ pub(super) fn spread(
     best.map_or_else(Vec::new, |(_, all)| all.into_iter().map(ids).collect())
 }
 
-/// One attempt. A broker is named by its index in `brokers`.
+/// One randomized attempt at a placement. A broker is named by its index in `brokers`.
 struct Draw<'a> {
     brokers: Vec<Candidate<'a>>,
     random: Rng,
 }
 
 impl Draw<'_> {
+    /// Chooses the brokers of each partition, the leader first: leaders, then followers, then
+    /// exchanges until none improves the balance.
     fn place(&mut self, partitions: usize, replicas: usize) -> Vec<Vec<usize>> {
         let mut placed = Vec::from_iter((0..partitions).map_while(|_| self.deal_leader()));
         let mut successions = BTreeMap::new();
         for partition in &mut placed {
             self.deal_followers(partition, replicas, &mut successions);
         }
-        // Each exchange lowers the counts' squares or, leaving those, raises `leaders * replicas`. So this ends.
+        // This ends, because each exchange lowers the sum of the squared counts, or keeps it and
+        // raises the sum of `leaders * replicas`.
         let mut has_changed = true;
         while has_changed {
             has_changed = false;
@@ -85,7 +91,8 @@ impl Draw<'_> {
         placed
     }
 
-    /// A partition that has only its leader.
+    /// Starts a new partition on the unfenced broker that leads the fewest. Returns its replica
+    /// list, with only that leader.
     fn deal_leader(&mut self) -> Option<Vec<usize>> {
         let leader = self.best(&[], |_, it| {
             let Candidate { topic, total, .. } = it;
@@ -96,7 +103,9 @@ impl Draw<'_> {
         Some(vec![leader])
     }
 
-    /// `successions` counts, for a leader and another broker, the partitions in which that broker is next in line.
+    /// Adds followers to `partition` until it has `replicas` brokers, preferring new racks and
+    /// unfenced brokers. `successions` counts how often each broker is the first follower of each
+    /// leader, and the one with the lowest count is taken.
     fn deal_followers(
         &mut self,
         partition: &mut Vec<usize>,
@@ -121,9 +130,11 @@ impl Draw<'_> {
         }
     }
 
-    /// Replaces each follower for which there is a better one; returns whether there was any.
+    /// Replaces each follower of `partition` for which a less loaded broker exists. Returns whether
+    /// any was replaced.
     ///
-    /// Among equals the broker with more leaders follows. The others are due to lead, and need room for that replica.
+    /// Among equals the broker with more leaderships follows: the others are next to become
+    /// leaders, and need room for those replicas.
     fn exchange_followers(&mut self, partition: &mut Vec<usize>) -> bool {
         let mut has_changed = false;
         for position in 1..partition.len() {
@@ -143,7 +154,8 @@ impl Draw<'_> {
         has_changed
     }
 
-    /// Lets a follower lead if that is better, by the same reasoning; returns whether it was.
+    /// Swaps the leader of `partition` with a follower that leads fewer partitions, or as many and
+    /// has more replicas. Returns whether it did.
     fn exchange_leader(&mut self, partition: &mut [usize]) -> bool {
         self.count(partition[0], |load| load.leaders -= 1);
         let position = (0..partition.len()).min_by_key(|position| {
@@ -157,7 +169,7 @@ impl Draw<'_> {
         position != 0
     }
 
-    /// The broker with the lowest key that is not `taken`.
+    /// The broker with the lowest `key` among those not `taken`; ties are broken at random.
     fn best<K: Ord>(
         &mut self,
         taken: &[usize],
@@ -167,12 +179,14 @@ impl Draw<'_> {
         free.min_by_key(|index| (key(*index, &self.brokers[*index]), self.random.u32(..)))
     }
 
+    /// Applies `change` to both loads of `broker`: of this topic and of all topics.
     fn count(&mut self, broker: usize, change: impl Fn(&mut Load)) {
         change(&mut self.brokers[broker].topic);
         change(&mut self.brokers[broker].total);
     }
 
-    /// What the exchanges of followers lower. The leaders are equally even in every draw.
+    /// A score of how unevenly this draw spreads the replicas; the lowest wins. Leaders are equally
+    /// even in every draw.
     fn unevenness(&self) -> (usize, usize, Reverse<usize>) {
         let sum = |of: fn(&Candidate<'_>) -> usize| self.brokers.iter().map(of).sum::<usize>();
         (
@@ -188,9 +202,9 @@ fn in_rack(racks: &[Option<&str>], broker: &Candidate<'_>) -> usize {
     racks.iter().filter(|rack| **rack == broker.rack).count()
 }
 
-/// Where the replicas of a topic with so many partitions would go on these brokers (rack, id), as the controller would
-/// place them: one list a partition, spread over brokers and racks. There must be as many brokers as replicas. `seed`
-/// decides between equally good brokers.
+/// Places a topic on `brokers` (rack, id) as the controller would: one replica list for each
+/// partition, spread over brokers and racks. There must be at least as many brokers as replicas.
+/// `seed` decides between equally good brokers.
 pub fn spread_replicas(
     brokers: &[(Option<&str>, BrokerId)],
     partitions: usize,
@@ -200,8 +214,8 @@ pub fn spread_replicas(
     spread_topics(brokers, &[(partitions, replicas)], seed)
 }
 
-/// As [`spread_replicas`] for several topics (partitions, replicas), which are then even together too. The partitions
-/// of each topic follow those of the one before.
+/// Like [`spread_replicas`] for several topics (partitions, replicas), which are also spread evenly
+/// together. The partitions of each topic follow those of the one before.
 #[doc(hidden)]
 pub fn spread_topics(
     brokers: &[(Option<&str>, BrokerId)],

@@ -1,7 +1,9 @@
-//! A broker that sends heartbeats but applies no metadata, as when the disk of its metadata log is full, never hears of
-//! the partitions that it is given to lead. So others lead wherever they can.
+//! Moves leaderships away from a *stalled* broker: one that sends heartbeats but applies no
+//! metadata, as when the disk of its metadata log is full. It never learns of the partitions that
+//! it is elected for.
 //!
-//! It is not fenced: disks tend to fill at the same time, and what only this broker has can still be read.
+//! It is not fenced, because disks tend to fill at the same time, and the partitions that only this
+//! broker has can still be read.
 
 use highwater_types::BrokerId;
 
@@ -11,16 +13,17 @@ use super::partition_change::PartitionChangeBuilder;
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// The brokers in service that have stopped applying the metadata.
+/// The unfenced brokers that have stopped applying the metadata.
 pub fn stalled_brokers(image: &ClusterImage, liveness: &BrokerLiveness) -> Vec<BrokerId> {
     let in_service = image.brokers().values().filter(|broker| !broker.fenced);
     let stalled = in_service.filter(|broker| liveness.is_stalled(broker.id, broker.epoch));
     stalled.map(|broker| broker.id).collect()
 }
 
-/// Takes the stalled brokers out of the ISR of at most `max` partitions that one of them leads, where
-/// `min.insync.replicas` other members have applied more than that leader. A large change that keeps all brokers busy
-/// therefore moves nothing.
+/// The records that move up to `max` partitions away from stalled leaders, by taking the stalled
+/// brokers out of their ISRs. A partition moves only if `min.insync.replicas` other members have
+/// applied more metadata than its leader, so a large change that keeps all brokers busy moves
+/// nothing.
 pub fn replace_stalled_leaders(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,

@@ -20,7 +20,7 @@ impl ClusterImage {
             .iter()
             .map(|(name, level)| (name, *level))
             .collect();
-        // The level that says how to read the rest comes first.
+        // `metadata.version` comes first, because it says how to read the other records.
         let metadata_version = METADATA_VERSION_FEATURE.to_owned();
         if let Some(feature_level) = features.remove(&metadata_version) {
             records.push(
@@ -136,6 +136,7 @@ impl PartitionImage {
     }
 }
 
+/// Broker ids as the plain numbers that records hold.
 pub(crate) fn raw_ids(ids: &[BrokerId]) -> Vec<i32> {
     ids.iter().map(|id| id.0).collect()
 }

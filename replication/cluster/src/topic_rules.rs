@@ -11,7 +11,7 @@ const UNCLEAN_LEADER_ELECTION_ENABLE: &str = "unclean.leader.election.enable";
 /// Brokers whose replicas follow and serve reads, but are never in the ISR and never elected. Highwater's own key.
 pub const OBSERVER_REPLICAS: &str = "highwater.observer.replicas";
 
-/// What the controller's own configuration says where the metadata says nothing.
+/// The controller's static settings, which apply where the metadata has none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicationDefaults {
     /// `min.insync.replicas`, for topics of a cluster whose default is not in the metadata.
@@ -30,7 +30,7 @@ impl Default for ReplicationDefaults {
     }
 }
 
-/// The rules of one topic, read once for all of its partitions.
+/// The replication settings of one topic, resolved once for all of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicRules {
     pub topic_id: TopicId,
@@ -45,12 +45,13 @@ pub struct TopicRules {
 }
 
 impl TopicRules {
-    /// The rules of `topic`.
+    /// Resolves the settings of `topic`: its own configuration, then for `min.insync.replicas` the
+    /// cluster's default, then the controller's `defaults`.
     pub fn of(image: &ClusterImage, topic: &TopicImage, defaults: &ReplicationDefaults) -> Self {
         let configs = image.topic_configs(&topic.name);
         let of_topic = |key: &str| configs.and_then(|configs| configs.get(key));
         let of_cluster = |key: &str| image.configs(&ConfigResource::default_broker())?.get(key);
-        // Values in the metadata were validated; one that is not read counts as not set.
+        // Values in the metadata were validated. One that does not parse falls back to `defaults`.
         let min_insync_replicas = of_topic(MIN_INSYNC_REPLICAS)
             .or_else(|| of_cluster(MIN_INSYNC_REPLICAS))
             .and_then(|text| text.trim().parse().ok())
@@ -73,7 +74,7 @@ impl TopicRules {
         self.observers.contains(&broker)
     }
 
-    /// The first replica that may lead: the preferred leader.
+    /// The preferred leader: the first of `replicas` that is no observer.
     pub fn preferred_leader(&self, replicas: &[BrokerId]) -> Option<BrokerId> {
         replicas.iter().copied().find(|id| !self.is_observer(*id))
     }
@@ -83,14 +84,14 @@ impl TopicRules {
         partition.leader.is_some() && partition.leader == self.preferred_leader(&partition.replicas)
     }
 
-    /// How many in-sync replicas a partition on `replicas` needs for acks=all: never more than can be in sync.
+    /// `min.insync.replicas`, capped by the number of `replicas` that are no observers.
     pub fn effective_min_isr(&self, replicas: &[BrokerId]) -> usize {
         let voters = replicas.iter().filter(|id| !self.is_observer(**id)).count();
         self.min_insync_replicas.min(voters)
     }
 }
 
-/// The broker ids of a value of [`OBSERVER_REPLICAS`].
+/// Parses a value of [`OBSERVER_REPLICAS`], a comma-separated list of broker ids.
 pub fn parse_observers(text: &str) -> Vec<BrokerId> {
     let ids = text.split(',').filter_map(|id| id.trim().parse().ok());
     ids.map(BrokerId).collect()

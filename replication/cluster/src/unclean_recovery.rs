@@ -1,9 +1,25 @@
-//! Unclean recovery, after KIP-966: where no live replica is known to have all committed records, the one with the
-//! most complete log is elected.
+//! Unclean recovery, after KIP-966: when no live replica is known to have all committed records,
+//! the one with the most complete log is elected.
 //!
-//! This changes who is elected, never whether: the last leader must be back with a log, or an unclean election be
-//! allowed. In the first case all replicas are waited for, in the second only the live ones. The time-out runs only for
-//! a broker without a session: one that sends heartbeats is waited for however long it needs to open its logs.
+//! Brokers [report the ends of their logs](crate::log_ends) for partitions without a leader. The
+//! replicas whose logs are compared are the *contenders*.
+//!
+//! # Invariants
+//!
+//! - The reports change who is elected, never whether there is an election. Either the last leader
+//!   is back with a log, and all replicas are waited for, or the topic allows unclean elections,
+//!   and only the live ones are.
+//! - A report counts only for the broker epoch and the partition epoch in which it was made.
+//! - The timeout runs only for a broker without a session. One that sends heartbeats is waited for,
+//!   however long it needs to open its logs.
+//!
+//! # Example
+//!
+//! Brokers 1, 2 and 3 lose power together, while broker 1 leads in epoch 5. All restart after a
+//! crash, so the ISR and the eligible leader replicas are empty. Broker 1 reports that its log ends
+//! at offset 90; electing the last leader at once would lose what follows. Broker 2 reports 100 and
+//! broker 3 reports 97, all in epoch 5. Broker 2 is elected. Had broker 3 stayed down, broker 2
+//! would have been elected after the timeout.
 
 use std::collections::BTreeMap;
 
@@ -19,12 +35,15 @@ use super::records::MetadataRecord;
 use super::recovery_wait::{Presence, Wait};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// What the active controller has heard of partitions without a leader.
+/// The log end reports that the active controller has of partitions without a leader, and its waits
+/// for the missing ones.
 #[derive(Debug, Default)]
 pub struct UncleanRecovery {
     partitions: BTreeMap<(TopicId, i32), Recovery>,
 }
 
+/// The state of one leaderless partition: each broker's report with its broker epoch, and the wait
+/// for further reports.
 #[derive(Debug, Default)]
 struct Recovery {
     reports: BTreeMap<BrokerId, (BrokerEpoch, LogEndReport)>,
@@ -34,9 +53,9 @@ struct Recovery {
 /// The outcome of one pass over the partitions.
 #[derive(Debug, Default, PartialEq)]
 pub struct RecoveryPass {
-    /// The elections.
+    /// The records of the elections.
     pub records: Vec<MetadataRecord>,
-    /// How many of them do without a replica that may have more.
+    /// How many of the elections gave up waiting for a replica that may have more records.
     pub timed_out: usize,
     /// How many partitions began to wait for a replica.
     pub began_waiting: usize,
@@ -44,24 +63,26 @@ pub struct RecoveryPass {
     pub due_ms: Option<i64>,
 }
 
-/// For each running broker, the partitions that have just waited for it longer than the time-out, and wait on.
+/// For each live broker, the partitions whose wait for it has just outlasted the timeout. They keep
+/// waiting.
 #[doc(hidden)]
 pub type Overdue = BTreeMap<BrokerId, Vec<TopicPartition>>;
 
-/// The best leader so far.
+/// The best candidate among the replicas that have reported so far.
 struct Choice {
     leader: BrokerId,
-    /// The contenders that may have more.
+    /// The contenders that may have more records than `leader`.
     awaited: Vec<BrokerId>,
 }
 
 impl UncleanRecovery {
-    /// Whether there is nothing to decide.
+    /// Whether no partition has reports, so that there is nothing to decide.
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()
     }
 
-    /// Keeps those reports of a broker that are about the present state of its partitions.
+    /// Stores a broker's log end reports. Drops those of a stale broker epoch or partition epoch,
+    /// and those of partitions that have a leader.
     pub fn on_reports(
         &mut self,
         image: &ClusterImage,
@@ -91,8 +112,9 @@ impl UncleanRecovery {
             .retain(|key, _| leaderless(image, *key).is_some());
     }
 
-    /// Elects, at most `max` times, where the most complete replica is known or `timeout_ms` are over. It knows no
-    /// sessions, so the time-out runs for every replica.
+    /// Like [`elect_by_sessions`](Self::elect_by_sessions) with no broker counted as alive, so that
+    /// `timeout_ms` runs for every missing replica. First forgets the partitions that have a
+    /// leader.
     pub fn elect(
         &mut self,
         image: &ClusterImage,
@@ -106,8 +128,10 @@ impl UncleanRecovery {
             .0
     }
 
-    /// Elects, at most `max` times, where the most complete replica is known, or where those that may have more have been
-    /// without a session for `timeout_ms`. The reports stay until [`Self::forget_led`]: the records may not get written.
+    /// Elects leaders for up to `max` leaderless partitions: where the most complete replica is
+    /// known, or where the replicas that may have more have been without a session for
+    /// `timeout_ms`. The reports stay until [`Self::forget_led`], because the records may fail to
+    /// be written.
     #[doc(hidden)]
     pub fn elect_by_sessions(
         &mut self,
@@ -168,7 +192,8 @@ impl UncleanRecovery {
         (pass, overdue)
     }
 
-    /// Whether the reports are there that an unclean election of `partitions` compares; `None` is all partitions.
+    /// Whether every live replica of the leaderless ones among `partitions` (`None`: all) has
+    /// reported its log, so that an operator's unclean election need not wait.
     pub fn has_live_reports(
         &self,
         image: &ClusterImage,
@@ -199,7 +224,8 @@ impl UncleanRecovery {
         }
     }
 
-    /// Whom an unclean election takes that cannot wait.
+    /// The replica that an operator's unclean election takes without waiting: the live one with the
+    /// most complete reported log, or without reports the one that Kafka would take.
     pub(super) fn best_live_replica(
         &self,
         image: &ClusterImage,
@@ -217,7 +243,7 @@ impl UncleanRecovery {
         best.or_else(|| change.default_unclean_leader())
     }
 
-    /// What a broker has reported of a partition in the state that it has in `image`.
+    /// The log end report of `broker` for the partition `key`, if it is still valid in `image`.
     pub(super) fn report(
         &self,
         image: &ClusterImage,
@@ -243,7 +269,9 @@ impl Recovery {
         is_current.then_some(report)
     }
 
-    /// The best leader so far of an election that nobody has asked for; `None` while there must be no election.
+    /// The best candidate so far for an automatic election. `None` while there must be no election:
+    /// the topic forbids unclean ones and the last leader has not reported a log, or no replica can
+    /// lead.
     fn choice_of_topic(
         &self,
         presence: Presence<'_>,
@@ -268,10 +296,12 @@ impl Recovery {
         self.choose(image, rules, partition, change, &contenders)
     }
 
-    /// Whether the last leader has reported a log: without it to compare with, any other could be behind.
+    /// Whether the last leader has reported a log. Without it to compare with, any other log could
+    /// be behind.
     ///
-    /// Rebuilt metadata names all replicas that kept their data. So many of them are needed that every set of
-    /// `min.insync.replicas` replicas has one of their logs, or else all of them.
+    /// Metadata that was rebuilt from the brokers' disks names all replicas that kept their data
+    /// instead. Enough of those must have reported that every set of `min.insync.replicas` replicas
+    /// includes one of them, or else all must.
     fn has_last_known_logs(
         &self,
         image: &ClusterImage,
@@ -287,7 +317,8 @@ impl Recovery {
         reports.filter(|report| report.end.is_some()).count() >= needed.min(named.len())
     }
 
-    /// The contender with the best log of those that have reported one and may lead.
+    /// The contender with the most complete log among those that have reported one and may lead,
+    /// with the contenders that may still have more. `None` if there is no such contender yet.
     fn choose(
         &self,
         image: &ClusterImage,
@@ -322,13 +353,15 @@ impl Recovery {
     }
 }
 
-/// The contenders of an election that an operator asks for: it waits for no broker that cannot lead now.
+/// The contenders that can lead right now. An election that an operator asks for waits for no
+/// others.
 fn acceptable_contenders(change: &PartitionChangeBuilder<'_>) -> Vec<BrokerId> {
     let mut contenders = change.contenders();
     contenders.retain(|id| change.is_acceptable(*id));
     contenders
 }
 
+/// The partition with this topic id and index, if it exists and has no leader.
 fn leaderless(image: &ClusterImage, (topic, index): (TopicId, i32)) -> Option<&PartitionImage> {
     let partition = image.topic_by_id(topic)?.partition(index)?;
     partition.leader.is_none().then_some(&**partition)

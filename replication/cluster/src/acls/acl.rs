@@ -1,4 +1,4 @@
-//! One ACL, and the words that it is made of.
+//! One ACL, and the enums of its fields with Kafka's codes.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ macro_rules! coded {
         pub enum $name {
             /// A code without a meaning to this release. It is kept, and applies to nothing.
             Unknown(i8),
-            /// In a filter: whichever.
+            /// In a filter: matches every value.
             Any,
             $( $(#[$variant_doc])* $variant, )*
         }
@@ -182,7 +182,7 @@ pub struct Acl {
     pub resource_type: ResourceType,
     /// The name or prefix.
     pub resource_name: String,
-    /// Which of the two it is.
+    /// Whether `resource_name` is a name or a prefix.
     pub pattern_type: PatternType,
     /// Like `User:alice`, or [`WILDCARD_PRINCIPAL`].
     pub principal: String,
@@ -221,7 +221,8 @@ impl Acl {
         }
     }
 
-    /// Whether it speaks of `operation`. Only an Allow reaches beyond its own.
+    /// Whether this ACL applies to `operation`. An Allow also covers the implied operations, as
+    /// Read implies Describe; a Deny does not.
     pub(super) fn covers(&self, operation: Operation) -> bool {
         use Operation::*;
         let implied = match operation {
@@ -235,7 +236,7 @@ impl Acl {
     }
 }
 
-/// As Kafka's audit log names an ACL.
+/// Formats an ACL as Kafka's audit log does.
 impl fmt::Display for Acl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(

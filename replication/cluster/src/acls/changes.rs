@@ -32,6 +32,7 @@ pub fn create_acls(
     Ok((records, results))
 }
 
+/// Refuses an ACL that cannot be created, with Kafka's message.
 fn check(acl: &Acl) -> Result<(), String> {
     let Acl {
         principal, host, ..
@@ -71,7 +72,7 @@ fn check(acl: &Acl) -> Result<(), String> {
     }
 }
 
-/// What one filter of a DeleteAcls request has deleted.
+/// The ACLs that one filter of a DeleteAcls request has deleted.
 pub type Deleted = Result<Vec<Acl>, ClusterError>;
 
 /// The records that delete what `filters` select, and for each filter what that is.

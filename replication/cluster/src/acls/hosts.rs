@@ -13,11 +13,13 @@ pub(super) enum Hosts {
         address: IpAddr,
         bits: u32,
     },
-    /// A name, or a spelling that is no client's: Kafka compares texts and resolves nothing.
+    /// A host name, or an address in another spelling than Java's. It matches no client, because
+    /// Kafka compares strings and resolves nothing.
     None,
 }
 
 impl Hosts {
+    /// Parses an ACL's host: `*`, an address or a subnet. Anything else matches no client.
     pub(super) fn parse(host: &str) -> Self {
         if host == WILDCARD {
             return Self::All;
@@ -32,7 +34,8 @@ impl Hosts {
         subnet.map_or(Self::None, |(address, bits)| Self::Subnet { address, bits })
     }
 
-    /// `client` is canonical: IPv4 is not wrapped in IPv6.
+    /// Whether the address `client` is among these hosts. It must be canonical: IPv4 not wrapped in
+    /// IPv6.
     pub(super) fn contains(self, client: IpAddr) -> bool {
         let Self::Subnet { address, bits } = self else {
             return self == Self::All;
@@ -46,11 +49,13 @@ impl Hosts {
     }
 }
 
+/// The number of bits of an address of this family.
 fn width(address: IpAddr) -> u32 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
-/// The address and the number of bits of `10.0.0.0/8` or `2001:db8::/32`, or why it is neither, in Kafka's words.
+/// Parses a subnet such as `10.0.0.0/8` or `2001:db8::/32` into its address and prefix length. The
+/// error is Kafka's message.
 pub(super) fn subnet(text: &str) -> Result<(IpAddr, u32), String> {
     let (address, bits) = text.split_once('/').unwrap_or((text, ""));
     let unreadable = |what: &str, why: &str| format!("Could not parse [{what}]{why}");

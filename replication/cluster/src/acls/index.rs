@@ -18,7 +18,8 @@ pub(super) struct Entry {
     pub(super) hosts: Hosts,
 }
 
-/// A principal as a number to search by. Equal numbers prove nothing.
+/// A hash of a principal, by which the ACLs of a pattern are sorted and searched. It is 0 only for
+/// the wildcard principal. Different principals may share a hash.
 pub(super) fn principal_key(principal: &str) -> u64 {
     if principal == WILDCARD_PRINCIPAL {
         return 0;
@@ -46,7 +47,8 @@ impl Entries {
         self.0.iter().map(|(_, entry)| &**entry)
     }
 
-    /// Those for everybody, and those whose principal has `key`.
+    /// The ACLs that may apply to the principal with the hash `key`: those of the wildcard
+    /// principal, and those with that hash.
     pub(super) fn near(&self, key: u64) -> impl Iterator<Item = &Entry> {
         let from = self.0.partition_point(|(other, _)| *other < key.max(1));
         let everybody = self.0.iter().take_while(|(other, _)| *other == 0);
@@ -57,9 +59,10 @@ impl Entries {
     }
 }
 
+/// A node of the radix tree, with the ACLs whose resource name ends here.
 #[derive(Clone, Default)]
 pub(super) struct Node {
-    /// What this node's name has more than its parent's.
+    /// The bytes that this node adds to its parent's name.
     label: Box<[u8]>,
     /// By the first byte of their labels, in no order.
     children: Vec<(u8, Arc<Node>)>,
@@ -68,6 +71,7 @@ pub(super) struct Node {
 }
 
 impl Node {
+    /// The index of the child whose label begins with the byte `first`.
     fn position(&self, first: u8) -> Option<usize> {
         self.children.iter().position(|(byte, _)| *byte == first)
     }
@@ -76,7 +80,7 @@ impl Node {
     fn path<'a, 'n>(&'a self, name: &'n str) -> impl Iterator<Item = (&'a Node, &'n [u8])> {
         std::iter::successors(Some((self, name.as_bytes())), |(node, rest)| {
             let (_, child) = &node.children[node.position(*rest.first()?)?];
-            // A label of one byte was compared just now.
+            // `position` has already compared a label of one byte.
             let rest = match child.label.len() {
                 1 => &rest[1..],
                 _ => rest.strip_prefix(&*child.label)?,
@@ -85,7 +89,8 @@ impl Node {
         })
     }
 
-    /// The ACLs on prefixes of `name`, and with `literal` also those on the name itself. None of them is empty.
+    /// Calls `visit` with the prefixed ACLs on each prefix of `name`, and with `literal` also with
+    /// the literal ACLs on `name`. Empty groups are skipped.
     pub(super) fn covering<'a>(
         &'a self,
         name: &str,
@@ -112,7 +117,8 @@ impl Node {
         Some(entries).filter(|entries| !entries.is_empty())
     }
 
-    /// Where `acl` belongs; the nodes on the way are made, or become this tree's own.
+    /// The list in which `acl` belongs. Nodes on the path to it are created or split as needed, and
+    /// copied if an earlier tree shares them.
     fn entries_mut(&mut self, acl: &Acl) -> &mut Vec<(u64, Arc<Entry>)> {
         let (mut node, mut rest) = (self, acl.resource_name.as_bytes());
         while let Some(&first) = rest.first() {
@@ -136,6 +142,7 @@ impl Node {
         }
     }
 
+    /// A node with this label, and no ACLs or children.
     fn labelled(label: &[u8]) -> Self {
         let mut node = Self::default();
         node.label = label.into();
@@ -155,7 +162,7 @@ impl Node {
         self.prune(&entry.acl.resource_name);
     }
 
-    /// Cuts off the end of the path to `name` as far as it leads to no ACL.
+    /// Removes the nodes at the end of the path to `name` that no longer lead to any ACL.
     fn prune(&mut self, name: &str) {
         let path: Vec<&Node> = self.path(name).map(|(node, _)| node).collect();
         let from_the_end = path[1..].iter().rev().enumerate();
@@ -191,6 +198,7 @@ impl Node {
     }
 }
 
+/// Drops the subtree in a loop, because recursion could overflow the stack.
 impl Drop for Node {
     fn drop(&mut self) {
         let mut below = std::mem::take(&mut self.children);

@@ -50,7 +50,7 @@ impl Decision<'_> {
     }
 }
 
-/// Who asks for what.
+/// The principal, host and operation of one authorization check.
 struct Question<'a> {
     principal: &'a str,
     key: u64,
@@ -68,13 +68,15 @@ impl<'a> Question<'a> {
         }
     }
 
+    /// Whether an ACL applies to this principal, host and operation. Its resource is not looked at.
     fn is_subject_of(&self, Entry { acl, hosts, .. }: &Entry) -> bool {
         acl.covers(self.operation)
             && hosts.contains(self.host)
             && (acl.principal == self.principal || acl.principal == WILDCARD_PRINCIPAL)
     }
 
-    /// Takes the ACLs of one more pattern into account.
+    /// Updates `decision` with the ACLs of one more pattern that covers the resource. A Deny
+    /// overrides an Allow.
     fn weigh<'e>(&self, entries: &'e Entries, decision: &mut Decision<'e>) {
         if *decision == Decision::NoAcl {
             *decision = Decision::NoneApplies;
@@ -102,6 +104,7 @@ pub struct Acls {
     by_name: Arc<[Node; 6]>,
 }
 
+/// The index in `by_name` of the tree for `resource_type`; `None` for `Any` and unknown types.
 fn tree_index(resource_type: ResourceType) -> Option<usize> {
     match resource_type {
         ResourceType::Unknown(_) | ResourceType::Any => None,
@@ -109,7 +112,8 @@ fn tree_index(resource_type: ResourceType) -> Option<usize> {
     }
 }
 
-/// The tree that has the ACLs with such patterns; those that cover no resource are in none.
+/// The index of the tree that holds ACLs of these types; `None` for ACLs that can cover no
+/// resource.
 fn tree_of(resource_type: ResourceType, pattern_type: PatternType) -> Option<usize> {
     let is_pattern = matches!(pattern_type, PatternType::Literal | PatternType::Prefixed);
     tree_index(resource_type).filter(|_| is_pattern)
@@ -133,7 +137,8 @@ impl Acls {
         }
     }
 
-    /// Without `literal`, the ACLs on the name itself are left out.
+    /// Decides `question` for the resource `name` by the prefixed, wildcard and, if `literal`,
+    /// literal ACLs in `tree`.
     fn decide_in(
         &self,
         tree: usize,
@@ -228,6 +233,7 @@ impl Acls {
         self.by_id.is_empty()
     }
 
+    /// Adds `acl` under `id`, in place of any ACL with that id.
     pub(super) fn insert(&mut self, id: Uuid, acl: Acl) {
         self.remove(id);
         let hosts = Hosts::parse(&acl.host);

@@ -10,16 +10,15 @@ use super::{
 use crate::error::{ClusterError, EntryResult, check_record_count};
 use crate::records::MetadataRecord;
 
-/// What a request wants for one entity.
+/// One entry of an AlterClientQuotas request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct QuotaChange {
-    /// Whose quotas.
     pub entity: QuotaEntity,
     /// Keys with their new limits; `None` removes the quota.
     pub values: Vec<(String, Option<f64>)>,
 }
 
-/// What became of each entity of a request.
+/// The result for each entity of a request.
 pub type QuotaResults = BTreeMap<QuotaEntity, EntryResult>;
 
 /// The records that make `changes`, and a result for each entity. An entity that is refused stays as it is.
@@ -51,12 +50,14 @@ pub fn alter_client_quotas(
     Ok((records, results))
 }
 
+/// Validates the changes of one entity, and returns a record for each value that differs from the
+/// current one.
 fn alter(
     quotas: &ClientQuotas,
     QuotaChange { entity, values }: &QuotaChange,
 ) -> Result<Vec<MetadataRecord>, String> {
     check_entity(entity)?;
-    // Apache Kafka may have stored a name: its quota can be removed.
+    // Apache Kafka may have stored a quota for a host name. It can be removed, but not set.
     if let Some(Some(name)) = entity.name(IP)
         && name.parse::<IpAddr>().is_err()
         && values.iter().any(|(_, value)| value.is_some())
@@ -77,6 +78,8 @@ fn alter(
     Ok(records)
 }
 
+/// Refuses an entity that is empty, has an unknown type or an empty name, or combines `ip` with
+/// another type.
 fn check_entity(entity: &QuotaEntity) -> Result<(), String> {
     for (entity_type, name) in &entity.0 {
         if ![USER, CLIENT_ID, IP].contains(&entity_type.as_str()) {
@@ -88,7 +91,7 @@ fn check_entity(entity: &QuotaEntity) -> Result<(), String> {
     }
     match (entity.0.len(), entity.name(IP)) {
         (0, _) => Err("Invalid empty client quota entity".to_owned()),
-        // Kafka's text, as people search for it.
+        // The missing space is in Kafka's message too, and people search for that text.
         (2.., Some(_)) => Err(
             "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId".to_owned(),
         ),
@@ -96,6 +99,7 @@ fn check_entity(entity: &QuotaEntity) -> Result<(), String> {
     }
 }
 
+/// Refuses a quota key that the entity cannot have, or a value outside the key's range.
 fn check_value(entity: &QuotaEntity, key: &str, value: f64) -> Result<(), String> {
     let whole_up_to = match (entity.name(IP).is_some(), key) {
         (true, CONNECTION_CREATION_RATE) => Some((f64::from(i32::MAX), "an INT")),

@@ -12,7 +12,7 @@ pub const MATCH_DEFAULT: i8 = 1;
 /// Kafka's match type for every entity that has the type, also its default.
 pub const MATCH_ANY: i8 = 2;
 
-/// Selects entities.
+/// The filter of a DescribeClientQuotas request.
 #[derive(Debug)]
 pub struct QuotaFilter<'a> {
     /// By entity type, the name that [`QuotaEntity::name`] must give, or `None` for any.

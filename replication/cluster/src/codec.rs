@@ -6,7 +6,7 @@
 use uuid::Uuid;
 
 pub use highwater_types::primitives::write_unsigned_varint;
-use highwater_types::primitives::{self, Prefix, ReadError};
+use highwater_types::primitives::{self, Prefix, ReadError, write_bytes, write_length, write_null};
 
 /// Why a metadata record could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -95,20 +95,16 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn write_compact_length(length: usize, out: &mut Vec<u8>) {
-    // Records are bounded by the batch size, far below 4 GiB.
-    let length = u32::try_from(length + 1).unwrap_or(u32::MAX);
-    write_unsigned_varint(length, out);
-}
-
 /// Appends the tagged fields of a struct, in the order given (ascending tags).
 pub fn write_tagged_fields(fields: &[(u32, Vec<u8>)], out: &mut Vec<u8>) {
-    write_unsigned_varint(fields.len() as u32, out);
-    for (tag, bytes) in fields {
-        write_unsigned_varint(*tag, out);
-        write_unsigned_varint(bytes.len() as u32, out);
-        out.extend_from_slice(bytes);
-    }
+    let fields = fields.iter().map(|(tag, value)| (*tag, Some(&value[..])));
+    primitives::write_tagged_fields(&Vec::from_iter(fields), out);
+}
+
+/// Adds a field to those for [`write_tagged_fields`], at the place of its tag: a schema may declare tags in any order.
+pub(crate) fn insert_tagged_field(fields: &mut Vec<(u32, Vec<u8>)>, tag: u32, value: Vec<u8>) {
+    let place = fields.partition_point(|(other, _)| *other < tag);
+    fields.insert(place, (tag, value));
 }
 
 /// A value that can be a field of a metadata record.
@@ -152,13 +148,10 @@ impl Field for Uuid {
 }
 
 impl Field for Option<String> {
-    fn encode(&self, _version: i16, out: &mut Vec<u8>) {
+    fn encode(&self, version: i16, out: &mut Vec<u8>) {
         match self {
-            None => write_unsigned_varint(0, out),
-            Some(text) => {
-                write_compact_length(text.len(), out);
-                out.extend_from_slice(text.as_bytes());
-            }
+            None => write_null(Prefix::Compact, out),
+            Some(text) => text.encode(version, out),
         }
     }
     fn decode(_version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
@@ -176,8 +169,7 @@ impl Field for Option<String> {
 
 impl Field for String {
     fn encode(&self, _version: i16, out: &mut Vec<u8>) {
-        write_compact_length(self.len(), out);
-        out.extend_from_slice(self.as_bytes());
+        write_bytes(self.as_bytes(), Prefix::Compact, out);
     }
     fn decode(version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
         Option::<String>::decode(version, reader)?.ok_or(RecordError::UnexpectedNull)
@@ -187,7 +179,7 @@ impl Field for String {
 impl<T: Field> Field for Option<Vec<T>> {
     fn encode(&self, version: i16, out: &mut Vec<u8>) {
         match self {
-            None => write_unsigned_varint(0, out),
+            None => write_null(Prefix::Compact, out),
             Some(elements) => elements.encode(version, out),
         }
     }
@@ -205,7 +197,7 @@ impl<T: Field> Field for Option<Vec<T>> {
 
 impl<T: Field> Field for Vec<T> {
     fn encode(&self, version: i16, out: &mut Vec<u8>) {
-        write_compact_length(self.len(), out);
+        write_length(self.len(), Prefix::Compact, out);
         for element in self {
             element.encode(version, out);
         }

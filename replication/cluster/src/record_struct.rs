@@ -36,13 +36,12 @@ macro_rules! record_struct {
                                 if self.$field != default {
                                     let mut bytes = Vec::new();
                                     self.$field.encode(version, &mut bytes);
-                                    tagged.push((tag, bytes));
+                                    $crate::codec::insert_tagged_field(&mut tagged, tag, bytes);
                                 }
                             }
                         }
                     }
                 )*
-                tagged.sort_by_key(|(tag, _)| *tag);
                 write_tagged_fields(&tagged, out);
             }
 

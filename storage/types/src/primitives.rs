@@ -1,7 +1,14 @@
-//! The decoder of Kafka's primitive types: integers, unsigned varints, lengths and tagged fields.
+//! Kafka's primitive types: integers, unsigned varints, lengths and tagged fields.
 //!
-//! Requests, metadata records and the records of internal topics are all read with it. Each format decides what a null
-//! or invalid UTF-8 means, and converts [`ReadError`] to its own error. Nothing is allocated while reading.
+//! Requests, metadata records and the records of internal topics are all read with [`Reader`] and written with the
+//! functions beside it. Each format decides what a null or invalid UTF-8 means, and converts [`ReadError`] to its own
+//! error. Nothing is allocated while reading.
+
+mod writer;
+
+pub use self::writer::write_unsigned_varint;
+#[doc(hidden)]
+pub use self::writer::{write_bytes, write_length, write_null, write_tagged_fields};
 
 /// Why a value could not be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -29,6 +36,7 @@ pub enum Prefix {
 }
 
 impl Prefix {
+    /// The prefix of a string.
     #[inline]
     pub fn of_string(is_flexible: bool) -> Self {
         if is_flexible {
@@ -45,6 +53,16 @@ impl Prefix {
             Self::Compact
         } else {
             Self::Int32
+        }
+    }
+
+    /// Whether this prefix can hold `length`. Kafka reads a compact length into an INT32.
+    #[doc(hidden)]
+    #[inline]
+    pub fn holds(self, length: usize) -> bool {
+        match self {
+            Self::Int16 => i16::try_from(length).is_ok(),
+            Self::Int32 | Self::Compact => i32::try_from(length).is_ok(),
         }
     }
 }
@@ -87,6 +105,14 @@ impl<'a> Reader<'a> {
         self.remaining
             .split_off(..count)
             .ok_or(ReadError::Truncated)
+    }
+
+    /// Reads `count` bytes, and returns a reader of them that is as strict as this one.
+    #[doc(hidden)]
+    #[inline]
+    pub fn split(&mut self, count: usize) -> Result<Self, ReadError> {
+        let remaining = self.take(count)?;
+        Ok(Reader { remaining, ..*self })
     }
 
     /// Reads `N` bytes.
@@ -171,8 +197,7 @@ impl<'a> Reader<'a> {
         for _ in 0..self.unsigned_varint()? {
             let tag = self.unsigned_varint()?;
             let size = self.unsigned_varint()? as usize;
-            let remaining = self.take(size)?;
-            on_field(tag, Reader { remaining, ..*self })?;
+            on_field(tag, self.split(size)?)?;
         }
         Ok(())
     }
@@ -181,16 +206,6 @@ impl<'a> Reader<'a> {
     pub fn skip_tagged_fields(&mut self) -> Result<(), ReadError> {
         self.tagged_fields(|_, _| Ok(()))
     }
-}
-
-/// Appends an UNSIGNED_VARINT.
-#[inline]
-pub fn write_unsigned_varint(mut value: u32, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 #[cfg(test)]

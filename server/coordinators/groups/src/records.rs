@@ -7,13 +7,13 @@
 //! has those of share groups (KIP-932), and `streams` those of Streams groups (KIP-1071).
 
 use bytes::{BufMut, Bytes};
-use highwater_wire::primitives::Reader;
+use highwater_wire::primitives::{Prefix, Reader};
 use uuid::Uuid;
 
 pub use self::consumer::ConsumerRecord;
 pub use self::fields::RecordError;
 use self::fields::{
-    put_bytes, put_compact_string, put_first_tag, put_nullable_string, put_string,
+    put_bytes, put_compact_string, put_first_tag, put_length, put_nullable_string, put_string,
     read_array_length, read_bytes, read_first_tag, read_nullable_string, read_string, read_uuid,
 };
 #[doc(hidden)]
@@ -248,7 +248,7 @@ impl GroupMetadataValue {
         put_nullable_string(out, self.protocol.as_deref())?;
         put_nullable_string(out, self.leader.as_deref())?;
         out.put_i64(self.current_state_timestamp_ms);
-        out.put_i32(i32::try_from(self.members.len()).map_err(|_| RecordError::TooLong)?);
+        put_length(out, self.members.len(), Prefix::Int32)?;
         for member in &self.members {
             put_string(out, &member.member_id)?;
             put_nullable_string(out, member.group_instance_id.as_deref())?;

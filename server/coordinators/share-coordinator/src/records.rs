@@ -1,6 +1,8 @@
 //! The keys and values of `__share_group_state` in Kafka's own encoding.
 
-use highwater_replication::primitives::{Prefix, ReadError, Reader, write_unsigned_varint};
+use highwater_replication::primitives::{
+    Prefix, ReadError, Reader, write_bytes, write_length, write_tagged_fields,
+};
 use highwater_share::{DeliveryState, SharePartitionKey, StateBatch, StoredState};
 use uuid::Uuid;
 
@@ -68,8 +70,7 @@ impl ShareRecord {
         let group_id = self.key.group_id.as_bytes();
         let mut out = Vec::with_capacity(24 + group_id.len());
         out.extend(record_type.to_be_bytes());
-        out.extend((group_id.len() as i16).to_be_bytes());
-        out.extend_from_slice(group_id);
+        write_bytes(group_id, Prefix::Int16, &mut out);
         out.extend(self.key.topic_id.as_bytes());
         out.extend(self.key.partition.to_be_bytes());
         out
@@ -94,21 +95,18 @@ impl ShareRecord {
             out.extend(create_ms.to_be_bytes());
             out.extend(write_ms.to_be_bytes());
         }
-        write_unsigned_varint(state.batches.len() as u32 + 1, &mut out);
+        write_length(state.batches.len(), Prefix::Compact, &mut out);
         for batch in &state.batches {
             out.extend(batch.first_offset.to_be_bytes());
             out.extend(batch.last_offset.to_be_bytes());
             out.push(batch.state as u8);
             out.extend(batch.delivery_count.to_be_bytes());
-            write_unsigned_varint(0, &mut out);
+            write_tagged_fields(&[], &mut out);
         }
         let has_count = state.delivery_complete_count != NO_STATE.delivery_complete_count;
-        write_unsigned_varint(has_count.into(), &mut out);
-        if has_count {
-            write_unsigned_varint(DELIVERY_COMPLETE_COUNT, &mut out);
-            write_unsigned_varint(4, &mut out);
-            out.extend(state.delivery_complete_count.to_be_bytes());
-        }
+        let count = state.delivery_complete_count.to_be_bytes();
+        let count = has_count.then_some(&count[..]);
+        write_tagged_fields(&[(DELIVERY_COMPLETE_COUNT, count)], &mut out);
         Some(out)
     }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use highwater_replication::primitives::{Prefix, ReadError, Reader, write_unsigned_varint};
+use highwater_replication::primitives::{
+    Prefix, ReadError, Reader, write_bytes, write_length, write_null, write_tagged_fields,
+};
 use highwater_storage::TopicPartition;
 
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionalId};
@@ -44,7 +46,7 @@ impl TransactionRecord {
     pub(crate) fn key(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(4 + self.id.len());
         out.extend(KEY_VERSION.to_be_bytes());
-        write_name(&self.id, Prefix::Int16, &mut out);
+        write_bytes(self.id.as_bytes(), Prefix::Int16, &mut out);
         out
     }
 
@@ -54,14 +56,15 @@ impl TransactionRecord {
         let next = metadata.next_producer_id.map(i64::to_be_bytes);
         let version = metadata.transaction_version.to_be_bytes();
         let tags = [
-            previous.as_ref().map(|id| (PREVIOUS_PRODUCER_ID, &id[..])),
-            next.as_ref().map(|id| (NEXT_PRODUCER_ID, &id[..])),
-            (metadata.transaction_version != 0)
-                .then_some((CLIENT_TRANSACTION_VERSION, &version[..])),
+            (PREVIOUS_PRODUCER_ID, previous.as_ref().map(|id| &id[..])),
+            (NEXT_PRODUCER_ID, next.as_ref().map(|id| &id[..])),
+            (
+                CLIENT_TRANSACTION_VERSION,
+                (metadata.transaction_version != 0).then_some(&version[..]),
+            ),
         ];
-        let tag_count = tags.iter().flatten().count();
         // Without its tags a change of the producer id would not survive a failover.
-        let is_flexible = self.is_flexible || tag_count > 0;
+        let is_flexible = self.is_flexible || tags.iter().any(|(_, value)| value.is_some());
 
         let mut out = Vec::with_capacity(128);
         out.extend(i16::from(is_flexible).to_be_bytes());
@@ -70,18 +73,13 @@ impl TransactionRecord {
         out.extend(metadata.timeout_ms.to_be_bytes());
         out.push(metadata.state as u8);
         match metadata.state {
-            TransactionState::Empty => write_length(-1, Prefix::of_array(is_flexible), &mut out),
+            TransactionState::Empty => write_null(Prefix::of_array(is_flexible), &mut out),
             _ => write_partitions(&metadata.partitions, is_flexible, &mut out),
         }
         out.extend(metadata.last_update_ms.to_be_bytes());
         out.extend(metadata.start_ms.to_be_bytes());
         if is_flexible {
-            write_unsigned_varint(tag_count as u32, &mut out);
-            for (tag, bytes) in tags.into_iter().flatten() {
-                write_unsigned_varint(tag, &mut out);
-                write_unsigned_varint(bytes.len() as u32, &mut out);
-                out.extend_from_slice(bytes);
-            }
+            write_tagged_fields(&tags, &mut out);
         }
         Some(out)
     }
@@ -109,32 +107,23 @@ impl TransactionRecord {
     }
 }
 
-fn write_length(length: i32, prefix: Prefix, out: &mut Vec<u8>) {
-    match prefix {
-        Prefix::Int16 => out.extend((length as i16).to_be_bytes()),
-        Prefix::Int32 => out.extend(length.to_be_bytes()),
-        Prefix::Compact => write_unsigned_varint((length + 1) as u32, out),
-    }
-}
-
-fn write_name(name: &str, prefix: Prefix, out: &mut Vec<u8>) {
-    write_length(name.len() as i32, prefix, out);
-    out.extend_from_slice(name.as_bytes());
-}
-
 fn write_partitions(partitions: &BTreeSet<TopicPartition>, is_flexible: bool, out: &mut Vec<u8>) {
     let array = Prefix::of_array(is_flexible);
     let partitions = Vec::from_iter(partitions);
     let topics = || partitions.chunk_by(|a, b| a.topic == b.topic);
-    write_length(topics().count() as i32, array, out);
+    write_length(topics().count(), array, out);
     for of_topic in topics() {
-        write_name(&of_topic[0].topic, Prefix::of_string(is_flexible), out);
-        write_length(of_topic.len() as i32, array, out);
+        write_bytes(
+            of_topic[0].topic.as_bytes(),
+            Prefix::of_string(is_flexible),
+            out,
+        );
+        write_length(of_topic.len(), array, out);
         for partition in of_topic {
             out.extend(partition.partition.to_be_bytes());
         }
         if is_flexible {
-            write_unsigned_varint(0, out);
+            write_tagged_fields(&[], out);
         }
     }
 }

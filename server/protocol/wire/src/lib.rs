@@ -1,6 +1,6 @@
 //! Kafka's wire protocol without sockets: bounded decoding of requests and encoding of responses.
 //!
-//! [`primitives`] is the one decoder of integers, lengths and tagged fields.
+//! [`primitives`] is the one reader and writer of varints, lengths and tagged fields.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

@@ -1,7 +1,9 @@
 //! Strings, bytes and lengths in keys and values.
 
-use bytes::{BufMut, Bytes};
-use highwater_wire::primitives::{Prefix, ReadError, Reader, write_unsigned_varint};
+use bytes::Bytes;
+use highwater_wire::primitives::{
+    Prefix, ReadError, Reader, write_bytes, write_length, write_null, write_tagged_fields,
+};
 use thiserror::Error;
 
 /// A record of `__consumer_offsets` that cannot be read.
@@ -67,68 +69,66 @@ pub(crate) fn read_array_length(
         .ok_or(RecordError::NegativeLength)
 }
 
-pub(crate) fn put_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
-    out.put_i16(i16::try_from(text.len()).map_err(|_| RecordError::TooLong)?);
-    out.put_slice(text.as_bytes());
+pub(crate) fn put_length(
+    out: &mut Vec<u8>,
+    length: usize,
+    prefix: Prefix,
+) -> Result<(), RecordError> {
+    if !prefix.holds(length) {
+        return Err(RecordError::TooLong);
+    }
+    write_length(length, prefix, out);
     Ok(())
+}
+
+pub(crate) fn put_compact_length(out: &mut Vec<u8>, length: usize) -> Result<(), RecordError> {
+    put_length(out, length, Prefix::Compact)
+}
+
+pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) -> Result<(), RecordError> {
+    put_length(out, bytes.len(), Prefix::Int32)?;
+    out.extend_from_slice(bytes);
+    Ok(())
+}
+
+fn put_text(out: &mut Vec<u8>, text: Option<&str>, prefix: Prefix) -> Result<(), RecordError> {
+    match text {
+        None => write_null(prefix, out),
+        // Kafka holds a compact string to the same limit.
+        Some(text) if !Prefix::Int16.holds(text.len()) => return Err(RecordError::TooLong),
+        Some(text) => write_bytes(text.as_bytes(), prefix, out),
+    }
+    Ok(())
+}
+
+pub(crate) fn put_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
+    put_text(out, Some(text), Prefix::Int16)
 }
 
 pub(crate) fn put_nullable_string(
     out: &mut Vec<u8>,
     text: Option<&str>,
 ) -> Result<(), RecordError> {
-    match text {
-        Some(text) => put_string(out, text),
-        None => {
-            out.put_i16(-1);
-            Ok(())
-        }
-    }
+    put_text(out, text, Prefix::Int16)
 }
 
 pub(crate) fn put_compact_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
-    // Kafka refuses longer ones too: its string length is an i16 in every encoding it checks.
-    let length = i16::try_from(text.len()).map_err(|_| RecordError::TooLong)?;
-    write_unsigned_varint(length as u32 + 1, out);
-    out.put_slice(text.as_bytes());
-    Ok(())
-}
-
-pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) -> Result<(), RecordError> {
-    out.put_i32(i32::try_from(bytes.len()).map_err(|_| RecordError::TooLong)?);
-    out.put_slice(bytes);
-    Ok(())
-}
-
-pub(crate) fn put_compact_length(out: &mut Vec<u8>, length: usize) -> Result<(), RecordError> {
-    let length = i32::try_from(length).map_err(|_| RecordError::TooLong)?;
-    write_unsigned_varint(length as u32 + 1, out);
-    Ok(())
+    put_text(out, Some(text), Prefix::Compact)
 }
 
 pub(crate) fn put_compact_nullable_string(
     out: &mut Vec<u8>,
     text: Option<&str>,
 ) -> Result<(), RecordError> {
-    match text {
-        Some(text) => put_compact_string(out, text),
-        None => {
-            out.put_u8(0);
-            Ok(())
-        }
-    }
+    put_text(out, text, Prefix::Compact)
 }
 
 /// Ends a flexible structure whose only tagged field has tag 0.
 pub(crate) fn put_first_tag(out: &mut Vec<u8>, field: Option<&[u8]>) -> Result<(), RecordError> {
-    let Some(field) = field else {
-        out.put_u8(0);
-        return Ok(());
-    };
-    out.put_slice(&[1, 0]);
-    let length = u32::try_from(field.len()).map_err(|_| RecordError::TooLong)?;
-    write_unsigned_varint(length, out);
-    out.put_slice(field);
+    if field.is_some_and(|field| !Prefix::Compact.holds(field.len())) {
+        return Err(RecordError::TooLong);
+    }
+    write_tagged_fields(&[(0, field)], out);
     Ok(())
 }
 

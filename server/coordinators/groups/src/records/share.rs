@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
-use highwater_wire::primitives::{Reader, write_unsigned_varint};
+use highwater_wire::primitives::{Prefix, Reader, write_bytes, write_length};
 use uuid::Uuid;
 
 use super::consumer::{
@@ -199,12 +199,10 @@ impl PartitionStates {
     /// Only Apache Kafka reads the names of the topics. These, and their partitions, are too few to overflow a length.
     pub(crate) fn encode<'a>(&self, name_of: impl Fn(Uuid) -> &'a str) -> Bytes {
         const NO_TAGS: u8 = 0;
-        let put_length = |out: &mut Vec<u8>, length| write_unsigned_varint(length as u32 + 1, out);
+        let put_length = |out: &mut Vec<u8>, length| write_length(length, Prefix::Compact, out);
         let put_topic = |out: &mut Vec<u8>, topic_id: Uuid| {
-            let name = name_of(topic_id);
             out.put_slice(topic_id.as_bytes());
-            put_length(out, name.len());
-            out.put_slice(name.as_bytes());
+            write_bytes(name_of(topic_id).as_bytes(), Prefix::Compact, out);
         };
         let mut out = Vec::from(VERSION.to_be_bytes());
         for topics in [&self.initializing, &self.initialized].map(by_topic) {

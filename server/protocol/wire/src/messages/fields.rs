@@ -2,7 +2,9 @@
 
 use anyhow::{Context, Result, ensure};
 pub(super) use bytes::Bytes;
-use highwater_types::primitives::{Prefix, Reader, write_unsigned_varint};
+use highwater_types::primitives::{
+    Prefix, Reader, write_length, write_null, write_unsigned_varint,
+};
 pub(super) use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::protocol::buf::{ByteBuf, ByteBufMut};
 pub(super) use uuid::Uuid;
@@ -69,13 +71,11 @@ impl Output {
 
     /// `None` is null.
     fn put_length(&mut self, length: Option<usize>, prefix: Prefix) {
-        let length = length.map_or(-1, |length| length as i64);
-        let put = match prefix {
-            Prefix::Int16 => i16::try_from(length).map(|length| length.put(self)),
-            Prefix::Int32 => i32::try_from(length).map(|length| length.put(self)),
-            Prefix::Compact => u32::try_from(length + 1).map(|length| self.put_varint(length)),
-        };
-        self.has_overflow |= put.is_err();
+        match length {
+            None => write_null(prefix, &mut self.bytes),
+            Some(length) if prefix.holds(length) => write_length(length, prefix, &mut self.bytes),
+            Some(_) => self.has_overflow = true,
+        }
     }
 
     fn put_varint(&mut self, value: u32) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BufMut;
-use highwater_wire::primitives::{Prefix, Reader, write_unsigned_varint};
+use highwater_wire::primitives::{Prefix, Reader, write_tagged_fields};
 
 use super::topology::{put_pairs, put_topology, read_pair, read_topology};
 use super::{
@@ -139,20 +139,14 @@ fn put_group(
     let mut settings = Vec::new();
     put_pairs(&mut settings, basis.settings.iter())?;
     let [stored, refused] = basis.description_epochs;
+    let [validated, stored, refused] = [basis.validated_topology_epoch, stored, refused].map(epoch);
     let tagged = [
-        epoch(basis.validated_topology_epoch),
-        (!basis.settings.is_empty()).then_some(settings),
-        epoch(stored),
-        epoch(refused),
+        (0, validated.as_deref()),
+        (1, (!basis.settings.is_empty()).then_some(&settings[..])),
+        (2, stored.as_deref()),
+        (3, refused.as_deref()),
     ];
-    write_unsigned_varint(tagged.iter().flatten().count() as u32, out);
-    for (tag, field) in (0..).zip(tagged) {
-        let Some(field) = field else { continue };
-        let length = u32::try_from(field.len()).map_err(|_| RecordError::TooLong)?;
-        write_unsigned_varint(tag, out);
-        write_unsigned_varint(length, out);
-        out.put_slice(&field);
-    }
+    write_tagged_fields(&tagged, out);
     Ok(())
 }
 

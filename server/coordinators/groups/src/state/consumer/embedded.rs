@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use highwater_replication::cluster::ClusterImage;
-use highwater_wire::primitives::{Prefix, Reader};
+use highwater_wire::primitives::{Prefix, Reader, write_length, write_null};
 
 use super::describe::named;
 use crate::ids::{Partitions, TopicIdPartition};
@@ -118,15 +118,15 @@ pub(super) fn encode_assignment<'a>(
     let topics = named(partitions, image);
     let mut out = Vec::new();
     out.put_i16(read_version(&mut Reader::new(subscription))?);
-    out.put_i32(topics.len() as i32);
+    write_length(topics.len(), Prefix::Int32, &mut out);
     for topic in topics {
         put_string(&mut out, &topic.topic)?;
-        out.put_i32(topic.partitions.len() as i32);
+        write_length(topic.partitions.len(), Prefix::Int32, &mut out);
         for index in topic.partitions {
             out.put_i32(index);
         }
     }
     // No user data.
-    out.put_i32(-1);
+    write_null(Prefix::Int32, &mut out);
     Ok(out.into())
 }

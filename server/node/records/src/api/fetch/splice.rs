@@ -4,8 +4,9 @@
 //! log's map that the read returned. The result is byte for byte what kafka-protocol alone would
 //! write (the tests say so).
 
-use anyhow::{Context, Result};
-use bytes::{BufMut, Bytes};
+use anyhow::Result;
+use bytes::Bytes;
+use highwater_wire::primitives::{Prefix, write_length};
 use highwater_wire::reply::ResponseWriter;
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -101,20 +102,11 @@ impl Splicer<'_> {
         Ok(())
     }
 
-    /// The length of an array or of the records: plus one as a varint if flexible.
+    /// Writes the length of an array or of the records.
     fn count(&mut self, count: usize) -> Result<()> {
-        if self.flexible() {
-            let mut value = u32::try_from(count + 1).context("fetch response too large")?;
-            while value >= 0x80 {
-                self.writer.buffer().put_u8(value.to_le_bytes()[0] | 0x80);
-                value >>= 7;
-            }
-            self.writer.buffer().put_u8(value.to_le_bytes()[0]);
-        } else {
-            self.writer
-                .buffer()
-                .put_i32(i32::try_from(count).context("fetch response too large")?);
-        }
+        let prefix = Prefix::of_array(self.flexible());
+        anyhow::ensure!(prefix.holds(count), "fetch response too large");
+        write_length(count, prefix, self.writer.buffer());
         Ok(())
     }
 }

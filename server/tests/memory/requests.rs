@@ -3,14 +3,12 @@
 //! A field gets its default unless [`Maker::value`] knows a value that takes a request further into its handler.
 
 use highwater_storage::record_batch::RecordBatchBuilder;
-use highwater_wire::Api;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use highwater_wire::primitives::{Prefix, write_length, write_null};
+use highwater_wire::schema::{Api, Field, Kind, Role};
 use uuid::Uuid;
 
 use crate::{PARTITIONS, TOPIC};
 
-const SCHEMAS: &str = include_str!("../../tools/test-cluster/src/requests/messages.jsonl");
 /// Lists that a first request leaves empty.
 const EMPTY: [&str; 16] = [
     "AcknowledgementBatches",
@@ -31,18 +29,6 @@ const EMPTY: [&str; 16] = [
     "WarmupTasks",
 ];
 
-#[derive(Deserialize)]
-struct Field {
-    name: String,
-    kind: String,
-    is_array: bool,
-    versions: (i16, i16),
-    nullable_from: i16,
-    role: String,
-    default: i64,
-    fields: Vec<Field>,
-}
-
 /// How a series of requests differs from one to the next, and how large they are.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Series {
@@ -57,7 +43,6 @@ pub(crate) struct Series {
 pub(crate) struct Maker {
     api: Api,
     version: i16,
-    fields: Vec<Field>,
     topic_id: Uuid,
     pub(crate) series: Series,
     /// The ids of groups and transactions that it has made up.
@@ -72,12 +57,9 @@ pub(crate) struct Maker {
 
 impl Maker {
     pub(crate) fn new(api: Api, version: i16, topic_id: Uuid, series: Series, seed: u64) -> Self {
-        let line = SCHEMAS.lines().nth(api.key() as usize).unwrap();
-        let (_, fields, _): (i16, _, IgnoredAny) = serde_json::from_str(line).unwrap();
         Maker {
             api,
             version,
-            fields,
             topic_id,
             series,
             ids: Vec::new(),
@@ -90,15 +72,13 @@ impl Maker {
 
     /// The next request's body.
     pub(crate) fn next_body(&mut self) -> Vec<u8> {
-        let fields = std::mem::take(&mut self.fields);
-        self.fields(&fields, 0, 0);
-        self.fields = fields;
+        self.fields(self.api.request(), 0, 0);
         std::mem::take(&mut self.out)
     }
 
     fn fields(&mut self, fields: &[Field], depth: usize, index: usize) {
         for field in fields {
-            if !(field.versions.0..=field.versions.1).contains(&self.version) {
+            if !field.is_mandatory_in(self.version) {
                 continue;
             }
             if !field.is_array {
@@ -106,10 +86,10 @@ impl Maker {
                 continue;
             }
             if self.asks_for_known && field.nullable_from <= self.version {
-                self.length(None, 4);
+                self.length(None, Prefix::of_array);
                 continue;
             }
-            let count = match (self.api.name(), &*field.name) {
+            let count = match (self.api.name(), field.name) {
                 ("CreateTopics", "Configs") => 0,
                 ("ShareGroupHeartbeat" | "ConsumerGroupHeartbeat", "SubscribedTopicNames") => {
                     self.series.elements[0]
@@ -118,7 +98,7 @@ impl Maker {
                 (_, "Entity" | "Ops" | "Configs" | "SourceTopics") => 1,
                 _ => *self.series.elements.get(depth).unwrap_or(&1),
             };
-            self.length(Some(count), 4);
+            self.length(Some(count), Prefix::of_array);
             (0..count).for_each(|index| self.value(field, depth + 1, index));
         }
         if self.api.is_flexible(self.version) {
@@ -128,29 +108,31 @@ impl Maker {
 
     fn value(&mut self, field: &Field, depth: usize, index: usize) {
         let is_nullable = field.nullable_from <= self.version && !field.is_array;
-        match &*field.kind {
-            "struct" => {
+        match field.kind {
+            Kind::Struct => {
                 self.out.extend(is_nullable.then_some(1));
-                self.fields(&field.fields, depth, index);
+                self.fields(field.fields, depth, index);
             }
-            "string" => {
+            Kind::String => {
                 let mut text = self.text(field, is_nullable);
-                if field.name == "GroupId" || ["group", "transaction"].contains(&&*field.role) {
+                if field.name == "GroupId"
+                    || [Role::GroupId, Role::TransactionalId].contains(&field.role)
+                {
                     if self.asks_for_known {
                         text = self
                             .ids
                             .get(index % self.ids.len().max(1))
                             .cloned()
-                            .or(text)
+                            .or(text);
                     } else {
-                        self.ids.extend(text.clone())
+                        self.ids.extend(text.clone());
                     }
                 }
-                self.length(text.as_ref().map(String::len), 2);
+                self.length(text.as_ref().map(String::len), Prefix::of_string);
                 self.out.extend(text.unwrap_or_default().as_bytes());
             }
-            "bytes" => {
-                let bytes = match &*field.name {
+            Kind::Bytes => {
+                let bytes = match field.name {
                     "Records" => {
                         let mut batch =
                             RecordBatchBuilder::new().producer(self.fresh() as i64, 0, 0);
@@ -159,11 +141,11 @@ impl Maker {
                     }
                     _ => vec![0; self.payload_bytes],
                 };
-                self.length(Some(bytes.len()), 4);
+                self.length(Some(bytes.len()), Prefix::of_array);
                 self.out.extend(bytes);
             }
-            "uuid" => {
-                let id = if self.series.has_fresh_topics || field.role != "topic" {
+            Kind::Uuid => {
+                let id = if self.series.has_fresh_topics || field.role != Role::Topic {
                     Uuid::from_u64_pair(7, self.fresh())
                 } else {
                     self.topic_id
@@ -171,7 +153,7 @@ impl Maker {
                 self.out.extend(id.as_bytes());
             }
             kind => {
-                let bytes = kind[3..].parse::<usize>().unwrap() / 8;
+                let bytes = kind.width().unwrap();
                 let number = self.number(field, index);
                 self.out.extend(&number.to_be_bytes()[8 - bytes..]);
             }
@@ -179,7 +161,7 @@ impl Maker {
     }
 
     fn number(&self, field: &Field, index: usize) -> i64 {
-        match (self.api.name(), &*field.name) {
+        match (self.api.name(), field.name) {
             // The join phase then waits for nobody.
             ("JoinGroup", "RebalanceTimeoutMs") => 0,
             ("JoinGroup", "SessionTimeoutMs") => 600_000,
@@ -191,8 +173,8 @@ impl Maker {
             (_, "Acks" | "NumPartitions" | "ReplicationFactor" | "Mechanism") => 1,
             (_, "MaxRecords" | "BatchSize" | "PartitionMaxBytes" | "Iterations") => 4096,
             (_, "SessionEpoch" | "CommittedOffset") => 0,
-            _ if field.role == "partition" && self.series.has_fresh_topics => index as i64,
-            _ if field.role == "partition" => index as i64 % i64::from(PARTITIONS),
+            _ if field.role == Role::Partition && self.series.has_fresh_topics => index as i64,
+            _ if field.role == Role::Partition => index as i64 % i64::from(PARTITIONS),
             _ => field.default,
         }
     }
@@ -205,11 +187,13 @@ impl Maker {
             let tail = "x".repeat(bytes.saturating_sub(head.len()));
             head + &tail
         };
-        Some(match (api, &*field.name, &*field.role) {
+        Some(match (api, field.name, field.role) {
             ("Produce", "TransactionalId", _) => return None,
-            (_, _, "topic") if series.has_fresh_topics => fresh(249),
-            (_, _, "topic") => TOPIC.to_owned(),
-            (_, "GroupId", _) | (_, _, "group" | "transaction") if !series.has_fresh_groups => {
+            (_, _, Role::Topic) if series.has_fresh_topics => fresh(249),
+            (_, _, Role::Topic) => TOPIC.to_owned(),
+            (_, "GroupId", _) | (_, _, Role::GroupId | Role::TransactionalId)
+                if !series.has_fresh_groups =>
+            {
                 "g".to_owned()
             }
             ("JoinGroup" | "OffsetCommit", "MemberId", _) => String::new(),
@@ -226,7 +210,7 @@ impl Maker {
             (_, "Host", _) => "*".to_owned(),
             (_, "SubtopologyId" | "ProcessId", _) => fresh(255),
             (_, "CommittedMetadata", _) => "x".repeat(self.payload_bytes.min(4096)),
-            (_, "MemberId" | "EntityName", _) | (_, _, "group" | "transaction") => {
+            (_, "MemberId" | "EntityName", _) | (_, _, Role::GroupId | Role::TransactionalId) => {
                 fresh(usize::MAX)
             }
             _ if is_nullable => return None,
@@ -239,14 +223,12 @@ impl Maker {
         self.serial
     }
 
-    /// `None` is null. Without compact lengths it takes so many bytes.
-    fn length(&mut self, length: Option<usize>, classic_bytes: usize) {
-        let length = length.map_or(-1, |length| length as i32);
-        if self.api.is_flexible(self.version) {
-            let compact = (length + 1).cast_unsigned();
-            highwater_replication::primitives::write_unsigned_varint(compact, &mut self.out);
-        } else {
-            self.out.extend(&length.to_be_bytes()[4 - classic_bytes..]);
+    /// `None` is null.
+    fn length(&mut self, length: Option<usize>, prefix: fn(bool) -> Prefix) {
+        let prefix = prefix(self.api.is_flexible(self.version));
+        match length {
+            Some(length) => write_length(length, prefix, &mut self.out),
+            None => write_null(prefix, &mut self.out),
         }
     }
 }

@@ -56,6 +56,17 @@ impl Prefix {
         }
     }
 
+    /// The length -1, which stands for null.
+    #[doc(hidden)]
+    #[inline]
+    pub fn null(self) -> &'static [u8] {
+        match self {
+            Self::Int16 => &[0xff; 2],
+            Self::Int32 => &[0xff; 4],
+            Self::Compact => &[0],
+        }
+    }
+
     /// Whether this prefix can hold `length`. Kafka reads a compact length into an INT32.
     #[doc(hidden)]
     #[inline]

@@ -7,13 +7,16 @@
 mod apis;
 mod client;
 mod lives;
-#[allow(dead_code, reason = "only the layouts are needed here")]
-#[path = "../../../../server/protocol/wire/src/request_shape/schema.rs"]
-mod schema;
+#[allow(
+    dead_code,
+    unreachable_pub,
+    reason = "only the layouts are needed here"
+)]
+#[path = "../../../../server/protocol/wire/src/schema/model.rs"]
+mod model;
+#[path = "../../../../server/protocol/wire/src/schema/apis.rs"]
+mod schemas;
 mod settings;
-#[allow(dead_code, reason = "only the requests are needed here")]
-#[path = "../../../../server/protocol/wire/src/request_shape/shapes.rs"]
-mod shapes;
 mod small_batches;
 mod streams;
 mod value;

@@ -1,10 +1,10 @@
-//! A request as a tree of values, by the broker's own table of shapes, and all that one odd value makes of it.
+//! A request as a tree of values, by the broker's own table of schemas, and all that one odd value makes of it.
 
 use bytes::{Buf, BufMut, Bytes};
 use fastrand::Rng;
 use uuid::Uuid;
 
-use super::schema::{Field, RequestShape, Shape};
+use super::model::{Field, Kind, Message};
 
 const LONGEST_TEXT: usize = i16::MAX as usize;
 const LONG_LIST: usize = 1_000;
@@ -23,6 +23,32 @@ pub(super) enum Value {
     LongList(Box<Value>),
     /// One for each field of any version. One that is missing is written as [`Usual`] has it, unless it is tagged.
     Struct(Vec<Option<Value>>),
+}
+
+/// How a value is encoded: an array and its elements have a shape each, where they share a [`Field`].
+enum Shape {
+    Fixed(usize),
+    Text,
+    Binary,
+    Array(Box<Shape>),
+    Struct(&'static [Field]),
+    /// A struct behind a byte that says whether it is null.
+    Nullable(&'static [Field]),
+}
+
+fn shape_of(field: &Field) -> Shape {
+    let one = match (field.kind.width(), field.kind) {
+        (Some(width), _) => Shape::Fixed(width),
+        (_, Kind::String) => Shape::Text,
+        (_, Kind::Bytes) => Shape::Binary,
+        _ if field.has_null_marker() => Shape::Nullable(field.fields),
+        _ => Shape::Struct(field.fields),
+    };
+    if field.is_array {
+        Shape::Array(Box::new(one))
+    } else {
+        one
+    }
 }
 
 /// What a field holds that no valid request has filled.
@@ -44,12 +70,11 @@ pub(super) struct Codec<'a> {
 
 impl<'a> Codec<'a> {
     pub(super) fn new(api_key: i16, version: i16, usual: &'a Usual) -> Self {
-        let is_it = |shape: &&RequestShape| shape.api_key == api_key;
-        let shape = super::shapes::SHAPES.iter().find(is_it).expect("a shape");
+        let api = Message::find(super::schemas::APIS, api_key).expect("a schema");
         Self {
-            shape: Shape::Struct(shape.fields),
+            shape: Shape::Struct(api.fields),
             version,
-            is_flexible: version >= shape.flexible_from,
+            is_flexible: version >= api.flexible_from,
             usual,
         }
     }
@@ -94,8 +119,8 @@ impl<'a> Codec<'a> {
     }
 
     fn has(&self, field: &Field) -> bool {
-        (field.versions.0..=field.versions.1).contains(&self.version)
-            && (field.tag.is_none() || self.is_flexible)
+        // A tagged field is tried in every flexible version, also in those before its first.
+        field.is_mandatory_in(self.version) || (field.tag.is_some() && self.is_flexible)
     }
 
     fn usual(&self, shape: &Shape) -> Value {
@@ -153,8 +178,10 @@ impl<'a> Codec<'a> {
             }
             (Shape::Struct(fields) | Shape::Nullable(fields), Value::Struct(values)) => {
                 for (index, field) in fields.iter().enumerate().filter(|(_, f)| self.has(f)) {
-                    let old = values[index].clone().unwrap_or(self.usual(&field.shape));
-                    for (place, new) in self.odd(&field.shape, &old) {
+                    let old = values[index]
+                        .clone()
+                        .unwrap_or(self.usual(&shape_of(field)));
+                    for (place, new) in self.odd(&shape_of(field), &old) {
                         let mut values = values.clone();
                         values[index] = Some(new);
                         odd.push((format!("field {index} {place}"), Value::Struct(values)));
@@ -186,7 +213,8 @@ impl<'a> Codec<'a> {
             Shape::Nullable(_) if body.get_i8() < 0 => Value::Null,
             Shape::Struct(fields) | Shape::Nullable(fields) => {
                 let read = |field: &Field| {
-                    (self.has(field) && field.tag.is_none()).then(|| self.read(&field.shape, body))
+                    (self.has(field) && field.tag.is_none())
+                        .then(|| self.read(&shape_of(field), body))
                 };
                 let mut values = Vec::from_iter(fields.iter().map(read));
                 let tags = self.is_flexible.then(|| read_varint(body));
@@ -195,7 +223,7 @@ impl<'a> Codec<'a> {
                     read_varint(body);
                     let index = fields.iter().position(|field| field.tag == tag);
                     let index = index.expect("a known tag");
-                    values[index] = Some(self.read(&fields[index].shape, body));
+                    values[index] = Some(self.read(&shape_of(&fields[index]), body));
                 }
                 Value::Struct(values)
             }
@@ -238,11 +266,11 @@ impl<'a> Codec<'a> {
         let mut tagged = Vec::new();
         for (field, value) in fields.iter().zip(values).filter(|(f, _)| self.has(f)) {
             match (field.tag, value) {
-                (None, Some(value)) => self.write(&field.shape, value, out),
-                (None, None) => self.write(&field.shape, &self.usual(&field.shape), out),
+                (None, Some(value)) => self.write(&shape_of(field), value, out),
+                (None, None) => self.write(&shape_of(field), &self.usual(&shape_of(field)), out),
                 (Some(tag), Some(value)) => {
                     let mut bytes = Vec::new();
-                    self.write(&field.shape, value, &mut bytes);
+                    self.write(&shape_of(field), value, &mut bytes);
                     tagged.push((tag, bytes));
                 }
                 (Some(_), None) => {}

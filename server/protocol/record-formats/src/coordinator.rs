@@ -2,13 +2,13 @@
 
 use anyhow::{Result, bail};
 use highwater_wire::primitives::Reader;
+use highwater_wire::schema::Message;
 
 use super::json::Json;
-
-use super::schema::Message;
+use super::reader::read_message;
 use super::schemas;
 
-/// Whose records they are.
+/// The coordinator whose topic a record is from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CoordinatorKind {
     /// `__consumer_offsets`.
@@ -22,14 +22,14 @@ pub enum CoordinatorKind {
 /// A key, and its value unless the record deletes it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CoordinatorRecord {
-    /// The key's number: which record it is.
+    /// The record's type: the number in front of the key.
     pub api_key: i16,
     pub key: Json,
     /// The value's version and the value; `None` deletes the key.
     pub value: Option<(i16, Json)>,
 }
 
-/// This release of Kafka has no such record.
+/// Kafka's schemas have no record of this type.
 #[derive(Debug, thiserror::Error)]
 #[error("Found an unknown record type {0}")]
 pub struct UnknownType(pub i16);
@@ -81,7 +81,7 @@ fn read(
         bail!("Could not read version from {part}'s buffer.");
     };
     let (schema, version) = select(number)?;
-    match schema.read(&mut reader, version) {
+    match read_message(schema, version, &mut reader) {
         Ok(data) => Ok((number, data)),
         Err(reason) => bail!(
             "Could not read record with version {number} from {part}'s buffer due to: {reason}."
@@ -90,7 +90,7 @@ fn read(
 }
 
 impl CoordinatorRecord {
-    /// Puts what members of a group of consumers subscribe to and are assigned in the place of the bytes.
+    /// In the metadata of a classic group of consumers, decodes the bytes of each member's subscription and assignment.
     #[must_use]
     pub fn with_consumer_protocol(mut self) -> Self {
         let Some((_, value)) = &mut self.value else {
@@ -107,7 +107,7 @@ impl CoordinatorRecord {
     }
 }
 
-/// Replaces bytes by the message they are; leaves bytes that are none.
+/// Replaces the bytes of the field `name` by their JSON, if they are a message of `schema`.
 fn replace(member: &mut Json, name: &str, schema: &'static Message) {
     let Some(field) = member.get_mut(name) else {
         return;
@@ -163,6 +163,25 @@ mod tests {
         let record = CoordinatorKind::Transaction.read(&key, Some(&value));
         let (_, value) = record.expect("a record").value.expect("a value");
         assert_eq!(value.get("transactionPartitions"), Some(&Json::Null));
+    }
+
+    #[test]
+    fn a_member_of_the_consumer_protocol_has_null_for_its_classic_metadata() {
+        let key = [&[0, 5][..], &text("g"), &text("m")].concat();
+        // As Apache Kafka 4.4 writes a member, up to the size of its one tagged field.
+        let member = b"\0\0\x01\x01\x02c\x02h\x01\x01\xff\xff\xff\xff\x01\x01\0";
+        for (tagged, expected) in [
+            (&b"\x01\0"[..], "null"),
+            (
+                b"\x07\x01\0\0\0\x07\x01\0",
+                r#"{"sessionTimeoutMs":7,"supportedProtocols":[]}"#,
+            ),
+        ] {
+            let record = CoordinatorKind::Group.read(&key, Some(&[member, tagged].concat()));
+            let (_, value) = record.expect("a record").value.expect("a value");
+            let classic = value.get("classicMemberMetadata").map(Json::to_string);
+            assert_eq!(classic.as_deref(), Some(expected));
+        }
     }
 
     #[test]

@@ -5,18 +5,13 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// A JSON value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Json {
-    /// `null`.
     Null,
-    /// `true` or `false`.
     Bool(bool),
-    /// A whole number.
     Number(i64),
     /// A number of Java's type double.
     Double(f64),
-    /// A string.
     Text(String),
     /// Bytes, printed in Base64.
     Binary(Vec<u8>),

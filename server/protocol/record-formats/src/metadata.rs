@@ -5,10 +5,10 @@ use highwater_cluster::ResourceType;
 use highwater_config::keys;
 use highwater_wire::kafka_names::constant_name;
 use highwater_wire::primitives::Reader;
+use highwater_wire::schema::Message;
 
 use super::json::Json;
-
-use super::schema::Message;
+use super::reader::read_message;
 use super::schemas;
 
 /// The frame's only version.
@@ -23,13 +23,13 @@ pub fn read_metadata_record(bytes: &[u8]) -> Result<Json> {
 }
 
 /// What to print in place of `bytes` if they are a record of the metadata log with a secret. A copy of that log can have
-/// any name, so the bytes themselves are asked.
+/// any topic name, so the bytes decide and not the name.
 pub fn secret_metadata_record(bytes: &[u8]) -> Option<Json> {
     let (record, has_secret) = read(bytes).ok()?;
     has_secret.then_some(record)
 }
 
-/// The record, and whether something of it is hidden.
+/// The record as JSON, and whether a secret in it was hidden.
 fn read(bytes: &[u8]) -> Result<(Json, bool)> {
     let mut reader = Reader::strict(bytes);
     match number(&mut reader, "frame version")? {
@@ -50,7 +50,7 @@ fn read(bytes: &[u8]) -> Result<(Json, bool)> {
             "org.apache.kafka.common.errors.UnsupportedVersionException: Unknown metadata id {api_key}"
         );
     };
-    let Ok(mut data) = message.read(&mut reader, version) else {
+    let Ok(mut data) = read_message(message, version, &mut reader) else {
         bail!("Failed to deserialize record with type {api_key}");
     };
     let count = reader.remaining().len();
@@ -67,7 +67,7 @@ fn read(bytes: &[u8]) -> Result<(Json, bool)> {
     Ok((record, has_secret))
 }
 
-/// Unlike Kafka's tool, this one prints no salt, key or password. Says whether the record has one.
+/// Unlike Kafka's tool, this one prints no salt, key or password. Returns whether the record has one.
 fn hide_secrets(record: &str, data: &mut Json) -> bool {
     let of_broker = Json::Number(ResourceType::Broker.id().into());
     let is_of_broker = data.get("resourceType") == Some(&of_broker);

@@ -1,31 +1,25 @@
-//! Reads a message by its schema.
+//! Reads a message by its schema, into the JSON that Kafka's converters make of it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use highwater_wire::primitives;
-use highwater_wire::primitives::{Prefix, Reader};
+use highwater_wire::primitives::{self, Reader};
+use highwater_wire::schema::{Encoding, Field, Kind, Message, Visitor, walk_field, walk_struct};
 
 use super::json::Json;
-use super::schema::{Default, Field, Kind, Message, has};
 
-/// Why bytes are not the message they should be.
+/// Why a message cannot be read. The texts follow those of Kafka's tools.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// They end too early.
+    /// The bytes end inside a field.
     #[error("Buffer underflow while reading the message")]
     Truncated,
     /// The schema has no such version.
     #[error("Can't read version {version} of {name}")]
-    UnknownVersion {
-        /// The message.
-        name: &'static str,
-        /// The version that was asked for.
-        version: i16,
-    },
+    UnknownVersion { name: &'static str, version: i16 },
     /// A field is null that must not be.
     #[error("non-nullable field {0} was serialized as null")]
     Null(&'static str),
-    /// A number of variable length has no end.
+    /// A varint has more than 32 bits.
     #[error("a number of variable length is too long")]
     Varint,
 }
@@ -41,140 +35,116 @@ impl From<primitives::ReadError> for ReadError {
     }
 }
 
-/// How the fields of one message are read.
-#[derive(Clone, Copy)]
-struct Encoding {
+/// Reads a message of `schema` in `version`.
+///
+/// # Errors
+/// When the schema has no such version, or the bytes are not a message of it.
+pub fn read_message(
+    schema: &Message,
     version: i16,
-    is_flexible: bool,
+    reader: &mut Reader<'_>,
+) -> Result<Json, ReadError> {
+    if !(schema.versions.0..=schema.versions.1).contains(&version) {
+        let name = schema.name;
+        return Err(ReadError::UnknownVersion { name, version });
+    }
+    walk_struct(&mut ToJson(schema.encoding(version)), schema.fields, reader)
 }
 
-impl Message {
-    /// Reads the message in a version, into the JSON that Kafka's converters make of it.
-    ///
-    /// # Errors
-    /// When the schema has no such version, or the bytes are not a message of it.
-    pub fn read(&self, reader: &mut Reader<'_>, version: i16) -> Result<Json, ReadError> {
-        if !has(self.versions, version) {
-            return Err(ReadError::UnknownVersion {
-                name: self.name,
-                version,
-            });
-        }
-        let encoding = Encoding {
-            version,
-            is_flexible: version >= self.flexible_from,
+struct ToJson(Encoding);
+
+impl<'a> Visitor<'a> for ToJson {
+    type Value = Json;
+    type Member = (&'static str, Json);
+    type Struct = Json;
+    type Error = ReadError;
+
+    fn encoding(&self) -> Encoding {
+        self.0
+    }
+
+    fn plain(&self, kind: Kind, bytes: Option<&[u8]>) -> Json {
+        let Some(bytes) = bytes else {
+            return Json::Null;
         };
-        encoding.fields(self.fields, reader)
+        let append = |number: i64, byte: &u8| number << 8 | i64::from(*byte);
+        let unsigned = || bytes.iter().fold(0, append);
+        match kind {
+            Kind::Bool => Json::Bool(unsigned() != 0),
+            Kind::Int8 => Json::Number((unsigned() as i8).into()),
+            Kind::Int16 => Json::Number((unsigned() as i16).into()),
+            Kind::Int32 => Json::Number((unsigned() as i32).into()),
+            Kind::Uint16 | Kind::Int64 => Json::Number(unsigned()),
+            Kind::Float64 => Json::Double(f64::from_bits(unsigned().cast_unsigned())),
+            Kind::Uuid => Json::Text(URL_SAFE_NO_PAD.encode(bytes)),
+            Kind::String => Json::Text(String::from_utf8_lossy(bytes).into_owned()),
+            Kind::Bytes | Kind::Struct => Json::Binary(bytes.to_vec()),
+        }
+    }
+
+    fn array(&self, elements: Vec<Json>) -> Json {
+        Json::Array(elements)
+    }
+
+    fn member(&self, field: &'static Field, value: Json) -> Result<Self::Member, ReadError> {
+        match value {
+            Json::Null if self.0.version < field.nullable_from => Err(ReadError::Null(field.name)),
+            value => Ok((field.name, value)),
+        }
+    }
+
+    /// Puts each tagged field at its place in the schema, and leaves it out if it has its default. Of a tag that is
+    /// repeated, the last value counts.
+    fn structure(
+        &self,
+        fields: &'static [Field],
+        mut members: Vec<Self::Member>,
+        _: &[u8],
+    ) -> Json {
+        let mut object = Vec::with_capacity(members.len());
+        for field in fields {
+            let place = members.iter().rposition(|(name, _)| *name == field.name);
+            let member = place.map(|place| members.remove(place));
+            object.extend(
+                member.filter(|(_, value)| field.tag.is_none() || *value != self.default(field)),
+            );
+        }
+        Json::Object(object)
+    }
+
+    fn read_tagged(
+        &mut self,
+        field: Option<&'static Field>,
+        _: &[u8],
+        mut value: Reader<'a>,
+    ) -> Result<Option<Self::Member>, ReadError> {
+        let field = field.filter(|field| field.is_in(self.0.version));
+        field
+            .map(|field| walk_field(self, field, &mut value))
+            .transpose()
     }
 }
 
-impl Encoding {
-    /// Whether the field is always there in this version.
-    fn is_fixed(self, field: &Field) -> bool {
-        has(field.versions, self.version) && field.tag.is_none()
-    }
-
-    fn fields(self, fields: &'static [Field], reader: &mut Reader<'_>) -> Result<Json, ReadError> {
-        let mut values: Vec<Option<Json>> = Vec::with_capacity(fields.len());
-        for field in fields {
-            let value = self.is_fixed(field).then(|| self.field(field, reader));
-            values.push(value.transpose()?);
-        }
-        if self.is_flexible {
-            self.tagged_fields(fields, &mut values, reader)?;
-        }
-        let named = fields.iter().zip(values);
-        Ok(Json::Object(
-            named
-                .filter_map(|(field, value)| Some((field.name, value?)))
-                .collect(),
-        ))
-    }
-
-    fn tagged_fields(
-        self,
-        fields: &'static [Field],
-        values: &mut [Option<Json>],
-        reader: &mut Reader<'_>,
-    ) -> Result<(), ReadError> {
-        reader.tagged_fields(|tag, mut content| {
-            let known = fields
-                .iter()
-                .zip(values.iter_mut())
-                .find(|(field, _)| field.tag == Some(tag) && has(field.versions, self.version));
-            if let Some((field, value)) = known {
-                let read = self.field(field, &mut content)?;
-                *value = (read != self.default(field)).then_some(read);
-            }
-            Ok(())
-        })
-    }
-
-    fn field(self, field: &Field, reader: &mut Reader<'_>) -> Result<Json, ReadError> {
-        // A struct that may be null has a byte in front that says so.
-        if field.is_nullable
-            && matches!(field.kind, Kind::Struct)
-            && i8::from_be_bytes(reader.array()?) < 0
-        {
-            return Ok(Json::Null);
-        }
-        match self.value(&field.kind, field, reader)? {
-            Json::Null if !field.is_nullable => Err(ReadError::Null(field.name)),
-            value => Ok(value),
-        }
-    }
-
-    fn value(self, kind: &Kind, field: &Field, reader: &mut Reader<'_>) -> Result<Json, ReadError> {
-        Ok(match kind {
-            Kind::Bool => Json::Bool(reader.array::<1>()? != [0]),
-            Kind::Int8 => Json::Number(i8::from_be_bytes(reader.array()?).into()),
-            Kind::Int16 => Json::Number(reader.int16()?.into()),
-            Kind::Uint16 => Json::Number(u16::from_be_bytes(reader.array()?).into()),
-            Kind::Int32 => Json::Number(reader.int32()?.into()),
-            Kind::Int64 => Json::Number(reader.int64()?),
-            Kind::Float64 => Json::Double(f64::from_be_bytes(reader.array()?)),
-            Kind::Uuid => Json::Text(URL_SAFE_NO_PAD.encode(reader.array::<16>()?)),
-            Kind::Text => match reader.nullable_bytes(Prefix::of_string(self.is_flexible))? {
-                Some(bytes) => Json::Text(String::from_utf8_lossy(bytes).into_owned()),
-                None => Json::Null,
-            },
-            Kind::Binary => match reader.nullable_bytes(Prefix::of_array(self.is_flexible))? {
-                Some(bytes) => Json::Binary(bytes.to_vec()),
-                None => Json::Null,
-            },
-            Kind::Array(element) => match reader.length(Prefix::of_array(self.is_flexible))? {
-                Some(count) => {
-                    let mut elements = Vec::new();
-                    for _ in 0..count {
-                        elements.push(self.value(element, field, reader)?);
-                    }
-                    Json::Array(elements)
-                }
-                None => Json::Null,
-            },
-            Kind::Struct => self.fields(field.fields, reader)?,
-        })
-    }
-
-    fn default(self, field: &Field) -> Json {
-        match (field.default, &field.kind) {
-            (Default::Null, _) => Json::Null,
-            (Default::Number(number), _) => Json::Number(number),
-            (Default::Zero, Kind::Bool) => Json::Bool(false),
-            (Default::Zero, Kind::Float64) => Json::Double(0.0),
-            (Default::Zero, Kind::Uuid) => Json::Text(URL_SAFE_NO_PAD.encode([0; 16])),
-            (Default::Zero, Kind::Text) => Json::Text(String::new()),
-            (Default::Zero, Kind::Binary) => Json::Binary(Vec::new()),
-            (Default::Zero, Kind::Array(_)) => Json::Array(Vec::new()),
-            (Default::Zero, Kind::Struct) => {
-                let fixed = field.fields.iter().filter(|field| self.is_fixed(field));
+impl ToJson {
+    fn default(&self, field: &Field) -> Json {
+        match field.kind {
+            _ if field.is_null_by_default => Json::Null,
+            _ if field.is_array => Json::Array(Vec::new()),
+            Kind::Struct => {
+                let fields = field
+                    .fields
+                    .iter()
+                    .filter(|field| field.is_mandatory_in(self.0.version));
                 Json::Object(
-                    fixed
+                    fields
                         .map(|field| (field.name, self.default(field)))
                         .collect(),
                 )
             }
-            (Default::Zero, _) => Json::Number(0),
+            kind => {
+                let bytes = i128::from(field.default).to_be_bytes();
+                self.plain(kind, Some(&bytes[16 - kind.width().unwrap_or(0)..]))
+            }
         }
     }
 }

@@ -13,6 +13,8 @@ pub mod re2;
 mod repeats;
 pub mod reply;
 pub mod request_shape;
+#[doc(hidden)]
+pub mod schema;
 pub mod throttle;
 
 pub use decode::{DecodeError, decode};
@@ -20,7 +22,7 @@ pub use highwater_types::primitives;
 pub use repeats::Repeats;
 pub use reply::{CloseReason, Dispatched, Reply, ResponseBody, ResponseWriter};
 #[doc(hidden)]
-pub use request_shape::Api;
+pub use schema::Api;
 
 /// One more than the highest api key that a table may hold.
 pub const API_KEYS: usize = 128;

@@ -25,14 +25,10 @@ pub fn write_length(length: usize, prefix: Prefix, out: &mut Vec<u8>) {
     }
 }
 
-/// Appends the length -1, which stands for a null string, null bytes or a null array.
+/// Appends a null string, null bytes or a null array.
 #[inline]
 pub fn write_null(prefix: Prefix, out: &mut Vec<u8>) {
-    out.extend_from_slice(match prefix {
-        Prefix::Int16 => &[0xff; 2],
-        Prefix::Int32 => &[0xff; 4],
-        Prefix::Compact => &[0],
-    });
+    out.extend_from_slice(prefix.null());
 }
 
 /// Appends a string or bytes, with the length in front.

@@ -1,13 +1,11 @@
 //! The response to a request that is refused without being decoded.
 
 use bytes::{Buf as _, BufMut as _};
+use highwater_types::primitives::{Prefix, write_bytes, write_length, write_tagged_fields};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
-use super::Api;
-use super::rewrite::encode_varint;
-use super::schema::Blank;
-use super::shapes::REFUSALS;
+use crate::schema::{Api, Kind};
 use crate::{ResponseBody, ResponseWriter};
 
 /// Answers the request in `frame`, of which only the header is read, with `error` and a short `message`.
@@ -24,37 +22,38 @@ pub fn refusal(mut frame: &[u8], error: ResponseError, message: &str) -> Option<
     if api.key() == ApiKey::Metadata as i16 {
         return None;
     }
-    let (_, shape) = REFUSALS.iter().find(|(key, _)| *key == api.key())?;
-    let is_present = |(first, last, _): &&(i16, i16, Blank)| (*first..=*last).contains(&version);
-    let fields = || shape.iter().filter(is_present).map(|(_, _, blank)| *blank);
-    if !api.versions().contains(&version) || !fields().any(|blank| blank == Blank::ErrorCode) {
+    let fields = || {
+        api.response()
+            .iter()
+            .filter(|field| field.is_mandatory_in(version))
+    };
+    if !api.versions().contains(&version) || !fields().any(|field| field.name == "ErrorCode") {
         return None;
     }
     let is_flexible = api.is_flexible(version);
-    let put_length = |out: &mut Vec<u8>, length: usize, width: usize| {
-        if is_flexible {
-            out.extend(encode_varint(length + 1))
-        } else {
-            out.put_uint(length as u64, width)
-        }
-    };
+    let (of_string, of_array) = (
+        Prefix::of_string(is_flexible),
+        Prefix::of_array(is_flexible),
+    );
     let mut writer = ResponseWriter::new(correlation_id, api.response_header_version(version), 0);
     let out = writer.buffer();
-    for blank in fields() {
-        match blank {
-            Blank::ErrorCode => out.put_i16(error.code()),
-            Blank::ErrorMessage => {
-                put_length(out, message.len(), 2);
-                out.put_slice(message.as_bytes());
+    // All but the error is zero, empty or null.
+    for field in fields() {
+        match (field.name, field.kind) {
+            ("ErrorCode", _) => out.put_i16(error.code()),
+            ("ErrorMessage", _) => write_bytes(message.as_bytes(), of_string, out),
+            (_, kind) if field.is_array || kind == Kind::Bytes => write_length(0, of_array, out),
+            (_, Kind::String) => write_length(0, of_string, out),
+            (_, Kind::Struct) => {
+                debug_assert!(field.has_null_marker(), "{} cannot be null", field.name);
+                out.put_i8(-1);
             }
-            Blank::Zeros(bytes) => out.put_bytes(0, bytes),
-            Blank::NoText => put_length(out, 0, 2),
-            Blank::NoElements => put_length(out, 0, 4),
-            Blank::Null => out.put_i8(-1),
+            (_, kind) => out.put_bytes(0, kind.width()?),
         }
     }
-    // No tagged fields.
-    out.put_bytes(0, usize::from(is_flexible));
+    if is_flexible {
+        write_tagged_fields(&[], out);
+    }
     Some(writer.finish())
 }
 

@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use highwater_types::primitives::write_unsigned_varint;
 
 use super::error::{MAX_TEXT_BYTES, ShapeError};
 
@@ -35,12 +34,6 @@ pub(super) fn size_after(size: usize, rewrites: &[Rewrite]) -> usize {
     rewrites.iter().fold(size, |size, rewrite| {
         size + rewrite.bytes.len() - rewrite.range.len()
     })
-}
-
-pub(super) fn encode_varint(value: usize) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    write_unsigned_varint(u32::try_from(value).unwrap_or(u32::MAX), &mut bytes);
-    bytes
 }
 
 /// Decodes UTF-8 as Java does, with U+FFFD for what is invalid. Fails if the result is too long for a string of the

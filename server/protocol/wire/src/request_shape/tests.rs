@@ -1,4 +1,4 @@
-//! Smallest requests built from the shapes, and what becomes of them when a count is wrong.
+//! Smallest requests built from the schemas, and what becomes of them when a count is wrong.
 
 mod fuzz;
 
@@ -11,11 +11,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Message;
 use proptest::prelude::*;
 
+use super::error::{MAX_ELEMENTS, MAX_TEXT_BYTES};
 use super::*;
 use crate::decode::DecodeError;
 use crate::messages::recoded;
-use crate::request_shape::schema::RequestShape;
-use crate::request_shape::shapes::SHAPES;
+use crate::schema::{Field, Kind};
 
 /// A request with one element in every array, and where its counts are.
 #[derive(Default)]
@@ -30,31 +30,28 @@ struct Sample {
 }
 
 impl Sample {
-    fn of(shape: &RequestShape, api_version: i16) -> Self {
-        let is_flexible = api_version >= shape.flexible_from;
+    fn of(api: Api, api_version: i16) -> Self {
+        let is_flexible = api.is_flexible(api_version);
         let mut sample = Sample {
             api_version,
             is_flexible,
             ..Sample::default()
         };
-        sample.fields(shape.fields);
+        sample.fields(api.request());
         sample
     }
 
-    fn shape(&mut self, shape: &Shape) {
-        match shape {
-            Shape::Fixed(bytes) => self.bytes.extend(std::iter::repeat_n(0, *bytes)),
-            Shape::Text => self.value(2, |sample| sample.bytes.push(b'a')),
-            Shape::Binary => self.value(4, |sample| sample.bytes.push(b'a')),
-            Shape::Array(element) => {
-                self.counts.push(self.bytes.len());
-                self.value(4, |sample| sample.shape(element));
-            }
-            Shape::Struct(fields) => self.fields(fields),
-            Shape::Nullable(fields) => {
-                self.markers.push(self.bytes.len());
-                self.bytes.push(1);
-                self.fields(fields);
+    fn element(&mut self, field: &Field) {
+        match (field.kind.width(), field.kind) {
+            (Some(bytes), _) => self.bytes.extend(std::iter::repeat_n(0, bytes)),
+            (_, Kind::String) => self.value(2, |sample| sample.bytes.push(b'a')),
+            (_, Kind::Bytes) => self.value(4, |sample| sample.bytes.push(b'a')),
+            _ => {
+                if field.has_null_marker() {
+                    self.markers.push(self.bytes.len());
+                    self.bytes.push(1);
+                }
+                self.fields(field.fields);
             }
         }
     }
@@ -73,10 +70,13 @@ impl Sample {
     }
 
     fn fields(&mut self, fields: &'static [Field]) {
-        for field in fields {
-            let (first, last) = field.versions;
-            if field.tag.is_none() && (first..=last).contains(&self.api_version) {
-                self.shape(&field.shape);
+        let version = self.api_version;
+        for field in fields.iter().filter(|field| field.is_mandatory_in(version)) {
+            if field.is_array {
+                self.counts.push(self.bytes.len());
+                self.value(4, |sample| sample.element(field));
+            } else {
+                self.element(field);
             }
         }
         if self.is_flexible {
@@ -112,11 +112,9 @@ impl Sample {
 }
 
 /// Every version of every request that kafka-protocol decodes and a broker may be sent.
-fn requests() -> impl Iterator<Item = (&'static RequestShape, ApiKey, i16)> {
-    let known = SHAPES
-        .iter()
-        .filter_map(|shape| Some((shape, ApiKey::try_from(shape.api_key).ok()?)));
-    known.flat_map(|(shape, key)| {
+fn requests() -> impl Iterator<Item = (Api, ApiKey, i16)> {
+    let known = Api::all().filter_map(|api| Some((api, ApiKey::try_from(api.key()).ok()?)));
+    known.flat_map(|(api, key)| {
         let versions = key.valid_versions();
         // Of these three kafka-protocol knows one more version of the response than of the request.
         let max = match key {
@@ -125,20 +123,20 @@ fn requests() -> impl Iterator<Item = (&'static RequestShape, ApiKey, i16)> {
             ApiKey::InitProducerId => InitProducerIdRequest::VERSIONS.max,
             _ => versions.max,
         };
-        (versions.min..=max).map(move |version| (shape, key, version))
+        (versions.min..=max).map(move |version| (api, key, version))
     })
 }
 
 /// One version of an API, and how its requests are decoded.
 struct Served {
-    shape: &'static RequestShape,
+    api: Api,
     key: &'static str,
     version: i16,
 }
 
 impl Served {
     fn decode(&self, body: Bytes) -> Result<(), DecodeError> {
-        let key = self.shape.api_key;
+        let key = self.api.key();
         if let Some(recoded) = recoded(key, self.version, body.clone()) {
             return recoded.map(drop);
         }
@@ -154,7 +152,7 @@ impl Served {
 fn served() -> impl Iterator<Item = Served> {
     let all = Api::all().flat_map(|api| {
         api.versions().map(move |version| Served {
-            shape: api.0,
+            api,
             key: api.name(),
             version,
         })
@@ -165,14 +163,9 @@ fn served() -> impl Iterator<Item = Served> {
 #[test]
 fn a_generated_request_is_encoded_as_it_was_read() {
     let mut versions = 0;
-    for Served {
-        shape,
-        key,
-        version,
-    } in served()
-    {
-        let sample = Sample::of(shape, version).bytes;
-        if let Some(bytes) = recoded(shape.api_key, version, sample.clone().into()) {
+    for Served { api, key, version } in served() {
+        let sample = Sample::of(api, version).bytes;
+        if let Some(bytes) = recoded(api.key(), version, sample.clone().into()) {
             assert_eq!(bytes.unwrap(), sample, "{key} v{version}");
             versions += 1;
         }
@@ -182,8 +175,7 @@ fn a_generated_request_is_encoded_as_it_was_read() {
 
 #[test]
 fn names_and_headers_are_those_of_kafka_protocol() {
-    for (_, key, version) in requests() {
-        let api = Api::of(key as i16).unwrap();
+    for (api, key, version) in requests() {
         assert_eq!(api.name(), format!("{key:?}"));
         assert_eq!(
             (
@@ -199,17 +191,29 @@ fn names_and_headers_are_those_of_kafka_protocol() {
     }
 }
 
+/// Its marker would be a varint, which the check does not read.
 #[test]
-fn shapes_are_sorted_by_api_key() {
-    assert!(SHAPES.is_sorted_by_key(|shape| shape.api_key));
+fn no_request_has_a_tagged_struct_that_may_be_null() {
+    fn has_one(fields: &[Field]) -> bool {
+        let is_one = |field: &Field| field.tag.is_some() && field.has_null_marker();
+        fields
+            .iter()
+            .any(|field| is_one(field) || has_one(field.fields))
+    }
+    assert!(!Api::all().any(|api| has_one(api.request())));
+}
+
+#[test]
+fn apis_are_sorted_by_key() {
+    assert!(Api::all().is_sorted_by_key(Api::key));
 }
 
 #[test]
 fn the_smallest_request_of_every_version_passes_and_kafka_protocol_reads_it_to_its_end() {
-    for (shape, key, version) in requests() {
-        let sample = Sample::of(shape, version);
+    for (api, key, version) in requests() {
+        let sample = Sample::of(api, version);
         assert_eq!(
-            walk(shape.api_key, version, &sample.bytes),
+            walk(api.key(), version, &sample.bytes),
             Ok(Vec::new()),
             "{key:?} v{version}"
         );
@@ -226,10 +230,10 @@ fn the_smallest_request_of_every_version_passes_and_kafka_protocol_reads_it_to_i
 
 #[test]
 fn a_request_that_ends_early_never_passes() {
-    for (shape, key, version) in requests() {
-        let sample = Sample::of(shape, version);
+    for (api, key, version) in requests() {
+        let sample = Sample::of(api, version);
         for end in 0..sample.bytes.len() {
-            let cut = walk(shape.api_key, version, &sample.bytes[..end]);
+            let cut = walk(api.key(), version, &sample.bytes[..end]);
             assert!(cut.is_err(), "{key:?} v{version} cut at {end}");
         }
     }
@@ -238,13 +242,13 @@ fn a_request_that_ends_early_never_passes() {
 #[test]
 fn a_count_that_the_request_cannot_hold_never_passes_for_any_array_of_any_request() {
     let mut arrays = 0;
-    for (shape, key, version) in requests() {
-        let sample = Sample::of(shape, version);
+    for (api, key, version) in requests() {
+        let sample = Sample::of(api, version);
         for place in &sample.counts {
             arrays += 1;
             for count in [i32::MAX, 1 << 30, 10_000] {
                 let lying = sample.with_count(*place, count);
-                let walked = walk(shape.api_key, version, &lying);
+                let walked = walk(api.key(), version, &lying);
                 assert!(
                     walked.is_err(),
                     "{key:?} v{version}: {count} elements at {place}"
@@ -258,12 +262,8 @@ fn a_count_that_the_request_cannot_hold_never_passes_for_any_array_of_any_reques
 #[test]
 fn an_api_that_is_served_refuses_a_count_of_2_to_the_31_in_any_array_of_any_version() {
     for entry in served() {
-        let Served {
-            shape,
-            key,
-            version,
-        } = entry;
-        let sample = Sample::of(shape, version);
+        let Served { api, key, version } = entry;
+        let sample = Sample::of(api, version);
         let whole = entry.decode(Bytes::from(sample.bytes.clone()));
         assert!(whole.is_ok(), "{key:?} v{version}: {whole:?}");
         for place in &sample.counts {
@@ -293,8 +293,8 @@ fn read(key: ApiKey, version: i16, body: Vec<u8>) -> Result<String, String> {
 #[test]
 fn every_negative_length_of_any_request_is_read_as_minus_one_is() {
     let mut nulls = 0;
-    for (shape, key, version) in requests() {
-        let sample = Sample::of(shape, version);
+    for (api, key, version) in requests() {
+        let sample = Sample::of(api, version);
         for (range, classic) in &sample.values {
             let read_with =
                 |length| read(key, version, sample.with(range.clone(), length, *classic));
@@ -312,8 +312,8 @@ fn every_negative_length_of_any_request_is_read_as_minus_one_is() {
 #[test]
 fn every_marker_that_is_not_negative_says_that_the_struct_is_there() {
     let mut markers = 0;
-    for (shape, key, version) in requests() {
-        let sample = Sample::of(shape, version);
+    for (api, key, version) in requests() {
+        let sample = Sample::of(api, version);
         for place in &sample.markers {
             markers += 1;
             let read_with = |marker: i8| {
@@ -335,8 +335,8 @@ fn every_marker_that_is_not_negative_says_that_the_struct_is_there() {
 #[test]
 fn a_null_inside_a_tagged_field_is_put_into_the_decoders_form_in_place() {
     // Fetch v12: the cluster id is the tagged field 0, at the end.
-    let shape = SHAPES.iter().find(|shape| shape.api_key == 1).unwrap();
-    let mut body = Sample::of(shape, 12).bytes;
+    let api = Api::of(1).unwrap();
+    let mut body = Sample::of(api, 12).bytes;
     *body.last_mut().unwrap() = 1;
     let with = |value: &[u8]| {
         let mut body = body.clone();
@@ -377,7 +377,7 @@ fn a_string_longer_than_two_bytes_can_encode_is_refused_in_flexible_versions_too
 #[test]
 fn a_known_tagged_field_must_have_the_size_of_its_value() {
     // Fetch v12: the cluster id is the tagged field 0, at the end.
-    let mut body = Sample::of(&SHAPES[1], 12).bytes;
+    let mut body = Sample::of(Api::of(1).unwrap(), 12).bytes;
     body.pop();
     let with = |size: u8| walk(1, 12, &[&body[..], &[1, 0, size, 2, b'a', 0]].concat());
     assert_eq!(with(1), Err(ShapeError::TooShort));
@@ -387,8 +387,8 @@ fn a_known_tagged_field_must_have_the_size_of_its_value() {
 
 #[test]
 fn invalid_utf8_is_replaced_in_every_string_of_every_request() {
-    for (shape, key, version) in requests() {
-        let sample = Sample::of(shape, version);
+    for (api, key, version) in requests() {
+        let sample = Sample::of(api, version);
         for (range, _) in sample.values.iter().filter(|(_, classic)| *classic == 2) {
             let mut bytes = sample.bytes.clone();
             bytes[range.end - 1] = 0xe9;
@@ -448,8 +448,8 @@ proptest! {
         flips in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
         let all: Vec<_> = requests().collect();
-        let (shape, key, version) = which.get(&all);
-        let mut bytes = Sample::of(shape, *version).bytes;
+        let (api, key, version) = which.get(&all);
+        let mut bytes = Sample::of(*api, *version).bytes;
         for (place, value) in flips {
             if !bytes.is_empty() {
                 let place = place.index(bytes.len());
@@ -458,7 +458,7 @@ proptest! {
         }
         // The walk must be at least as strict as the decoder about lengths: what passes may still fail to decode (a
         // null where none may be), but it cannot fail for want of bytes.
-        if let Ok(mut body) = checked(shape.api_key, *version, Bytes::from(bytes)) {
+        if let Ok(mut body) = checked(api.key(), *version, Bytes::from(bytes)) {
             let decoded = RequestKind::decode(*key, &mut body, *version);
             if let Err(error) = decoded {
                 prop_assert!(!format!("{error:#}").contains("ot enough bytes"), "{key:?} v{version}: {error}");

@@ -3,19 +3,21 @@
 //! An element of two bytes on the wire becomes a struct in the request, a larger one in the response, and often a text
 //! that says what is wrong with it. Such a text, a key or a record also repeats the names around the element.
 
+use highwater_types::primitives::{Prefix, Reader};
 use kafka_protocol::messages::ApiKey;
 
-use super::{Api, Shape, ShapeError, Walk};
+use super::check::Check;
+use crate::schema::{Api, Field, Kind, walk_struct};
 
-/// Of the request itself.
+/// The weight of a request without any content. Like the next three, in bytes.
 const BASE: usize = 512;
-/// Of an element of an outermost array: a topic, a group.
+/// The weight of an element of an outermost array: a topic, a group.
 const OUTER_ELEMENT: usize = 1024;
-/// Of an element within another, such as a partition, and of a tagged field.
+/// The weight of an element within another, such as a partition, and of a tagged field.
 const INNER_ELEMENT: usize = 512;
-/// Of each field of an element that the response says nothing about.
+/// The weight of each field of an element that the response says nothing about.
 const UNANSWERED_FIELD: usize = 96;
-/// Handlers copy a name so often at most.
+/// The most copies that a handler makes of a name.
 const TEXT_COPIES: usize = 4;
 /// An invalid byte of a text becomes three, in a rewrite and again in the rewritten request.
 const INVALID_TEXT_GROWTH: usize = 6;
@@ -26,6 +28,7 @@ const HEARTBEATS: [i16; 3] = [68, 76, 88];
 /// Where a walk is among the arrays of a request.
 #[derive(Clone, Copy)]
 pub(super) struct Level {
+    /// The weight of an element of an array that begins here.
     element: usize,
     /// Bytes of the texts before this place, in its struct and in those around it.
     names: usize,
@@ -82,10 +85,10 @@ impl Scale {
         self.add(1, INNER_ELEMENT);
     }
 
-    pub(super) fn elements(&mut self, count: usize, shape: &Shape) {
-        let each = match shape {
+    pub(super) fn elements(&mut self, count: usize, array: &Field) {
+        let each = match array.kind {
             _ if self.answers_elements => self.level.element + self.level.names,
-            Shape::Struct(fields) => fields.len() * UNANSWERED_FIELD,
+            Kind::Struct => array.fields.len() * UNANSWERED_FIELD,
             _ => UNANSWERED_FIELD,
         };
         self.add(count, each);
@@ -107,30 +110,30 @@ impl Scale {
     }
 }
 
-/// The weight in bytes of the request in `frame`, which begins with its header. It takes no memory. Of a request that
-/// does not parse it is the weight of what precedes the fault, where decoding ends too. Above `limit`, the rest is
-/// not looked at.
+/// The weight in bytes of the request in `frame`, which begins with its header. Weighing allocates nothing.
+///
+/// A malformed request weighs as much as what precedes the fault, since decoding ends there too. Once the weight is
+/// above `limit`, the rest of the request is not read.
 pub fn weight(frame: &[u8], limit: usize) -> usize {
-    let mut walk = Walk::new(frame, 0, false);
-    let _ = weigh(&mut walk, limit);
-    walk.scale.map_or(BASE, |scale| scale.total)
+    let reader = &mut Reader::new(frame);
+    let Some((api, version)) = read_header_up_to_tags(reader) else {
+        return BASE;
+    };
+    let scale = Scale::new(api.key(), limit);
+    let mut check = Check::new(frame, api.encoding(version), Some(scale));
+    if walk_struct(&mut check, &[], reader).is_ok() {
+        // The header has a limit of elements of its own.
+        check.elements = 0;
+        let _ = walk_struct(&mut check, api.request(), reader);
+    }
+    check.scale.map_or(BASE, |scale| scale.total)
 }
 
-fn weigh(walk: &mut Walk<'_>, limit: usize) -> Result<(), ShapeError> {
-    let api_key = walk.reader.int16()?;
-    walk.api_version = walk.reader.int16()?;
-    let Some(api) = Api::of(api_key) else {
-        return Ok(());
-    };
-    walk.is_flexible = api.is_flexible(walk.api_version);
-    let _correlation_id = walk.reader.take(4)?;
-    let client_id_bytes = walk.reader.int16()?;
-    walk.skip(usize::try_from(client_id_bytes).unwrap_or(0))?;
-    walk.scale = Some(Scale::new(api_key, limit));
-    walk.fields(&[])?;
-    // The header has a limit of elements of its own.
-    walk.elements = 0;
-    walk.fields(api.0.fields)
+fn read_header_up_to_tags(reader: &mut Reader<'_>) -> Option<(Api, i16)> {
+    let (api, version) = (Api::of(reader.int16().ok()?)?, reader.int16().ok()?);
+    let _correlation_id = reader.int32().ok()?;
+    let _client_id = reader.nullable_bytes(Prefix::Int16).ok()?;
+    Some((api, version))
 }
 
 #[cfg(test)]

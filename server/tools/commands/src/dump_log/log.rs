@@ -14,7 +14,7 @@ use super::batches::{Batch, LogFile};
 use super::decoder::Decoder;
 use super::files::{absolute, base_offset};
 use super::findings::Findings;
-use highwater_record_formats::{Message, ReadError, schemas};
+use highwater_record_formats::{ReadError, read_message, schemas};
 
 /// How much is printed.
 #[derive(Debug, Clone, Copy)]
@@ -204,7 +204,7 @@ fn control(record: &Record) -> Result<String> {
         }
         ControlRecord::Other { control_type } => control_type,
     };
-    let (title, schema): (&str, &Message) = match control_type {
+    let (title, schema) = match control_type {
         2 => (" LeaderChange: ", &schemas::LEADER_CHANGE),
         3 => (" SnapshotHeader ", &schemas::SNAPSHOT_HEADER),
         4 => (" SnapshotFooter ", &schemas::SNAPSHOT_FOOTER),
@@ -217,8 +217,7 @@ fn control(record: &Record) -> Result<String> {
     let version = Reader::strict(value)
         .int16()
         .map_err(|error| failed(&ReadError::from(error)))?;
-    let json = schema
-        .read(&mut Reader::strict(value), version)
+    let json = read_message(schema, version, &mut Reader::strict(value))
         .map_err(|error| failed(&error))?;
     Ok(format!("{title}{json}"))
 }

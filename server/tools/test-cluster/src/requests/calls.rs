@@ -3,9 +3,9 @@
 use highwater_broker::api::apis;
 use highwater_network::ListenerKind;
 use highwater_wire::kafka_names::error_name;
+use highwater_wire::schema::{Api, Role};
 
 use super::faults::{MAX_FAULTS, Rule, list};
-use super::schema::{Role, Schema};
 use super::{Fault, Requests, check_delay};
 use crate::cluster::{Cluster, until};
 use crate::error::{CallError, Result};
@@ -43,7 +43,7 @@ impl Cluster {
         let mut served = apis(ListenerKind::Broker);
         let found = served
             .find(|api| api.name == requests.api)
-            .and_then(|api| Some((api.name, Schema::of(api.key)?)));
+            .and_then(|api| Some((api.name, Api::of(api.key)?)));
         let Some((api, schema)) = found else {
             let reason = format!(
                 "'{}' is no API that is served; a name such as Produce or OffsetCommit is expected",
@@ -51,7 +51,7 @@ impl Cluster {
             );
             return Err(CallError::invalid("api", reason));
         };
-        let lacks = |role| !schema.request.iter().any(|field| field.has(role));
+        let lacks = |role| !schema.request().iter().any(|field| field.has(role));
         let (has_topic, has_partition) = (requests.topic.is_some(), requests.partition.is_some());
         let mistakes = [
             (
@@ -77,12 +77,14 @@ impl Cluster {
             ),
             (
                 "group",
-                requests.group.is_some() && lacks(Role::Group) && lacks(Role::Key),
+                requests.group.is_some() && lacks(Role::GroupId) && lacks(Role::CoordinatorKey),
                 "name no groups",
             ),
             (
                 "transactional_id",
-                requests.transactional_id.is_some() && lacks(Role::Transaction) && lacks(Role::Key),
+                requests.transactional_id.is_some()
+                    && lacks(Role::TransactionalId)
+                    && lacks(Role::CoordinatorKey),
                 "name no transactional ids",
             ),
             ("count", requests.count == 0, "are counted from 1"),

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use highwater_broker::broker::Broker;
 use highwater_network::{RequestContext, RequestHandler, Session};
 use highwater_replication::cluster::ClusterImage;
+use highwater_wire::schema::Role;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
@@ -15,7 +16,6 @@ use tokio::time::timeout;
 
 use super::refusal::{Target, merge};
 use super::request::{Exchange, Failure, Request, shortened};
-use super::schema::Role;
 use super::{Fault, Faults, LoggedRequest, Requests, When};
 use crate::plan::{FOR_BROKERS, FOR_CLIENTS, NODE_PRINCIPAL};
 
@@ -127,8 +127,8 @@ impl Interceptor {
             if wanted.api != request.exchange.name
                 || wanted.broker.is_some_and(|id| id != self.id())
                 || !wanted.client_id.as_ref().is_none_or(is_of_client)
-                || !names(Role::Group, &wanted.group)
-                || !names(Role::Transaction, &wanted.transactional_id)
+                || !names(Role::GroupId, &wanted.group)
+                || !names(Role::TransactionalId, &wanted.transactional_id)
             {
                 return None;
             }

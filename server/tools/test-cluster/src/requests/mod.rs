@@ -6,7 +6,6 @@ mod interceptor;
 mod message;
 mod refusal;
 mod request;
-mod schema;
 #[cfg(test)]
 mod tests;
 

@@ -4,9 +4,9 @@
 //! the same key, and an error code or a further list. That is all that this code needs to know of an API.
 
 use bytes::Bytes;
+use highwater_wire::schema::{Encoding, Field, Kind, Role};
 
-use super::message::{Encoding, Struct, Value};
-use super::schema::{Field, Kind, Role};
+use super::message::{Struct, Value};
 
 const MESSAGE: &str = "The test cluster was asked to fail this request.";
 
@@ -101,7 +101,7 @@ impl Target<'_> {
 pub(super) fn has_errors_by_topic(response: &[Field]) -> bool {
     response
         .iter()
-        .any(|field| field.is_array && field.has(Role::Topic) && field.has(Role::Error))
+        .any(|field| field.is_array && field.has(Role::Topic) && field.has(Role::ErrorCode))
 }
 
 /// The error to answer with.
@@ -127,18 +127,20 @@ impl Refusal {
     ) -> Struct {
         let fields = fields
             .iter()
-            .filter(|field| field.is_in(self.encoding.version));
+            .filter(|field| field.is_mandatory_in(self.encoding.version));
         let list = fields.clone().find(|field| is_list(field));
         let mut entries = list.map_or_else(Vec::new, |list| self.entries(list, asked));
         let has_error = self.is_of_whole || (is_nested && entries.is_empty());
-        // Such as the id of a group, which the request calls otherwise.
+        // An entry's first string is its key, such as a group id, even where the request has another name for that field.
         let name = fields.clone().find(|field| is_nested && is_name(field));
         let is = |one: Option<&Field>, other| one.is_some_and(|one| std::ptr::eq(one, other));
         let values = fields.map(|field| {
             let value = match field.role {
                 _ if is(list, field) => Value::Array(std::mem::take(&mut entries)),
-                Role::Error if has_error => Value::number(self.code.into(), 2),
-                Role::Message if has_error => Value::Plain(Bytes::from_static(MESSAGE.as_bytes())),
+                Role::ErrorCode if has_error => Value::number(self.code.into(), 2),
+                Role::ErrorMessage if has_error => {
+                    Value::Plain(Bytes::from_static(MESSAGE.as_bytes()))
+                }
                 _ => copied(field, asked, is(name, field)).unwrap_or_else(|| self.default(field)),
             };
             (field, value)
@@ -149,7 +151,7 @@ impl Refusal {
         }
     }
 
-    /// An entry of `list` for each one that was asked for.
+    /// An entry of the response's `list` for each element of the first array in `asked` that is not empty.
     fn entries(self, list: &'static Field, asked: &[(&'static Field, Value)]) -> Vec<Value> {
         let is_by_topic =
             |entry: &Field| entry.fields.iter().any(|field| field.role == Role::Topic);
@@ -160,16 +162,16 @@ impl Refusal {
         let Some((source, elements)) = source else {
             return Vec::new();
         };
-        // As for AlterReplicaLogDirs, whose response lacks the level of directories.
+        // The response to AlterReplicaLogDirs lists topics, where the request lists directories with their topics.
         let skips_level =
             is_by_topic(list) && !is_by_topic(source) && source.fields.iter().any(is_by_topic);
         let entries = elements.iter().flat_map(|element| match element {
             Value::Struct(inner) if skips_level => self.entries(list, &inner.fields),
             Value::Struct(inner) => {
-                vec![Value::Struct(self.entry(&list.fields, &inner.fields, true))]
+                vec![Value::Struct(self.entry(list.fields, &inner.fields, true))]
             }
             key => vec![Value::Struct(self.entry(
-                &list.fields,
+                list.fields,
                 &[(source, key.clone())],
                 true,
             ))],
@@ -190,7 +192,7 @@ impl Refusal {
                     is_of_whole: false,
                     ..self
                 };
-                Value::Struct(refusal.entry(&field.fields, &[], false))
+                Value::Struct(refusal.entry(field.fields, &[], false))
             }
             None => Value::Plain(Bytes::new()),
         }
@@ -198,16 +200,19 @@ impl Refusal {
 }
 
 fn is_list(field: &Field) -> bool {
-    field.is_array && field.has(Role::Error)
+    field.is_array && field.has(Role::ErrorCode)
 }
 
 fn is_name(field: &Field) -> bool {
-    field.kind == Kind::String && field.role != Role::Message
+    field.kind == Kind::String && field.role != Role::ErrorMessage
 }
 
 /// The value that a response's field repeats from the request: one of the same name, else one of the same role.
 fn copied(field: &Field, asked: &[(&'static Field, Value)], is_first_name: bool) -> Option<Value> {
-    let names = |field: &Field| Vec::from_iter(field.fields.iter().map(|it| it.name.clone()));
+    let names = |field: &Field| {
+        let untagged = field.fields.iter().filter(|it| it.tag.is_none());
+        Vec::from_iter(untagged.map(|it| it.name))
+    };
     let fits = |(source, value): &&(&Field, Value)| match value {
         Value::Plain(_) => source.kind == field.kind && !field.is_array,
         Value::Array(_) => {

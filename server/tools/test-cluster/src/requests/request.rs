@@ -7,14 +7,14 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 use highwater_wire::primitives::Reader;
 use highwater_wire::request_shape::take_client_id;
+use highwater_wire::schema::{Encoding, Kind, Role};
 use highwater_wire::{Api, ResponseBody, ResponseWriter};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::StrBytes;
 
-use super::message::{Encoding, Struct, Value};
+use super::message::{Struct, Value};
 use super::refusal::{Refusal, Target, has_errors_by_topic};
-use super::schema::{Kind, Role, Schema};
 
 const MAX_LOGGED_TEXT_BYTES: usize = 255;
 const MAX_LOGGED_TOPICS: usize = 16;
@@ -24,7 +24,6 @@ const MAX_LOGGED_TOPICS: usize = 16;
 pub(super) struct Exchange {
     api: Api,
     pub(super) name: &'static str,
-    schema: &'static Schema,
     encoding: Encoding,
     correlation_id: i32,
 }
@@ -38,9 +37,9 @@ pub(super) struct Request {
 
 /// A request that fails, or of which a part does.
 pub(super) struct Failure {
-    /// What fails.
+    /// The part of the request that fails, or all of it.
     pub(super) part: Struct,
-    /// The response to that.
+    /// The response that refuses `part`.
     pub(super) refused: Struct,
     /// What the broker is still to carry out.
     pub(super) rest: Option<Struct>,
@@ -50,7 +49,7 @@ impl Exchange {
     pub(super) fn encode(self, response: &Struct) -> ResponseBody {
         let header_version = self.api.response_header_version(self.encoding.version);
         let mut writer = ResponseWriter::new(self.correlation_id, header_version, 0);
-        self.encoding.encode(response, writer.buffer());
+        response.encode(self.encoding, writer.buffer());
         writer.finish()
     }
 
@@ -61,33 +60,28 @@ impl Exchange {
         if self.api.response_header_version(self.encoding.version) > 0 {
             reader.skip_tagged_fields().ok()?;
         }
-        self.encoding
-            .decode(&self.schema.response, &frame.slice_ref(reader.remaining()))
-            .ok()
+        let body = frame.slice_ref(reader.remaining());
+        Struct::decode(self.api.response(), self.encoding, &body).ok()
     }
 }
 
 impl Request {
-    /// `None` for what the broker is going to refuse.
+    /// `None` for a request that is not served or cannot be decoded; the broker refuses it.
     pub(super) fn read(frame: &Bytes) -> Option<Self> {
         let mut rest = frame.clone();
         let (key, version) = (rest.try_get_i16().ok()?, rest.try_get_i16().ok()?);
         let correlation_id = rest.try_get_i32().ok()?;
         let served = api(ListenerKind::Broker, key)
             .filter(|it| (it.min_version..=it.max_version).contains(&version))?;
-        let schema = Schema::of(key)?;
-        let encoding = Encoding {
-            version,
-            is_flexible: version >= schema.flexible_from,
-        };
+        let api = Api::of(key)?;
+        let encoding = api.encoding(version);
         let client_id = take_client_id(&mut rest, encoding.is_flexible).ok()?;
         // The broker's own check comes first, because it bounds what a request may take in memory.
         (served.decode)(version, rest.clone()).ok()?;
-        let body = encoding.decode(&schema.request, &rest).ok()?;
+        let body = Struct::decode(api.request(), encoding, &rest).ok()?;
         let exchange = Exchange {
-            api: Api::of(key)?,
+            api,
             name: served.name,
-            schema,
             encoding,
             correlation_id,
         };
@@ -100,7 +94,8 @@ impl Request {
         })
     }
 
-    /// Does what a handler owes its connection, for a request that may reach none.
+    /// Copies the header into the connection's context. The broker's handler would do that, but a failed request may not
+    /// reach it.
     pub(super) fn leave_header_in(&self, ctx: &mut RequestContext) {
         ctx.api_key = self.exchange.api.key();
         ctx.api_version = self.exchange.encoding.version;
@@ -110,24 +105,19 @@ impl Request {
 
     pub(super) fn with_body(&self, body: &Struct) -> Bytes {
         let mut frame = self.header.to_vec();
-        self.exchange.encoding.encode(body, &mut frame);
+        body.encode(self.exchange.encoding, &mut frame);
         frame.into()
     }
 
     /// `None` if the request is not about `target`, or its response has no place for the error.
     pub(super) fn fail(&self, target: Option<&Target<'_>>, code: i16) -> Option<Failure> {
-        let Exchange {
-            api,
-            schema,
-            encoding,
-            ..
-        } = self.exchange;
+        let Exchange { api, encoding, .. } = self.exchange;
         let key = ApiKey::try_from(api.key());
         let part = target.map_or_else(
             || Some(self.body.clone()),
             |target| target.part_of(&self.body),
         )?;
-        let target = target.filter(|_| has_errors_by_topic(&schema.response));
+        let target = target.filter(|_| has_errors_by_topic(api.response()));
         // The code at the top of these two responses is only for errors of the session and of the bootstrap.
         let is_of_top = [
             ResponseError::FetchSessionIdNotFound,
@@ -147,7 +137,7 @@ impl Request {
         } else {
             self.body.clone()
         };
-        let refused = refusal.answer(&schema.response, &part);
+        let refused = refusal.answer(api.response(), &part);
         refused.first_error()?;
         let mut rest = target.and_then(|target| target.rest_of(&self.body));
         // Clients ignore metadata without brokers. In version 0, no topics would mean all.
@@ -169,7 +159,7 @@ impl Request {
     /// Whether it names this group or transactional id.
     pub(super) fn names(&self, role: Role, id: &str) -> bool {
         let mut is_named = false;
-        for role in [role, Role::Key] {
+        for role in [role, Role::CoordinatorKey] {
             self.body
                 .for_each(role, &mut |_, bytes| is_named |= bytes == id.as_bytes());
         }

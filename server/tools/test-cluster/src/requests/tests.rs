@@ -1,20 +1,20 @@
 use bytes::{Buf as _, Bytes};
 use highwater_broker::api::apis;
 use highwater_network::ListenerKind;
+use highwater_wire::schema::{Api, Field, Kind, Role};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, HeaderVersion};
 
-use super::message::{Encoding, Struct, Value};
+use super::message::{Struct, Value};
 use super::refusal::{Target, merge};
 use super::request::Request;
-use super::schema::{Field, Kind, Role, Schema};
 
 const ERROR: i16 = 7;
 
 /// Two elements in each array. The second topic is `t1`, with an id of ones, and the second partition is 1.
 fn sample(fields: &'static [Field], version: i16, place: u8) -> Struct {
     let one = |field: &'static Field, place: u8| match field.kind {
-        Kind::Struct => Value::Struct(sample(&field.fields, version, place)),
+        Kind::Struct => Value::Struct(sample(field.fields, version, place)),
         Kind::String | Kind::Bytes => Value::Plain(format!("t{place}").into()),
         Kind::Uuid => Value::Plain(vec![place; 16].into()),
         kind if field.role == Role::Partition => Value::number(place.into(), kind.width().unwrap()),
@@ -27,7 +27,7 @@ fn sample(fields: &'static [Field], version: i16, place: u8) -> Struct {
             one(field, place)
         }
     };
-    let fields = fields.iter().filter(|field| field.is_in(version));
+    let fields = fields.iter().filter(|field| field.is_mandatory_in(version));
     Struct {
         fields: fields.map(|field| (field, value(field))).collect(),
         tags: Bytes::new(),
@@ -39,11 +39,8 @@ fn request(key: ApiKey, version: i16) -> Request {
 }
 
 fn request_of(key: i16, version: i16) -> Request {
-    let schema = Schema::of(key).unwrap();
-    let encoding = Encoding {
-        version,
-        is_flexible: version >= schema.flexible_from,
-    };
+    let api = Api::of(key).unwrap();
+    let encoding = api.encoding(version);
     let mut frame = [
         &key.to_be_bytes()[..],
         &version.to_be_bytes(),
@@ -51,7 +48,7 @@ fn request_of(key: i16, version: i16) -> Request {
     ]
     .concat();
     frame.extend(encoding.is_flexible.then_some(0));
-    encoding.encode(&sample(&schema.request, version, 0), &mut frame);
+    sample(api.request(), version, 0).encode(encoding, &mut frame);
     let read = Request::read(&frame.clone().into());
     let read = read.unwrap_or_else(|| panic!("the broker refuses {key:?} {version}"));
     assert_eq!(read.with_body(&read.body), frame, "{key:?} {version}");
@@ -156,7 +153,7 @@ fn a_refused_partition_and_the_rest_make_up_the_request() {
             "{key:?} {version}"
         );
         assert!(
-            values(&response, Role::Error).ends_with(&[3, 3, 3, 7]),
+            values(&response, Role::ErrorCode).ends_with(&[3, 3, 3, 7]),
             "{key:?} {version}"
         );
     }

@@ -6,10 +6,11 @@
 use std::io::Write as _;
 use std::process::Command;
 
+use highwater_types::primitives::{Prefix, write_length, write_unsigned_varint};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use super::*;
-use crate::request_shape::schema::RequestShape;
+use crate::schema::field;
 
 const MEMORY_LIMIT_BYTES: u64 = 256 << 20;
 const IS_CHILD: &str = "HIGHWATER_SHAPE_CHILD";
@@ -40,38 +41,40 @@ impl Generator {
         (0..count).map(|_| self.below(256) as u8).collect()
     }
 
-    fn length(&self, length: usize, classic_bytes: usize) -> Vec<u8> {
-        if self.is_flexible {
-            encode_varint(length + 1)
-        } else {
-            (length as u32).to_be_bytes()[4 - classic_bytes..].to_vec()
-        }
+    fn length(&self, length: usize, prefix: fn(bool) -> Prefix) -> Vec<u8> {
+        let mut out = Vec::new();
+        write_length(length, prefix(self.is_flexible), &mut out);
+        out
     }
 
-    fn value(&mut self, shape: &Shape) -> Vec<u8> {
+    fn value(&mut self, field: &Field) -> Vec<u8> {
+        if !field.is_array {
+            return self.element(field);
+        }
+        let count = self.below(3);
+        let mut out = self.length(count, Prefix::of_array);
+        out.extend((0..count).flat_map(|_| self.element(field)));
+        out
+    }
+
+    fn element(&mut self, field: &Field) -> Vec<u8> {
         // 100 random bytes need a longer varint once they are valid UTF-8.
         let size = [0, 1, 2, 3, 5, 100][self.below(6)];
-        match shape {
-            Shape::Fixed(size) => self.bytes(*size),
-            Shape::Text => [self.length(size, 2), self.bytes(size)].concat(),
-            Shape::Binary => [self.length(size, 4), self.bytes(size)].concat(),
-            Shape::Array(element) => {
-                let count = self.below(3);
-                let mut out = self.length(count, 4);
-                out.extend((0..count).flat_map(|_| self.value(element)));
-                out
-            }
-            Shape::Struct(fields) => self.fields(fields),
-            Shape::Nullable(_) if size == 0 => vec![0xff],
-            Shape::Nullable(fields) => [vec![size as u8], self.fields(fields)].concat(),
+        match (field.kind.width(), field.kind) {
+            (Some(width), _) => self.bytes(width),
+            (_, Kind::String) => [self.length(size, Prefix::of_string), self.bytes(size)].concat(),
+            (_, Kind::Bytes) => [self.length(size, Prefix::of_array), self.bytes(size)].concat(),
+            _ if !field.has_null_marker() => self.fields(field.fields),
+            _ if size == 0 => vec![0xff],
+            _ => [vec![size as u8], self.fields(field.fields)].concat(),
         }
     }
 
     fn fields(&mut self, fields: &[Field]) -> Vec<u8> {
         let mut out = Vec::new();
-        for field in fields.iter().filter(|field| field.tag.is_none()) {
-            if (field.versions.0..=field.versions.1).contains(&self.version) {
-                out.extend(self.value(&field.shape));
+        for field in fields {
+            if field.is_mandatory_in(self.version) {
+                out.extend(self.value(field));
             }
         }
         if !self.is_flexible {
@@ -82,12 +85,12 @@ impl Generator {
         for _ in 0..count {
             let tag = self.below(4) as u32;
             let known = fields.iter().find(|field| field.tag == Some(tag));
-            let mut value = self.value(known.map_or(&Shape::Binary, |field| &field.shape));
+            let mut value = self.value(known.unwrap_or(&field("Unknown", Kind::Bytes)));
             if self.is_faulty && self.below(3) == 0 {
                 self.damage(&mut value);
             }
             out.push(tag as u8);
-            out.extend(encode_varint(value.len()));
+            write_unsigned_varint(value.len() as u32, &mut out);
             out.extend(value);
         }
         out
@@ -108,16 +111,14 @@ impl Generator {
 }
 
 /// A request, and whether it was damaged.
-fn generate(seed: u64, shape: &RequestShape, version: i16) -> (Bytes, bool) {
+fn generate(seed: u64, api: Api, version: i16) -> (Bytes, bool) {
     let mut generator = Generator {
-        random: fastrand::Rng::with_seed(
-            (seed << 16) | ((shape.api_key as u64) << 8) | version as u64,
-        ),
+        random: fastrand::Rng::with_seed((seed << 16) | ((api.key() as u64) << 8) | version as u64),
         version,
-        is_flexible: version >= shape.flexible_from,
+        is_flexible: api.is_flexible(version),
         is_faulty: !seed.is_multiple_of(4),
     };
-    let mut body = generator.fields(shape.fields);
+    let mut body = generator.fields(api.request());
     for _ in 1..seed % 4 {
         generator.damage(&mut body);
     }
@@ -134,10 +135,10 @@ fn assert_not_a_matter_of_shape(error: &str, case: &str) {
 }
 
 fn run_seed(seed: u64) {
-    for (shape, key, version) in requests() {
+    for (api, key, version) in requests() {
         let case = format!("seed {seed}, {key:?} v{version}");
-        let (body, is_faulty) = generate(seed, shape, version);
-        let Ok(body) = checked(shape.api_key, version, body) else {
+        let (body, is_faulty) = generate(seed, api, version);
+        let Ok(body) = checked(api.key(), version, body) else {
             assert!(is_faulty, "{case}: a valid request is refused");
             continue;
         };
@@ -148,18 +149,14 @@ fn run_seed(seed: u64) {
         }
         // Both stop at the same byte, and nothing is left to rewrite.
         let end = body.len() - rest.len();
-        let walk_to = |end| walk(shape.api_key, version, &body[..end]);
+        let walk_to = |end| walk(api.key(), version, &body[..end]);
         assert_eq!(walk_to(end), Ok(Vec::new()), "{case}");
         assert!(end == 0 || walk_to(end - 1).is_err(), "{case}");
     }
     // Some versions have decoders of our own.
     for entry in served() {
-        let Served {
-            shape,
-            key,
-            version,
-        } = entry;
-        if let Err(DecodeError::Body(error)) = entry.decode(generate(seed, shape, version).0) {
+        let Served { api, key, version } = entry;
+        if let Err(DecodeError::Body(error)) = entry.decode(generate(seed, api, version).0) {
             assert_not_a_matter_of_shape(&error, &format!("seed {seed}, {key:?} v{version}"));
         }
     }

@@ -4,23 +4,22 @@ use std::ops::RangeInclusive;
 
 use kafka_protocol::messages::ApiKey;
 
-use super::schema::RequestShape;
-use super::shapes::SHAPES;
+use super::apis::APIS;
+use super::model::{Encoding, Field, Message};
 
 /// An API as Kafka's schemas describe it, whether or not Highwater serves it.
 #[derive(Clone, Copy)]
-pub struct Api(pub(super) &'static RequestShape);
+pub struct Api(&'static Message);
 
 impl Api {
     /// The API with this key.
     pub fn of(key: i16) -> Option<Self> {
-        let index = SHAPES.binary_search_by_key(&key, |shape| shape.api_key);
-        index.ok().map(|index| Self(&SHAPES[index]))
+        Message::find(APIS, key).map(Self)
     }
 
     /// All APIs, by ascending key.
     pub fn all() -> impl Iterator<Item = Self> {
-        SHAPES.iter().map(Self)
+        APIS.iter().map(Self)
     }
 
     pub fn key(self) -> i16 {
@@ -39,7 +38,19 @@ impl Api {
 
     /// Whether a version has compact lengths and tagged fields, also in the request's header.
     pub fn is_flexible(self, version: i16) -> bool {
-        version >= self.0.flexible_from
+        self.encoding(version).is_flexible
+    }
+
+    pub fn encoding(self, version: i16) -> Encoding {
+        self.0.encoding(version)
+    }
+
+    pub fn request(self) -> &'static [Field] {
+        self.0.fields
+    }
+
+    pub fn response(self) -> &'static [Field] {
+        self.0.response
     }
 
     /// The version of a response's header. That of ApiVersions is read before the client knows the response's version.

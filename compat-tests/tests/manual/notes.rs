@@ -7,7 +7,6 @@ use Note::{After, As, FailsWith, With};
 #[rustfmt::skip]
 pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "cargo test ", "it runs this test"),
-    ("docs/benchmarks.md", "bench", "measurements of many minutes, beside Apache Kafka"),
     ("docs/docker.md", "docker build ", "a build of minutes; `images` of the `docker` suite builds the image"),
     ("docs/docker.md", "docker run -p ", "it needs a Docker daemon; `images` of the `docker` suite runs the image"),
     ("docs/docker.md", "docker compose up ", "the same; `demonstrations` of the `docker` suite starts this cluster"),
@@ -24,7 +23,6 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/test-cluster.md", "until api=", "the same"),
     ("docs/test-cluster.md", "curl ", "the same"),
     ("docs/test-cluster.md", "kill $!", "the same"),
-    ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];
 
 /// How an example is run where the page's text says more than the command.

@@ -1,4 +1,4 @@
-//! Whole Highwater clusters under faults, from one seed. `docs/testing.md` says how to run and extend it.
+//! Whole Highwater clusters under faults, from one seed. `README.md` says how to run and extend it.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 

@@ -18,7 +18,7 @@ pub(crate) const OFFSETS_PARTITIONS: i32 = 2;
 /// Of `__share_group_state`.
 pub(crate) const SHARE_STATE_PARTITIONS: i32 = 2;
 
-/// The settings that never have their default, each with the values that a seed chooses from. `docs/testing.md` gives
+/// The settings that never have their default, each with the values that a seed chooses from. `README.md` gives
 /// the reasons.
 const ALWAYS_SET: &[(&str, &[i64])] = &[
     ("min.insync.replicas", &[DEFAULT_MIN_INSYNC_REPLICAS as i64]),
@@ -224,7 +224,7 @@ mod tests {
         counts.remove("controller.listener.names");
         counts.retain(|_, count| *count * 2 >= SEEDS);
         counts.extend(WITH_SHARE_GROUP.iter().map(|(key, _)| (*key, SEEDS)));
-        let manual = include_str!("../../../docs/testing.md");
+        let manual = include_str!("../README.md");
         let (_, table) = manual.split_once("| never at its default |").unwrap();
         let rows = table.lines().skip(2).take_while(|row| row.starts_with('|'));
         let listed: BTreeSet<_> = rows

@@ -3,7 +3,7 @@
 //! `cargo run --release -p compat-tests --bin bench -- --help`
 //!
 //! Highwater is built for release, or taken from `HIGHWATER_BIN`; `TMPDIR` says where data directories
-//! are made. A workload that fails is an error, a goal that is missed is not. `docs/benchmarks.md` has the method.
+//! are made. A workload that fails is an error, a goal that is missed is not. `README.md` has the method.
 #![allow(clippy::print_stdout, reason = "the table is what this program is for")]
 
 mod broker;

@@ -18,9 +18,16 @@ use crate::runtime;
 /// It has threads of its own, so it works in plain and in async tests, and several can run side by side.
 ///
 /// ```
-/// let broker = highwater::EmbeddedBroker::start()?;
-/// let connection = std::net::TcpStream::connect(broker.bootstrap_servers())?;
-/// drop(broker);
+/// use highwater::EmbeddedBroker;
+///
+/// let broker = EmbeddedBroker::start_with(&[("create.topics", "orders:3")])?;
+///
+/// // Any Kafka client takes this address as `bootstrap.servers`.
+/// let address = broker.bootstrap_servers();
+/// assert!(std::net::TcpStream::connect(address).is_ok());
+///
+/// // Dropping the broker stops it too, but does not report a failure.
+/// broker.stop()?;
 /// # anyhow::Ok(())
 /// ```
 pub struct EmbeddedBroker {

@@ -1,5 +1,16 @@
-//! A broker that speaks Apache Kafka's wire protocol. This crate has the command line and re-exports the layers below
-//! it; `ARCHITECTURE.md` is the map.
+//! A broker that speaks Apache Kafka's wire protocol, as a library.
+//!
+//! Most programs need one of three entry points, each of which has an example:
+//!
+//! | to | use |
+//! |---|---|
+//! | give a test a broker of its own | [`EmbeddedBroker`] |
+//! | give a test several brokers, and kill or disconnect them | [`EmbeddedCluster`] |
+//! | append to and read a partition's files without a broker | [`highwater_storage::Log`] |
+//!
+//! With `default-features = false`, neither the command line nor the binary's allocator is compiled.
+//!
+//! The modules re-export the layers of which a broker is built. `ARCHITECTURE.md` in the repository is their map.
 
 #![warn(missing_docs)]
 

@@ -18,6 +18,21 @@ use crate::{CallError, Cluster, ClusterState, Coordinated, LoggedRequest, Peer, 
 /// It has threads of its own, so it works in plain and in async tests, and several can run side by side. Each method
 /// blocks until its effect holds, and fails with a [`CallError`] if an argument is wrong, the state of the cluster does
 /// not allow it, or the effect does not come about in 25 s.
+///
+/// ```
+/// # use highwater_test_cluster::EmbeddedCluster;
+/// // A topic with one partition and three replicas.
+/// let cluster = EmbeddedCluster::start_strict(3, &[("create.topics", "orders:1:3")])?;
+/// let bootstrap_servers = cluster.bootstrap_servers(); // for the client under test
+///
+/// cluster.move_leader("orders", 0, Some(2))?;
+/// cluster.kill_broker(2)?; // returns when another replica leads
+///
+/// let partitions = cluster.state()?.partitions;
+/// let orders = partitions.iter().find(|it| it.topic == "orders").unwrap();
+/// assert!(matches!(orders.leader, Some(1 | 3)));
+/// # anyhow::Ok(())
+/// ```
 #[non_exhaustive]
 pub struct EmbeddedCluster {
     cluster: Cluster,

@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} dead letters wait on {{ $labels.instance }}, and may be lost once they hold up their share group."
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/groups.md#dead-letters
 
       # The second half is for a broker that has lost some before it was first scraped.
       - alert: DeadLettersLost
@@ -116,4 +116,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has given up records of a share group without writing their dead letters."
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/groups.md#dead-letters

@@ -1,6 +1,22 @@
-//! What the active controller does by itself: it fences brokers that are silent, gives leaderships back to preferred
-//! leaders, elects unclean leaders where a topic allows it, and the most complete replica where all have crashed.
-//! It removes expired delegation tokens, and after an upgrade turns on the added features. A node that is not active does none of it.
+//! The active controller's background work. A node that is not active does none of it.
+//!
+//! It fences silent brokers, moves leadership back to preferred replicas, elects unclean leaders where a topic allows
+//! it, and elects the most complete replica where all have crashed. It also removes expired delegation tokens, and
+//! finalizes new features after an upgrade.
+//!
+//! # Broker liveness
+//! The rules are in [`highwater_replication::cluster::liveness`]; this module feeds them and writes their result. A
+//! broker is fenced when its session times out. It is fenced sooner if it is a *suspect*, because its heartbeat
+//! connection has closed or the controller in its process refuses connections: after a short grace, or at once if all
+//! its listeners refuse too.
+//!
+//! Each task first looks at the committed image to see whether there is work, and then decides again on the
+//! controller's thread. Only that second decision is written, so a heartbeat that arrives in between still counts.
+//!
+//! For example, broker 2 leads `orders-0` in leader epoch 7 with the ISR {2, 3}, and is killed. Its heartbeat
+//! connection closes, a probe of its listener is refused, and the controller commits one entry that fences 2 and makes
+//! 3 the leader in epoch 8. If the machine of 2 loses power instead, nothing closes or refuses, and the same entry
+//! follows after `broker.session.timeout.ms`.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -17,16 +33,19 @@ use highwater_replication::cluster::stalled_leaders::{replace_stalled_leaders, s
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
 use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-use super::features::supported_features;
-use super::process_probe::processes_gone;
-use super::scram_notes::provide_salt_secret;
-use super::{
-    BrokerSessions, ControllerError, ControllerHandle, Decision, election_log, replication_defaults,
-};
+use crate::broker_sessions::BrokerSessions;
+use crate::config_rules::replication_defaults;
+use crate::deadline::sleep_until_due;
+use crate::election_log;
+use crate::error::log_failure;
+use crate::features::supported_features;
+use crate::handle::{ControllerHandle, Decision};
+use crate::process_probe::processes_gone;
+use crate::scram_notes::provide_salt_secret;
 
-/// Elections of one pass, as in Kafka; when there may be more, the next pass follows at once.
+/// The most elections in one pass, as in Kafka. If there may be more, the next pass follows at once.
 const MAX_ELECTIONS: usize = 1000;
 
 /// Expired tokens that one pass removes, as in Kafka.
@@ -38,7 +57,7 @@ pub struct ControllerBackground {
     _tasks: JoinSet<()>,
 }
 
-/// What the work needs. Cheap to clone.
+/// What the background tasks share. Cheap to clone.
 #[derive(Clone)]
 struct Work {
     controller: ControllerHandle,
@@ -47,7 +66,7 @@ struct Work {
 }
 
 impl ControllerBackground {
-    /// Begins the work of a node with the controller role. Must run inside a tokio runtime.
+    /// Spawns the background tasks of a node with the controller role. Must run inside a tokio runtime.
     pub fn start(
         controller: &ControllerHandle,
         sessions: &Arc<BrokerSessions>,
@@ -87,15 +106,17 @@ impl ControllerBackground {
     }
 }
 
-/// Elections that are due: image, defaults, how many at most; the records, and whether there may be more.
+/// A rule that elects at most the given number of leaders. It returns the records, and whether more elections may be
+/// due.
 type Elections = fn(&ClusterImage, &ReplicationDefaults, usize) -> (Vec<MetadataRecord>, bool);
 
 impl Work {
-    /// Looks for silent brokers several times in a session, and when one whose process seems gone has had its time.
+    /// Fences silent brokers and replaces stalled leaders, forever. It checks several times per session timeout, as
+    /// soon as a broker becomes a suspect, and again when that suspect's grace is over.
     async fn check_sessions(self) {
         let config = *self.sessions.config();
         let interval = millis(config.check_interval_ms());
-        // One millisecond more, as only what is longer than the grace counts.
+        // One millisecond more, because a session expires only after more than the grace.
         let grace = config.disconnect_grace_ms.map(|grace| millis(grace + 1));
         let mut ticks = interval_at(clock::now() + interval, interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -103,21 +124,15 @@ impl Work {
         let mut active = self.controller.active_controller();
         let mut early: Option<Instant> = None;
         loop {
-            let is_due = async {
-                match early {
-                    Some(due) => sleep_until(due).await,
-                    None => std::future::pending().await,
-                }
-            };
             let is_suspected = tokio::select! {
                 _ = ticks.tick() => false,
-                () = is_due => {
+                () = sleep_until_due(early) => {
                     early = None;
                     false
                 }
                 () = self.sessions.until_disconnected() => true,
                 Ok(()) = gone.changed() => true,
-                // Who became active knows already who is gone.
+                // A controller that has just become active may already know of processes that are gone.
                 Ok(()) = active.changed() => self.controller.active_epoch().is_some(),
             };
             let ids = gone.borrow_and_update().clone();
@@ -131,7 +146,8 @@ impl Work {
         }
     }
 
-    /// Takes the brokers whose processes are gone for dead, unless they are heard of within the grace.
+    /// Makes suspects of the brokers that share a process with one of the `gone` controllers. They are fenced unless
+    /// they send a heartbeat within the grace.
     fn suspect(&self, gone: &BTreeSet<i32>) {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
@@ -142,7 +158,7 @@ impl Work {
         });
     }
 
-    /// Looks whether the processes of suspects are there; those whose are not get no grace.
+    /// Probes the listeners of the suspects, and ends the grace of those whose process is proven gone.
     async fn look_for_suspects(&self) {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
@@ -159,7 +175,8 @@ impl Work {
         });
     }
 
-    /// Fences the brokers whose sessions are over, one after the other, so that each sees what the one before changed.
+    /// Fences the brokers whose sessions have expired, one entry each, so that each election sees the result of the one
+    /// before.
     async fn fence_silent_brokers(&self) {
         while let Some(epoch) = self.controller.active_epoch() {
             let image = self.controller.committed().image();
@@ -171,7 +188,7 @@ impl Work {
             }
             let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
             let fenced = self.controller.commit(move |image, _| {
-                // Asked again: it may have been heard of since.
+                // Check again: a heartbeat may have arrived since.
                 let silent = sessions.with(epoch, image, |liveness, now_ms| {
                     liveness.expired_broker(image, now_ms)
                 });
@@ -196,7 +213,8 @@ impl Work {
         }
     }
 
-    /// Lets others lead in place of brokers that apply no metadata. What is left waits for the next check of the sessions.
+    /// Moves leadership away from brokers that send heartbeats but apply no metadata. Partitions beyond
+    /// [`MAX_ELECTIONS`] wait for the next check of the sessions.
     async fn replace_stalled_leaders(&self) {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
@@ -231,7 +249,8 @@ impl Work {
         }
     }
 
-    /// Runs the unclean recovery when reports arrive, the metadata changes, or a wait for replicas is over.
+    /// Runs the unclean recovery of leaderless partitions, forever: whenever brokers report log ends, the metadata
+    /// changes, or a wait for replicas is over.
     async fn recover_partitions(self) {
         let reports = self.sessions.log_ends();
         let mut arrivals = reports.arrivals();
@@ -246,21 +265,18 @@ impl Work {
             } else {
                 None
             };
-            let is_due = async {
-                match due_ms {
-                    Some(ms) => sleep(millis((ms - self.sessions.now_ms()).max(0))).await,
-                    None => std::future::pending().await,
-                }
-            };
+            let due = due_ms.map(|ms| clock::now() + millis((ms - self.sessions.now_ms()).max(0)));
             tokio::select! {
                 Ok(()) = arrivals.changed() => {}
                 Ok(()) = published.changed(), if has_work => {}
-                () = is_due => {}
+                () = sleep_until_due(due) => {}
             }
         }
     }
 
-    /// Returns when the next pass is due. One that fails is repeated with the next heartbeat's reports.
+    /// Runs one pass of the unclean recovery, which elects the replicas that reported the most complete logs. Returns
+    /// when the next pass is due, on the clock of [`BrokerSessions::now_ms`]. A failed pass is repeated with the next
+    /// heartbeat's reports.
     async fn elect_most_complete(&self) -> Option<i64> {
         let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
         let timeout_ms = self.config.current().unclean_recovery_timeout_ms;
@@ -308,7 +324,8 @@ impl Work {
         pass.due_ms
     }
 
-    /// Turns on the features that an earlier release lacked, when the last node has registered with them.
+    /// Finalizes the features that an earlier release lacked, as soon as every node has registered with support for
+    /// them. Runs until the controller stops.
     async fn finalize_features(self) {
         let quorum = self.controller.quorum();
         let mut published = self.controller.committed().published_offset();
@@ -355,6 +372,8 @@ impl Work {
         }
     }
 
+    /// Commits passes of `elections` until none are left or this node is no longer active. `kind` names them in the
+    /// log.
     async fn run_elections(self, kind: &'static str, elections: Elections) {
         while self.controller.active_epoch().is_some() {
             let defaults = self.defaults();
@@ -378,6 +397,7 @@ impl Work {
         }
     }
 
+    /// Removes expired delegation tokens, in passes, until none are left.
     async fn sweep_tokens(self) {
         while self.controller.is_active() {
             let swept = self.controller.commit(|image, now_ms| {
@@ -400,15 +420,6 @@ impl Work {
     }
 }
 
-pub(super) fn log_failure(what: &str, error: &ControllerError) {
-    match error {
-        ControllerError::NotController { .. } | ControllerError::Stopping => {
-            tracing::debug!(what, %error, "work of the controller ends");
-        }
-        error => tracing::error!(what, %error, "work of the controller failed"),
-    }
-}
-
 /// Runs `work` every `interval`; a run that takes longer delays the next.
 async fn every<W: Future<Output = ()>>(interval: Duration, work: impl Fn() -> W) {
     let mut ticks = interval_at(clock::now() + interval, interval);
@@ -419,7 +430,8 @@ async fn every<W: Future<Output = ()>>(interval: Duration, work: impl Fn() -> W)
     }
 }
 
-/// A configured time; what is negative or beyond a year never comes within this run.
+/// Converts a setting in milliseconds to a duration between 1 ms and a year. A negative value means "never", and
+/// becomes a year.
 fn millis(ms: i64) -> Duration {
     const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
     u64::try_from(ms).map_or(YEAR, |ms| Duration::from_millis(ms.max(1)).min(YEAR))

@@ -7,10 +7,11 @@ use super::features;
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 
-/// The key that leader and controller must agree on (KIP-966).
+/// The setting that partition leaders and the controller must agree on (KIP-966).
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-/// The records before all others of a new cluster, or what another release left that must change.
+/// The records that a controller writes when it becomes active: feature levels, the initial SCRAM credentials and the
+/// cluster-wide `min.insync.replicas`, each only as far as `image` needs it. Usually there are none.
 pub(super) fn first_records(
     image: &ClusterImage,
     min_insync_replicas: i32,

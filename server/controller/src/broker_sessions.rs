@@ -1,4 +1,4 @@
-//! The sessions of brokers, which only the active controller keeps: what it knew is forgotten with its epoch.
+//! The brokers' sessions. Only the active controller keeps them, in memory, and each epoch starts with fresh ones.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +12,22 @@ use tokio::time::Instant;
 
 use super::log_end_reports::LogEndReports;
 
-/// Sessions of all brokers, under the clock of this process. Every use names the epoch that this node leads in; the
-/// first one of an epoch begins afresh.
+/// The sessions of all brokers, timed by this process's monotonic clock. Each access names the controller's epoch, and
+/// the first access in a new epoch resets them.
 #[derive(Debug)]
 pub struct BrokerSessions {
     started: Instant,
     config: LivenessConfig,
     sessions: Mutex<Option<(i32, BrokerLiveness)>>,
-    /// The connection that the last heartbeat of each broker came over, with the broker's epoch.
+    /// The id of the connection that each broker's last heartbeat came over, and the broker's epoch.
     connections: Mutex<BTreeMap<BrokerId, (u64, BrokerEpoch)>>,
-    /// The connection of a broker's heartbeats has ended.
+    /// Notified when one of those connections ends.
     disconnected: Notify,
     log_ends: LogEndReports,
 }
 
 impl BrokerSessions {
-    /// No session yet.
+    /// Creates an empty set of sessions.
     pub fn new(config: LivenessConfig) -> Self {
         Self {
             started: clock::now(),
@@ -39,23 +39,24 @@ impl BrokerSessions {
         }
     }
 
-    /// How long brokers may be silent.
+    /// The session timeout and the related limits.
     pub fn config(&self) -> &LivenessConfig {
         &self.config
     }
 
-    /// What the heartbeats have said about partitions without a leader.
+    /// The log ends that brokers have reported in their heartbeats for partitions without a leader.
     pub fn log_ends(&self) -> &LogEndReports {
         &self.log_ends
     }
 
-    /// Milliseconds of a clock that never goes back.
+    /// The sessions' clock: monotonic milliseconds since this value was created.
     pub fn now_ms(&self) -> i64 {
         i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// Reads or changes the sessions of the epoch that this node leads in, at the time that is handed on in ms. `image`
-    /// is the latest: brokers in service in it get a session when the epoch is new.
+    /// Calls `act` with the sessions and [`now_ms`](Self::now_ms), under a lock. If the controller's `epoch` is new,
+    /// the sessions are reset first, and each broker that is in service in `image`, the latest one, gets a fresh
+    /// session.
     pub fn with<R>(
         &self,
         epoch: i32,
@@ -72,12 +73,13 @@ impl BrokerSessions {
         act(liveness, now_ms)
     }
 
-    /// A heartbeat of a registered broker came over this connection.
+    /// Records the connection that a heartbeat of the broker `id` came over, for
+    /// [`on_connection_end`](Self::on_connection_end).
     pub fn on_heartbeat_over(&self, connection_id: u64, id: BrokerId, epoch: BrokerEpoch) {
         self.connections.lock().insert(id, (connection_id, epoch));
     }
 
-    /// A connection has ended. If a broker's last heartbeat came over it, the broker may be dead.
+    /// Handles a closed connection. If a broker's last heartbeat came over it, that broker is suspected to be dead.
     pub fn on_connection_end(&self, connection_id: u64) {
         let broker = {
             let mut connections = self.connections.lock();
@@ -104,7 +106,7 @@ impl BrokerSessions {
         }
     }
 
-    /// Waits until the connection of some broker's heartbeats ends. For one waiter.
+    /// Waits until the heartbeat connection of some broker ends. Only one task may wait.
     pub async fn until_disconnected(&self) {
         self.disconnected.notified().await;
     }

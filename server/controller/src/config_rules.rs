@@ -1,5 +1,5 @@
-//! What configuration keys mean, for the functions that validate changes: the topic keys are storage's table, the
-//! broker keys this crate's.
+//! The controller's knowledge of configuration keys, for validating changes, and the defaults that it takes from its
+//! own configuration.
 
 use std::sync::Arc;
 
@@ -7,13 +7,15 @@ use highwater_config::client_metrics::{self, Refusal};
 use highwater_config::share::DEAD_LETTER_TOPIC;
 use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, group_keys, keys, validate_group};
 use highwater_replication::cluster::configs::ConfigRules;
+use highwater_replication::cluster::create_topics::TopicDefaults;
 use highwater_replication::cluster::{
     ClusterError, ConfigMap, ConfigResource, ReplicationDefaults, ResourceType, topic_name,
 };
 use highwater_storage::LogConfig;
 use highwater_storage::log_config::{ConfigType as TopicConfigType, topic_config_key};
 
-/// What the configuration of this controller says about replicas where the metadata says nothing.
+/// This controller's `min.insync.replicas` and `unclean.leader.election.enable`, which apply where the metadata sets
+/// neither.
 pub fn replication_defaults(config: &BrokerConfig) -> ReplicationDefaults {
     let default = ReplicationDefaults::default();
     let of_topics = |key: &str| config.topic_defaults.get(key);
@@ -27,7 +29,15 @@ pub fn replication_defaults(config: &BrokerConfig) -> ReplicationDefaults {
     }
 }
 
-/// The rules of this release.
+/// `num.partitions` and `default.replication.factor`, for a topic whose creator gives neither.
+pub fn topic_defaults(config: &BrokerConfig) -> TopicDefaults {
+    TopicDefaults {
+        num_partitions: config.num_partitions,
+        replication_factor: i16::try_from(config.default_replication_factor).unwrap_or(i16::MAX),
+    }
+}
+
+/// Validates configuration changes of topics, brokers, groups and client metrics by the keys of this release.
 #[derive(Debug, Clone)]
 pub struct ServerConfigRules {
     config: Arc<DynamicConfig>,
@@ -35,7 +45,7 @@ pub struct ServerConfigRules {
 }
 
 impl ServerConfigRules {
-    /// Rules with the defaults of the configuration in effect.
+    /// Creates rules that take their defaults from the current `config`.
     pub fn new(config: Arc<DynamicConfig>) -> Self {
         Self {
             config,
@@ -43,7 +53,7 @@ impl ServerConfigRules {
         }
     }
 
-    /// With the ids of the quorum's voters.
+    /// Adds the `node.id`s of the quorum's voters, for [`ConfigRules::is_voter`].
     #[doc(hidden)]
     pub fn with_voters(self, voters: Vec<i32>) -> Self {
         Self { voters, ..self }
@@ -73,7 +83,7 @@ impl ConfigRules for ServerConfigRules {
 
     fn default_value(&self, resource_type: ResourceType, key: &str) -> Option<String> {
         let default = match resource_type {
-            // The broker's own default counts for nothing here, as in Kafka: what is set must stand by itself.
+            // As in Kafka, the broker's own default is ignored: the value that gets stored must not depend on one node.
             ResourceType::Topic => topic_config_key(key)?.default,
             ResourceType::Broker => keys::find(key)?.default,
             ResourceType::ClientMetrics | ResourceType::Group => None,
@@ -127,7 +137,8 @@ impl ConfigRules for ServerConfigRules {
     }
 }
 
-/// Refuses a new name that no topic can have. Apache Kafka takes it, and then loses the dead letters.
+/// Refuses a new dead-letter topic whose name is not a valid topic name. Apache Kafka accepts it, and then loses the
+/// dead letters.
 fn check_dead_letter_topic(configs: &ConfigMap, previous: &ConfigMap) -> Result<(), String> {
     let name = configs.get(DEAD_LETTER_TOPIC);
     let new_name = name.filter(|_| name != previous.get(DEAD_LETTER_TOPIC));

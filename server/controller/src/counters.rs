@@ -1,4 +1,4 @@
-//! What a node counts of its part in the quorum.
+//! The counters behind a node's metrics of the quorum.
 
 use std::sync::atomic::AtomicU64;
 
@@ -7,27 +7,27 @@ use highwater_replication::runtime::metrics::Counter;
 /// The counters of a voter or an observer of the metadata log.
 #[derive(Debug, Default)]
 pub struct QuorumCounters {
-    /// Records that it has proposed as leader.
+    /// Records that this node has proposed as the leader.
     pub appended_records: Counter,
-    /// Records that it has received from a leader.
+    /// Records that this node has received from a leader.
     pub fetched_records: Counter,
-    /// Entries that it has proposed and seen committed.
+    /// Entries that this node has proposed and seen committed.
     pub commits: Counter,
-    /// Microseconds from proposing those until they were in effect.
+    /// Total microseconds from proposing those entries until they were applied.
     pub commit_time_us: Counter,
     /// The longest time in ms for which a voter knew of no leader before it learned of one.
     pub longest_election_ms: AtomicU64,
-    /// Changes of the metadata that it decided as active controller, and could not apply or write.
+    /// Metadata changes that this node decided as the active controller, and could not apply or write.
     pub failed_changes: Counter,
-    /// Leaders that it has elected, as active controller, although they were neither in sync nor eligible.
+    /// Leaders that this node has elected although they were neither in sync nor eligible.
     pub unclean_elections: Counter,
-    /// Requests that it has sent, or got from another controller.
+    /// Requests that this node has sent, or received from another controller.
     pub requests: Counter,
-    /// Responses to those.
+    /// Responses to those requests.
     pub responses: Counter,
-    /// Bytes of the messages among these that it has received, without their headers.
+    /// Bytes of the received requests and responses, without their headers.
     pub bytes_in: Counter,
-    /// Bytes of those that it has sent.
+    /// Bytes of the sent requests and responses, without their headers.
     pub bytes_out: Counter,
 }
 
@@ -38,7 +38,7 @@ impl QuorumCounters {
         self.bytes_out.add(bytes as u64);
     }
 
-    /// Counts the response to one.
+    /// Counts a response that this node receives.
     pub fn on_response(&self, bytes: usize) {
         self.responses.add(1);
         self.bytes_in.add(bytes as u64);

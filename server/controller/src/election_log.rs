@@ -14,11 +14,13 @@ use highwater_storage::TopicPartition;
 use parking_lot::Mutex;
 use tracing::Level;
 
-use super::{BrokerSessions, ControllerHandle};
+use crate::broker_sessions::BrokerSessions;
+use crate::handle::ControllerHandle;
 
 const PARTITIONS_PER_LINE: usize = 100;
 
-/// Logs and counts the risky elections from now on, and then forgets the log ends that they were decided by.
+/// Subscribes to the committed metadata, to log and count each election that may have lost records. The reported log
+/// ends of a partition are forgotten once it has a leader.
 pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSessions>) {
     let first = controller.committed().image();
     let previous = Mutex::new(Arc::clone(&first));
@@ -30,21 +32,23 @@ pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSession
             recovery.forget_led(image);
             elections
         });
-        // On one node only, so that the sum over all is right. The other risks are no unclean elections for Kafka.
+        // Only the active controller counts, so that the sum over all nodes is right. Kafka does not count the other
+        // risks as unclean elections.
         if quorum.is_active() {
             let is_unclean =
                 |it: &&RiskyElection| matches!(it.risk, Risk::NotInSync | Risk::BeginsAnew);
             let unclean = elections.iter().filter(is_unclean).count();
             quorum.counters().unclean_elections.add(unclean as u64);
         }
-        // The other controllers note it too: the leader may die between the commit and its line.
+        // Followers log the elections too, since the leader may die between the commit and its own log line.
         let follows = quorum.leader_id().is_some_and(|id| id != quorum.node_id());
         log(if follows { Level::INFO } else { Level::WARN }, elections);
     });
     controller.committed().join(&first, vec![subscriber]);
 }
 
-/// One line for each election with known log ends. The others share lines: a lone broker's crash has one in every partition.
+/// Logs `elections`: one line for each whose log ends were reported. The others share lines, because the crash of a
+/// sole broker causes one in every partition.
 fn log(level: Level, elections: Vec<RiskyElection>) {
     let mut without_log_ends: BTreeMap<_, Vec<TopicPartition>> = BTreeMap::new();
     for election in elections {
@@ -77,7 +81,7 @@ fn log(level: Level, elections: Vec<RiskyElection>) {
     }
 }
 
-/// Says which running brokers hold up elections beyond the time-out, and how to go on without them.
+/// Warns of running brokers that hold up elections beyond the timeout, and says how to go on without them.
 pub(super) fn warn_of_overdue(overdue: &Overdue) {
     for (broker, partitions) in overdue {
         for partitions in partitions.chunks(PARTITIONS_PER_LINE) {
@@ -92,6 +96,7 @@ pub(super) fn warn_of_overdue(overdue: &Overdue) {
     }
 }
 
+/// The names of `partitions`, separated by commas.
 fn names(partitions: &[TopicPartition]) -> String {
     let names: Vec<_> = partitions.iter().map(ToString::to_string).collect();
     names.join(",")

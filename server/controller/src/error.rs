@@ -39,6 +39,7 @@ impl From<StorageError> for ControllerError {
     }
 }
 
+/// The message of [`ControllerError::NotController`].
 fn not_controller(leader: Option<i32>) -> String {
     match leader {
         Some(id) => format!("the active controller is node {id}"),
@@ -55,5 +56,15 @@ impl ErrorCode for ControllerError {
             Self::Metadata(error) => error.error_code(),
             Self::Incompatible(_) | Self::Panicked => ResponseError::UnknownServerError,
         }
+    }
+}
+
+/// Logs that the background work `what` has failed. Losing the leadership and stopping are normal, and go to the debug log.
+pub(crate) fn log_failure(what: &str, error: &ControllerError) {
+    match error {
+        ControllerError::NotController { .. } | ControllerError::Stopping => {
+            tracing::debug!(what, %error, "work of the controller ends");
+        }
+        error => tracing::error!(what, %error, "work of the controller failed"),
     }
 }

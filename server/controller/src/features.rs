@@ -13,13 +13,13 @@ use super::initial_features::InitialFeatures;
 /// Apache Kafka 4.4's last metadata version, 4.4-IV2.
 const METADATA_VERSION: i16 = 33;
 
-/// Level 1 tells operators that the voters can be changed at run time (KIP-853), although here they can at either level.
-/// As in Kafka, a node without `controller.quorum.voters` is at level 1 whatever the metadata say.
+/// Level 1 tells operators that the voters can be changed at run time (KIP-853), although Highwater allows that at
+/// either level. As in Kafka, a node without `controller.quorum.voters` reports level 1 whatever the metadata says.
 #[doc(hidden)]
 pub const KRAFT_VERSION_FEATURE: &str = "kraft.version";
 
-/// Name, lowest and highest level, and the level of a new cluster. Features that are not here are at level 0: nothing
-/// that needs them is served.
+/// The name, lowest level and highest level of each supported feature. A new cluster starts at the highest level,
+/// except for `kraft.version`. Any other feature is at level 0.
 const FEATURES: &[(&str, i16, i16)] = &[
     (METADATA_VERSION_FEATURE, METADATA_VERSION, METADATA_VERSION),
     (ELR_FEATURE, 0, 1),
@@ -30,8 +30,7 @@ const FEATURES: &[(&str, i16, i16)] = &[
     (TRANSACTION_VERSION_FEATURE, 0, 2),
 ];
 
-/// The features of this release with the range of levels it can work with, as ApiVersions and the broker's
-/// registration tell.
+/// The features of this release and their supported levels, as ApiVersions and a node's registration report them.
 pub fn supported_features() -> Vec<FeatureRange> {
     let range = |(name, min, max): &(&str, i16, i16)| FeatureRange {
         name: (*name).to_owned(),
@@ -50,8 +49,9 @@ pub fn finalized_features(image: &ClusterImage) -> (i64, Vec<(String, i16)>) {
     (image.offset().max(0), levels.collect())
 }
 
-/// The records that bring the finalized levels to what this release can work with: all of them in a new cluster, else
-/// those that another release left higher (a data directory of Apache Kafka).
+/// The records that set the finalized feature levels. A new cluster gets all of them, at the `initial` or else the
+/// highest level. An existing one gets only corrections of levels that this release does not support, as in a data
+/// directory of Apache Kafka.
 pub(super) fn feature_records(
     image: &ClusterImage,
     initial: &InitialFeatures,
@@ -73,7 +73,7 @@ pub(super) fn feature_records(
         return records;
     }
     if is_of_apache_kafka(image) {
-        // There the features were available, so they are off by choice.
+        // Apache Kafka offered these features, so level 0 was the operator's choice and must not be raised.
         let off = ADDED_FEATURES
             .iter()
             .filter(|name| image.feature_level(name) == 0);

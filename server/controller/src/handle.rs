@@ -9,8 +9,10 @@ use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::initial_credentials::InitialCredentials;
-use super::{ControllerError, ControllerNode, QuorumServer, QuorumStatus, QuorumView};
+use crate::error::ControllerError;
+use crate::initial_credentials::InitialCredentials;
+use crate::quorum::QuorumServer;
+use crate::quorum_view::{ControllerNode, QuorumStatus, QuorumView};
 
 /// The outcome of a request: the records to write and the response.
 #[derive(Debug)]
@@ -87,24 +89,26 @@ impl ControllerHandle {
         self.publisher.image()
     }
 
-    /// What this controller was formatted with. A new cluster's controllers may need it to log in to each other.
+    /// The SCRAM credentials that this controller's directory was formatted with. The controllers of a new cluster may
+    /// need them to log in to each other.
     pub fn initial_credentials(&self) -> &Arc<InitialCredentials> {
         &self.initial_credentials
     }
 
-    /// Who acts on changes of the image.
+    /// The publisher of the images that this node's broker acts on.
     pub fn publisher(&self) -> &Arc<MetadataPublisher> {
         &self.publisher
     }
 
-    /// The metadata as the controller decides by them. They are ahead of [`publisher`](Self::publisher) while this node's
-    /// broker acts on a change.
+    /// The publisher of the committed images, on which the controller decides. It is ahead of
+    /// [`publisher`](Self::publisher) while this node's broker is applying a change.
     #[doc(hidden)]
     pub fn committed(&self) -> &Arc<MetadataPublisher> {
         &self.committed
     }
 
-    /// Waits until this node has published all that is committed when the wait begins, unless its broker is stuck.
+    /// Waits until this node's broker has applied all metadata that is committed when the wait begins. Gives up once
+    /// the broker [is overdue](Self::is_overdue).
     #[doc(hidden)]
     pub fn until_published(&self) -> impl Future<Output = ()> + Send + use<> {
         let committed = self.committed.published_offset();
@@ -127,7 +131,7 @@ impl ControllerHandle {
         *self.is_overdue.borrow()
     }
 
-    /// This node as a broker.
+    /// This node's `node.id` as a broker id.
     pub fn broker_id(&self) -> BrokerId {
         BrokerId(self.quorum.node_id())
     }
@@ -137,7 +141,7 @@ impl ControllerHandle {
         *self.broker_epoch.borrow()
     }
 
-    /// The epoch of this run of the broker, as a watch.
+    /// Subscribes to [`broker_epoch`](Self::broker_epoch).
     pub fn watch_broker_epoch(&self) -> watch::Receiver<BrokerEpoch> {
         self.broker_epoch.subscribe()
     }
@@ -147,7 +151,7 @@ impl ControllerHandle {
         self.broker_epoch.send_replace(epoch);
     }
 
-    /// This node's copy of the metadata log, for those who read it.
+    /// This node's copy of the metadata log.
     pub fn metadata_log(&self) -> &Arc<MetadataLog> {
         self.quorum.metadata_log()
     }
@@ -157,7 +161,7 @@ impl ControllerHandle {
         &self.quorum
     }
 
-    /// What takes the messages of the other controllers; `None` without the controller role.
+    /// The server for the requests of other controllers; `None` without the controller role.
     pub fn quorum_server(&self) -> Option<&Arc<QuorumServer>> {
         self.server.as_ref()
     }
@@ -167,12 +171,12 @@ impl ControllerHandle {
         self.requests.is_some()
     }
 
-    /// Whether this node is the active controller: requests of the controller are served here.
+    /// Whether this node is the active controller.
     pub fn is_active(&self) -> bool {
         self.has_controller_role() && self.quorum.is_active()
     }
 
-    /// The active controller, as a watch of it.
+    /// Subscribes to which controller is active.
     pub fn active_controller(&self) -> watch::Receiver<Option<ControllerNode>> {
         self.quorum.active_controller()
     }
@@ -203,7 +207,8 @@ impl ControllerHandle {
         }
     }
 
-    /// As [`submit`](Self::submit), but does not wait for this node's broker: for what keeps the cluster alive.
+    /// Like [`submit`](Self::submit), but returns once the records are committed, without waiting for this node's
+    /// broker to apply them. It is for work such as fencing, which must go on while that broker is stuck.
     #[doc(hidden)]
     pub fn commit<R, F>(
         &self,
@@ -221,7 +226,8 @@ impl ControllerHandle {
         }
     }
 
-    /// The part of [`submit`](Self::submit) that is compiled once for all requests.
+    /// Queues `request` for the controller's thread, and waits while the queue is full. Fails if this node is not
+    /// active. It is not generic, so that it is compiled once for all kinds of request.
     fn enqueue(
         &self,
         request: Box<dyn ChangeRequest>,
@@ -235,7 +241,7 @@ impl ControllerHandle {
         }
     }
 
-    /// The epoch that this node is the active controller in, if it is.
+    /// The current epoch if this node is the active controller.
     #[doc(hidden)]
     pub fn active_epoch(&self) -> Option<i32> {
         let epoch = self.active_controller().borrow().as_ref()?.epoch;
@@ -245,7 +251,8 @@ impl ControllerHandle {
 
 /// A submitted request in the queue of the controller's thread, which calls one of the two methods.
 pub(super) trait ChangeRequest: Send {
-    /// Returns the records to write and what to call afterwards; `None` if the request has been answered already.
+    /// Decides the request on `image`. Returns the records to write and the callback that answers the requester, or
+    /// `None` if deciding panicked and the requester has been told so.
     fn decide(
         self: Box<Self>,
         image: &ClusterImage,
@@ -259,6 +266,7 @@ pub(super) trait ChangeRequest: Send {
 /// Sends a request's response once its records are committed, or the error if they are not.
 pub(super) type Release = Box<dyn FnOnce(Result<(), ControllerError>) + Send>;
 
+/// The closure of a request, and the channel for its response.
 struct Submitted<F, R> {
     decide: F,
     /// Sending fails only if the requester has stopped waiting, which is no error.

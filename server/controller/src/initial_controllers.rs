@@ -11,22 +11,22 @@ use crate::text_file::{read_text, write_text};
 /// Beside `meta.properties`, so that it outlasts the folder of the metadata log.
 const FILE_NAME: &str = "initial-controllers";
 
-/// The voters that a controller with an empty log assumes.
+/// The voters that a controller with an empty quorum log starts with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InitialControllers {
-    /// `--standalone`: itself.
+    /// `--standalone`: the controller is the only voter.
     Standalone,
-    /// `--no-initial-controllers`: it joins a cluster that exists.
+    /// `--no-initial-controllers`: the controller joins an existing cluster.
     None,
-    /// `--initial-controllers`: these, with their directory ids.
+    /// `--initial-controllers`: these voters, with their directory ids.
     Listed(Vec<(QuorumVoter, TopicId)>),
 }
 
 impl InitialControllers {
-    /// Reads `id@host:port:directory-id,…`.
+    /// Parses the value of `--initial-controllers`: `id@host:port:directory-id,…`.
     ///
     /// # Errors
-    /// With what was expected.
+    /// If an entry is malformed or an id is repeated. The text says what was expected.
     pub fn parse_list(text: &str) -> Result<Self, String> {
         let (mut voters, mut directories) = (Vec::new(), Vec::new());
         for entry in text.split(',').map(str::trim) {
@@ -63,7 +63,7 @@ impl InitialControllers {
         write_text(&dir.join(FILE_NAME), &(text + "\n"))
     }
 
-    /// The stored choice, if there is one.
+    /// Reads the choice that is stored in the data directory `dir`; `None` if there is none.
     ///
     /// # Errors
     /// When the file cannot be read.

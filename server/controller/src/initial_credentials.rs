@@ -34,7 +34,8 @@ pub fn scram_record(
     }
 }
 
-/// What the first active controller of a cluster writes. Of two for one user and mechanism the later counts.
+/// The SCRAM credentials that the first active controller of a cluster writes. Of two for the same user and mechanism,
+/// the later one counts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct InitialCredentials(pub Vec<UserScramCredentialRecord>);
 
@@ -43,7 +44,7 @@ impl InitialCredentials {
     /// and, in place of the password, `saltedpassword`; the last two in base64.
     ///
     /// # Errors
-    /// With what is wrong, and nothing of what may be a password.
+    /// If an argument is malformed. The text never quotes anything that may be a password.
     pub fn parse<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         arguments
             .into_iter()
@@ -65,6 +66,7 @@ impl InitialCredentials {
         write_text(&dir.join(FILE_NAME), &String::from_iter(lines))
     }
 
+    /// Reads the credentials that are stored in the data directory `dir`; none if the file is missing.
     pub(crate) fn read(dir: &Path) -> Result<Self, MetadataError> {
         let record = |line: &str| MetadataRecord::decode(&STANDARD.decode(line).ok()?).ok();
         let parse = |line: &str| match record(line) {
@@ -77,7 +79,8 @@ impl InitialCredentials {
         Ok(Self(records.unwrap_or_default()))
     }
 
-    /// Those that are still to be written: all while `image` is of a cluster that has not begun, and none after.
+    /// The credentials that are still to be written: all of them while `image` has no `metadata.version` yet, and none
+    /// afterwards, so that a deleted user stays deleted.
     pub(crate) fn pending(&self, image: &ClusterImage) -> &[UserScramCredentialRecord] {
         match image.feature_level(METADATA_VERSION_FEATURE) {
             0 => &self.0,
@@ -85,7 +88,7 @@ impl InitialCredentials {
         }
     }
 
-    /// The credential in `image`, or the one that is about to be there.
+    /// The credential of `user` in `image` or, before the cluster's first records are written, the initial one.
     pub fn get<'a>(
         &'a self,
         image: &'a ClusterImage,
@@ -101,6 +104,7 @@ impl InitialCredentials {
     }
 }
 
+/// Parses one `--add-scram` argument into the record of its credential.
 fn parse(argument: &str) -> Result<UserScramCredentialRecord, String> {
     let (mechanism, list) = argument
         .trim()
@@ -172,7 +176,7 @@ fn parse(argument: &str) -> Result<UserScramCredentialRecord, String> {
     }
 }
 
-/// `key=value,key="value"`. Unlike in Kafka, a value in quotes may have commas.
+/// Splits `key=value,key="value"` into a map. Unlike in Kafka, a quoted value may contain commas.
 fn components(mut list: &str) -> Result<BTreeMap<&str, &str>, String> {
     let mut given = BTreeMap::new();
     while !list.is_empty() {
@@ -191,11 +195,12 @@ fn components(mut list: &str) -> Result<BTreeMap<&str, &str>, String> {
     Ok(given)
 }
 
+/// Parses an iteration count, and checks that it is in the allowed range. `mechanism` is for the error message.
 fn iterations(text: &str, mechanism: &str) -> Result<i32, String> {
     let (least, most) = ITERATIONS.into_inner();
     let bound = match text.parse() {
         Err(_) => {
-            // With a comma missing, the password follows.
+            // If a comma is missing, the text goes on with the password, which must not be shown.
             let shown = text.split(['=', ':', ' ']).next().unwrap_or_default();
             return Err(format!("Failed to parse iterations count: {shown}"));
         }
@@ -209,7 +214,7 @@ fn iterations(text: &str, mechanism: &str) -> Result<i32, String> {
     ))
 }
 
-/// As Java's decoder: the padding may be left out.
+/// Decodes base64 as Java does, with optional padding. `what` names the value in the error message.
 fn base64(text: &str, what: &str) -> Result<Vec<u8>, String> {
     let lenient = GeneralPurposeConfig::new()
         .with_decode_padding_mode(DecodePaddingMode::Indifferent)

@@ -30,6 +30,7 @@ impl InitialFeatures {
         write_text(&dir.join(FILE_NAME), &String::from_iter(lines))
     }
 
+    /// Reads the levels that are stored in the data directory `dir`; none if the file is missing.
     pub(crate) fn read(dir: &Path) -> Result<Self, MetadataError> {
         let parse = |line: &str| {
             line.split_once('=')

@@ -1,12 +1,31 @@
-//! The controller: the one writer of the cluster's metadata.
+//! The controller: the only writer of the cluster's metadata, replicated by Raft as in Kafka's KRaft mode.
 //!
-//! A request comes as a closure that decides it against the latest image and returns records and a response. The records
-//! of all requests that were waiting become one entry that the controllers agree on (`quorum`); agreed on, they go to
-//! `__cluster_metadata-0` and are replayed into the next image, the image is published to those who follow it, and only
-//! then the responses are released. So what a client was sent survives a crash, and is seen by the client's next
-//! request.
+//! A request is a closure, passed to [`ControllerHandle::submit`], that reads the latest metadata image and returns a
+//! [`Decision`]: records and a response. The rules that such closures call are in `highwater_replication::cluster`.
+//! This crate orders the requests, replicates their records and publishes the result. A single node is a quorum of one,
+//! and takes the same path.
 //!
-//! A single node is a quorum of one and takes the same path.
+//! | thread | module | work |
+//! |---|---|---|
+//! | `controller` | `writer` | decides requests one at a time, and proposes their records |
+//! | `quorum` | `quorum` | runs Raft, and appends committed records to `__cluster_metadata-0` |
+//! | `metadata` | `publishing` | hands each new image to this node's broker, which may wait for its disks |
+//!
+//! [`ControllerBackground`] submits what no client asks for, such as the fencing of silent brokers.
+//!
+//! # Invariants
+//! - Only the active controller decides requests: the Raft leader that has committed the first records of its epoch and
+//!   has recently heard from a majority.
+//! - Each request sees the records of all requests before it. Its own records take effect together or not at all.
+//! - A response is released only after its records are on the disks of a majority, so it survives a crash. Unless this
+//!   node's broker is stuck, the broker has applied them too, so the client's next request to it sees them.
+//!
+//! # Example
+//! Controller 1 of three is active in epoch 5, and the metadata log ends at offset 100. Two CreateTopics requests for
+//! `orders`, with one partition, arrive together. The first yields a `TopicRecord` and a `PartitionRecord` at the
+//! offsets 100 and 101. The second is decided on an image that has those records, and yields `TOPIC_ALREADY_EXISTS`.
+//! Both responses wait until a second controller has synced the entry. If 1 loses its leadership before that, both
+//! requests fail with `NOT_CONTROLLER`, and the next leader may or may not commit the entry.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
@@ -15,6 +34,7 @@ mod bootstrap;
 mod broker_sessions;
 mod config_rules;
 mod counters;
+mod deadline;
 mod election_log;
 mod error;
 mod features;
@@ -29,11 +49,11 @@ mod publishing;
 mod quorum;
 mod quorum_state;
 mod quorum_view;
+mod raft_id;
 mod reserve;
 mod scram_notes;
 mod start;
 mod text_file;
-mod topic_defaults;
 mod voter_set;
 mod writer;
 
@@ -42,7 +62,7 @@ mod tests;
 
 pub use background::ControllerBackground;
 pub use broker_sessions::BrokerSessions;
-pub use config_rules::{ServerConfigRules, replication_defaults};
+pub use config_rules::{ServerConfigRules, replication_defaults, topic_defaults};
 #[doc(hidden)]
 pub use counters::QuorumCounters;
 pub use error::ControllerError;
@@ -62,5 +82,4 @@ pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
 #[doc(hidden)]
 pub use scram_notes::ScramNotes;
 pub use start::{Controller, ControllerSettings};
-pub use topic_defaults::topic_defaults;
 pub use voter_set::{VOTERS_TAG, VoterChange, VoterChangeError, VoterSet};

@@ -15,7 +15,8 @@ pub struct LogEndReports {
 }
 
 impl LogEndReports {
-    /// Reads or changes what is known in the epoch of `image`.
+    /// Calls `act` with the state of the unclean recovery, under a lock. The state is reset first if `image` is of a
+    /// newer controller epoch.
     pub fn with<R>(&self, image: &ClusterImage, act: impl FnOnce(&mut UncleanRecovery) -> R) -> R {
         let (epoch, recovery) = &mut *self.recovery.lock();
         if *epoch < image.epoch() {
@@ -24,7 +25,8 @@ impl LogEndReports {
         act(recovery)
     }
 
-    /// Takes the reports of a heartbeat.
+    /// Stores the log ends that the broker `id` reported in a heartbeat, and wakes the subscribers of
+    /// [`arrivals`](Self::arrivals).
     pub fn add(
         &self,
         image: &ClusterImage,
@@ -38,7 +40,7 @@ impl LogEndReports {
         }
     }
 
-    /// Changes whenever reports arrive.
+    /// A watch that changes whenever reports arrive.
     pub fn arrivals(&self) -> watch::Receiver<()> {
         self.arrived.subscribe()
     }

@@ -1,5 +1,5 @@
-//! Whether the threads that serve this node's connections still run. They append to logs, so a disk that hangs can take
-//! them all. The consensus has a thread of its own, and would go on leading for a controller that answers no broker.
+//! Detects that the threads that serve this node's connections are stuck. They append to logs, so a hanging disk can
+//! block them all. Raft has a thread of its own, and would go on leading for a controller that answers no broker.
 
 use std::time::Duration;
 
@@ -7,17 +7,19 @@ use highwater_host::clock::{self, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinHandle;
 
-/// Longer than the threads are ever merely busy, and short enough that an election ends within the brokers' sessions.
+/// How long a probe may wait for a thread: longer than any mere overload, and short enough that an election ends within
+/// the brokers' session timeout.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) struct NetworkThreads {
     runtime: Option<Handle>,
-    /// An empty task, and when the threads were given it.
+    /// An empty task that was spawned on the threads, and when.
     probe: Option<(JoinHandle<()>, Instant)>,
 }
 
 impl NetworkThreads {
-    /// Those of the caller's runtime. A runtime without threads of its own runs only when its owner lets it.
+    /// Watches the threads of the caller's tokio runtime. A current-thread runtime is not watched, since it runs only
+    /// when its owner drives it.
     pub(crate) fn current() -> Self {
         let has_threads = |it: &Handle| it.runtime_flavor() == RuntimeFlavor::MultiThread;
         Self {
@@ -26,8 +28,8 @@ impl NetworkThreads {
         }
     }
 
-    /// Returns at once, unless the threads have left the probe of an earlier call waiting for too long. Then it returns
-    /// when they run again.
+    /// Checks that the network threads run, by an empty probe task. Returns at once unless the probe of an earlier call
+    /// has been waiting for [`MAX_WAIT`]; then it waits until the threads run that probe.
     pub(crate) async fn wait_while_stuck(&mut self) {
         if let Some((probe, since)) = &mut self.probe {
             if !probe.is_finished() && since.elapsed() < MAX_WAIT {

@@ -1,6 +1,7 @@
-//! Whether the process of a broker is there: a host that is up refuses connections to a port on which nobody listens.
+//! Finds out whether a broker's process has ended: a host that is up refuses connections to a port on which nobody
+//! listens.
 //!
-//! Anything else proves nothing. A host that is down, a network that is cut and a process that hangs do not refuse.
+//! Only a refusal is proof. A host that is down, a network that is cut and a process that hangs do not refuse.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 /// How long a connection may take; one that is refused takes a round trip.
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// A process that is ending closes what it has one after the other: it is probed this many times.
+/// How often a broker is probed, since a dying process closes its sockets one after the other.
 const PROBES: u32 = 3;
 /// The time between two probes.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
@@ -40,6 +41,8 @@ enum Probe {
     Unknown,
 }
 
+/// Whether every listener of `broker` refuses connections, in one of up to [`PROBES`] attempts. Any unclear result,
+/// such as a timeout, means no.
 async fn is_gone(broker: &BrokerRegistration) -> bool {
     for attempt in 0..PROBES {
         if attempt > 0 {
@@ -57,6 +60,7 @@ async fn is_gone(broker: &BrokerRegistration) -> bool {
     false
 }
 
+/// Tries to connect to a listener, for at most [`TIMEOUT`].
 async fn probe(host: &str, port: u16) -> Probe {
     match timeout(TIMEOUT, connect(host, port)).await {
         Ok(Ok(_)) => Probe::Accepted,
@@ -65,7 +69,7 @@ async fn probe(host: &str, port: u16) -> Probe {
     }
 }
 
-/// Uses no cached lookup: a refusal from an old address would prove nothing.
+/// Connects after a fresh name lookup. It uses no cached one, as a refusal from an old address would prove nothing.
 async fn connect(host: &str, port: u16) -> io::Result<net::Stream> {
     let addresses = match host.parse() {
         Ok(ip) => vec![SocketAddr::new(ip, port)],

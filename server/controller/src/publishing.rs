@@ -13,14 +13,14 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-/// Responses wait no longer for a broker that has published nothing for this long. The cluster must stay manageable
-/// while the disk of the active controller's broker hangs.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Responses stop waiting for a broker that has had work and published nothing for this long. The cluster must stay
+/// manageable while the disk of the active controller's broker hangs.
+const OVERDUE_AFTER: Duration = Duration::from_secs(5);
 
 /// The newest image that the thread has not taken yet, and all that has changed since the last one that it took.
 type Waiting = Mutex<Option<(Arc<ClusterImage>, ClusterDelta)>>;
 
-/// The controller's end of the thread.
+/// The controller thread's handle on the publishing thread.
 pub(super) struct Publishing {
     waiting: Arc<Waiting>,
     wake: mpsc::SyncSender<()>,
@@ -35,6 +35,7 @@ pub(super) struct Publishing {
 }
 
 impl Publishing {
+    /// Starts the thread that passes each handed-over image to `publisher`.
     pub(super) fn start(publisher: Arc<MetadataPublisher>) -> io::Result<Self> {
         let handed = publisher.image().offset();
         let (progress, published) = watch::channel(handed);
@@ -61,16 +62,18 @@ impl Publishing {
         })
     }
 
-    /// Whether the broker has been behind for longer than responses wait. It is closed when the thread has ended.
+    /// A watch of whether the broker has made no progress for [`OVERDUE_AFTER`]. It closes when the publishing stops.
     pub(super) fn is_overdue(&self) -> watch::Receiver<bool> {
         self.is_overdue.subscribe()
     }
 
+    /// Whether an image was handed over and is not published yet.
     fn is_busy(&self) -> bool {
         *self.published.borrow() < self.handed
     }
 
-    /// Has `image` published, together with those before it that still wait.
+    /// Passes `image` to the thread, without waiting. It replaces an image that the thread has not taken yet, and their
+    /// deltas are merged.
     pub(super) fn hand_over(&mut self, image: Arc<ClusterImage>, mut delta: ClusterDelta) {
         if !self.is_busy() {
             self.busy_since = clock::now();
@@ -83,11 +86,12 @@ impl Publishing {
         }
         *waiting = Some((image, delta));
         drop(waiting);
-        // A full channel wakes the thread as well, and `until_ended` reports a closed one.
+        // A full channel means that a wake-up is pending, and `until_ended` reports a closed one.
         let _ = self.wake.try_send(());
     }
 
-    /// Keeps [`is_overdue`](Self::is_overdue) current. Completes only if a subscriber has panicked. Cancel safe.
+    /// Waits until the thread ends, which it does early only if a subscriber panics. While it is polled, it keeps
+    /// [`is_overdue`](Self::is_overdue) current. Cancel safe.
     pub(super) async fn until_ended(&mut self) {
         loop {
             let may_fall_due = self.is_busy() && !*self.is_overdue.borrow();
@@ -97,7 +101,7 @@ impl Publishing {
                     Ok(()) => false,
                     Err(_) => return,
                 },
-                () = sleep_until(self.busy_since + PATIENCE), if may_fall_due => true,
+                () = sleep_until(self.busy_since + OVERDUE_AFTER), if may_fall_due => true,
             };
             self.busy_since = clock::now();
             let set = |was: &mut bool| std::mem::replace(was, is_overdue) != is_overdue;

@@ -1,5 +1,5 @@
-//! `quorum-state`: who leads the quorum, in Apache Kafka's form and for its tools. What this node relies on is in the
-//! quorum's log; this file is read once, when a directory of Apache Kafka is taken over.
+//! The file `quorum-state`, which names the leader in Apache Kafka's format, for Kafka's tools. The vote that this node
+//! relies on is in the quorum log. This file is read only when that log is created, as in a directory of Apache Kafka.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::text_file::read_text;
 
 const FILE_NAME: &str = "quorum-state";
 
-/// The epoch in the file; `None` when there is no file yet.
+/// The leader epoch in the `quorum-state` file of `dir`; `None` if there is no such file.
 pub(super) fn read_leader_epoch(dir: &Path) -> Result<Option<i32>, MetadataError> {
     read_text(&dir.join(FILE_NAME), |text| {
         let state: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;

@@ -12,12 +12,12 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::counters::QuorumCounters;
-use crate::quorum::node_id;
+use crate::raft_id::node_id;
 use crate::voter_set::VoterSet;
 
 /// An observer that has not fetched for so long is forgotten, as in Kafka.
 const OBSERVER_SESSION_TIMEOUT_MS: i64 = 300_000;
-/// Observers that are remembered: a bound, as anyone may claim an id.
+/// The most observers that are remembered. A bound is needed because a fetcher may claim any id.
 const MAX_OBSERVERS: usize = 4096;
 
 /// The active controller.
@@ -42,9 +42,9 @@ pub struct QuorumReplica {
     pub directory_id: Uuid,
     /// Offset after the last record that it is known to have; -1 when unknown.
     pub log_end_offset: i64,
-    /// When it last showed that it is there, in ms since 1970; -1 when it has not.
+    /// When the replica last fetched or answered, in ms since 1970; -1 if it never has.
     pub last_fetch_timestamp_ms: i64,
-    /// When it last had everything, in ms since 1970; -1 when unknown.
+    /// When the replica last had the leader's whole log, in ms since 1970; -1 when unknown.
     pub last_caught_up_timestamp_ms: i64,
 }
 
@@ -63,7 +63,7 @@ pub struct QuorumStatus {
     pub observers: Vec<QuorumReplica>,
 }
 
-/// Progress of one replica, in time with what the leader had.
+/// The progress of one replica of the metadata log, from which a [`QuorumReplica`] is made.
 #[derive(Debug, Clone, Copy)]
 struct Progress {
     directory_id: Uuid,
@@ -83,14 +83,15 @@ impl Progress {
         leader_end_at_last_fetch: -1,
     };
 
-    /// The replica has everything below `log_end_offset`, while the leader's log ends at `leader_end`.
+    /// Records that the replica has all records below `log_end_offset`, while the leader's log ends at `leader_end`. As
+    /// in Kafka, a replica that has reached the leader's end of its previous fetch counts as caught up at the time of
+    /// that fetch.
     fn on_fetch(&mut self, log_end_offset: i64, leader_end: i64, now_ms: i64) {
         if log_end_offset >= leader_end {
             self.last_caught_up_timestamp_ms = now_ms;
         } else if self.leader_end_at_last_fetch >= 0
             && log_end_offset >= self.leader_end_at_last_fetch
         {
-            // It has what was there when it asked before.
             self.last_caught_up_timestamp_ms = self
                 .last_caught_up_timestamp_ms
                 .max(self.last_fetch_timestamp_ms);
@@ -100,6 +101,7 @@ impl Progress {
         self.leader_end_at_last_fetch = leader_end;
     }
 
+    /// This progress as DescribeQuorum reports it for the node `id`.
     fn replica(&self, id: i32) -> QuorumReplica {
         QuorumReplica {
             id,
@@ -115,8 +117,8 @@ impl Progress {
 struct Replicas {
     voters: BTreeMap<i32, Progress>,
     observers: BTreeMap<i32, Progress>,
-    /// The learners that have the `node.id` of a voter, by their ids in the consensus.
-    doubles: BTreeMap<u64, Progress>,
+    /// The learners that have the `node.id` of a voter, by Raft id: new directories that may replace that voter.
+    duplicates: BTreeMap<u64, Progress>,
 }
 
 /// The quorum as this node sees it; shared by all handles of the controller.
@@ -133,8 +135,8 @@ pub struct QuorumView {
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
-    /// `None` where no consensus runs behind this view.
-    is_seated_voter: Mutex<Option<bool>>,
+    /// See [`Self::is_committed_voter`]. `None` on a node that runs no Raft, such as a broker.
+    is_committed_voter: Mutex<Option<bool>>,
     is_observer: Mutex<bool>,
     counters: QuorumCounters,
 }
@@ -154,13 +156,13 @@ impl QuorumView {
             changed_at: Mutex::new(clock::now()),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
-            is_seated_voter: Mutex::default(),
+            is_committed_voter: Mutex::default(),
             is_observer: Mutex::default(),
             counters: QuorumCounters::default(),
         }
     }
 
-    /// What this node counts of its part in the quorum.
+    /// The counters behind this node's metrics of the quorum.
     #[doc(hidden)]
     pub fn counters(&self) -> &QuorumCounters {
         &self.counters
@@ -194,18 +196,18 @@ impl QuorumView {
 
     /// Whether this node votes with the directory that it runs on, by the newest membership that it knows to be committed.
     #[doc(hidden)]
-    pub fn is_seated_voter(&self) -> bool {
-        *self.is_seated_voter.lock() == Some(true)
+    pub fn is_committed_voter(&self) -> bool {
+        *self.is_committed_voter.lock() == Some(true)
     }
 
-    /// Whether the consensus does not count this node as a voter, even if one has its `node.id`.
+    /// Whether this node has the controller role but is no committed voter, even if a voter has its `node.id`.
     #[doc(hidden)]
     pub fn is_without_vote(&self) -> bool {
-        *self.is_seated_voter.lock() == Some(false)
+        *self.is_committed_voter.lock() == Some(false)
     }
 
-    /// Whether the log has admitted this controller's directory, and no voter has its `node.id`. That the voters lack the
-    /// id does not show that: an emptied voter replays memberships from before it joined.
+    /// Whether this controller is a learner, and no voter has its `node.id`. The voters alone do not show that: an
+    /// emptied voter replays memberships from before it joined.
     #[doc(hidden)]
     pub fn is_observer(&self) -> bool {
         *self.is_observer.lock()
@@ -215,32 +217,34 @@ impl QuorumView {
         *self.is_observer.lock() = is_observer;
     }
 
-    /// Returns whether that is a change, of which [`Self::voter_set`] gives word.
-    pub(super) fn set_seated_voter(&self, votes: bool) -> bool {
-        let has_changed = self.is_seated_voter.lock().replace(votes) != Some(votes);
+    /// Sets [`Self::is_committed_voter`], and returns whether it changed. A change wakes the subscribers of
+    /// [`Self::voter_set`].
+    pub(super) fn set_committed_voter(&self, votes: bool) -> bool {
+        let has_changed = self.is_committed_voter.lock().replace(votes) != Some(votes);
         self.voters.send_if_modified(|_| has_changed)
     }
 
-    /// Notes the learners that have the `node.id` of a voter, with their directories.
-    pub(super) fn set_doubles(&self, doubles: impl Iterator<Item = (u64, Uuid)>) {
+    /// Replaces the learners that have the `node.id` of a voter, given by Raft id and directory id. Those that stay
+    /// keep their progress.
+    pub(super) fn set_duplicates(&self, duplicates: impl Iterator<Item = (u64, Uuid)>) {
         let mut replicas = self.replicas.lock();
         let with_progress = |(id, directory_id)| {
-            let known = *replicas.doubles.get(&id).unwrap_or(&Progress::NONE);
+            let known = *replicas.duplicates.get(&id).unwrap_or(&Progress::NONE);
             let progress = Progress {
                 directory_id,
                 ..known
             };
             (id, progress)
         };
-        replicas.doubles = doubles.map(with_progress).collect();
+        replicas.duplicates = duplicates.map(with_progress).collect();
     }
 
-    /// The controllers, and word of each change.
+    /// Subscribes to the voters and learners.
     pub fn voter_set(&self) -> watch::Receiver<VoterSet> {
         self.voters.subscribe()
     }
 
-    /// Notes who the controllers are now.
+    /// Replaces the voters and learners, and forgets what was known of controllers that have left.
     pub fn set_voters(&self, set: VoterSet) {
         if *self.voters.borrow() == set {
             return;
@@ -257,7 +261,7 @@ impl QuorumView {
             .retain(|id, _| set.contains(*id) || set.learners.contains(id));
     }
 
-    /// The active controller, and word of each change of it.
+    /// Subscribes to which controller is active.
     pub fn active_controller(&self) -> watch::Receiver<Option<ControllerNode>> {
         self.active.subscribe()
     }
@@ -283,7 +287,8 @@ impl QuorumView {
         self.heard_at.lock().map(|at| at.elapsed())
     }
 
-    /// The voters that have not answered for so long. Only an active controller knows, once it has been one that long.
+    /// The voters that have not answered for `limit`. Empty unless this node has been the active controller for that
+    /// long.
     #[doc(hidden)]
     pub fn silent_voters(&self, limit: Duration) -> BTreeSet<i32> {
         let knows = self.is_active() && self.changed_at.lock().elapsed() > limit;
@@ -298,14 +303,14 @@ impl QuorumView {
             .collect()
     }
 
-    /// Notes that the active controller has sent its latest records, or that it has none.
+    /// Records that this node has just heard from the active controller, which resets [`silence`](Self::silence).
     #[doc(hidden)]
     pub fn on_leader_heard(&self) {
         *self.heard_at.lock() = Some(clock::now());
     }
 
-    /// Notes which controller is active. Word of an older epoch than the known one is ignored; `None` says that the
-    /// known one is not active any more.
+    /// Sets the active controller, unless `node` has an older epoch than the known one. `None` says that no controller
+    /// is known to be active.
     pub fn set_active_controller(&self, node: Option<ControllerNode>) {
         if self.is_active() {
             self.on_leader_heard();
@@ -324,27 +329,28 @@ impl QuorumView {
         });
     }
 
-    /// Notes that another controller has everything below `log_end_offset`, -1 for unknown.
+    /// Records that the controller `raft_id` has all records below `log_end_offset`, which is -1 if unknown.
     pub(super) fn on_voter_progress(&self, raft_id: u64, log_end_offset: i64, now_ms: i64) {
         let leader_end = self.log.log().log_end_offset();
         let mut replicas = self.replicas.lock();
-        if let Some(progress) = replicas.doubles.get_mut(&raft_id) {
+        if let Some(progress) = replicas.duplicates.get_mut(&raft_id) {
             return progress.on_fetch(log_end_offset, leader_end, now_ms);
         }
         let id = node_id(raft_id);
-        // It may have been only a broker before.
+        // The node may have fetched as a broker before it got the controller role.
         replicas.observers.remove(&id);
         let progress = replicas.voters.entry(id).or_insert(Progress::NONE);
         progress.on_fetch(log_end_offset, leader_end, now_ms);
     }
 
-    /// The controllers whose processes are gone, and word of each change. Of controllers that this node does not try to
-    /// reach nothing is known.
+    /// Subscribes to the voters whose processes have ended, as refused connections show. Nothing is known of
+    /// controllers that this node does not call.
     pub fn gone(&self) -> watch::Receiver<BTreeSet<i32>> {
         self.gone.subscribe()
     }
 
-    /// Notes that the process of a controller is gone, or that it answers.
+    /// Records that the process of the controller `id` has ended, or that it answers again. Only a voter can be marked
+    /// as gone.
     pub fn set_gone(&self, id: i32, is_gone: bool) {
         // A former controller may live on as a broker.
         let is_gone =
@@ -358,7 +364,8 @@ impl QuorumView {
         });
     }
 
-    /// Notes that an observer asked for what comes from `fetch_offset` on.
+    /// Records a metadata fetch of the observer `id` from `fetch_offset`, for DescribeQuorum. It also shows that the
+    /// node's process is not gone.
     pub fn on_observer_fetch(&self, id: i32, directory_id: Uuid, fetch_offset: i64, now_ms: i64) {
         let leader_end = self.log.log().log_end_offset();
         let mut replicas = self.replicas.lock();
@@ -373,7 +380,7 @@ impl QuorumView {
         self.set_gone(id, false);
     }
 
-    /// The quorum as this node sees it.
+    /// The state of the quorum for DescribeQuorum. Observers that have not fetched for five minutes are dropped first.
     pub fn status(&self, now_ms: i64) -> QuorumStatus {
         let active = self.active.borrow().clone();
         let set = self.voters.borrow().clone();
@@ -408,9 +415,9 @@ impl QuorumView {
             .iter()
             .map(|(id, progress)| (*id, progress.replica(*id)));
         let observers: BTreeMap<_, _> = learners.chain(brokers).collect();
-        let doubles = replicas.doubles.iter();
-        let doubles = doubles.map(|(id, progress)| progress.replica(node_id(*id)));
-        let mut observers = Vec::from_iter(observers.into_values().chain(doubles));
+        let duplicates = replicas.duplicates.iter();
+        let duplicates = duplicates.map(|(id, progress)| progress.replica(node_id(*id)));
+        let mut observers = Vec::from_iter(observers.into_values().chain(duplicates));
         observers.sort_by_key(|observer| observer.id);
         QuorumStatus {
             leader_id: active.as_ref().map(|node| node.id),

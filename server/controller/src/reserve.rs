@@ -1,8 +1,8 @@
-//! Space that is kept back for the day the disk is full: then topics can still be deleted, and the broker can still
-//! start to do so, although either must write to the metadata log.
+//! Disk space that is set aside for a full disk. Deleting a topic, and starting the broker to do so, both write to the
+//! metadata log, and must still work then.
 //!
-//! A file of zeros holds the space. When a write that may use it finds the disk full, the file is removed and the write
-//! is tried again; the file is made anew with a later write, when there is space.
+//! A file of zeros holds the space. When a write that may use the reserve finds the disk full, the file is removed and
+//! the write is retried. The controller creates the file again when there is space.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub(super) const RESERVE_BYTES: usize = 1 << 20;
 /// The reserve is made only where more than this is free.
 pub(super) const AMPLE_BYTES: u64 = 4 * RESERVE_BYTES as u64;
 
-/// Whether the disk takes writes, for those who must not wait for it.
+/// A shared flag that says whether the disk takes writes, for threads that must not wait for I/O.
 #[derive(Debug, Clone)]
 pub(super) struct Room(Arc<AtomicBool>);
 
@@ -33,7 +33,7 @@ impl Room {
     }
 }
 
-/// The space that is kept back.
+/// The file that holds the reserved space.
 #[derive(Debug)]
 pub(super) struct Reserve {
     path: PathBuf,
@@ -42,7 +42,7 @@ pub(super) struct Reserve {
 }
 
 impl Reserve {
-    /// The reserve in the directory of the metadata log; nothing is made yet.
+    /// The reserve in `metadata_dir`. This finds an existing file, but creates none: [`Self::hold`] does.
     pub(super) fn new(metadata_dir: &Path) -> Self {
         let path = metadata_dir.join(FILE_NAME);
         let is_held = path
@@ -56,12 +56,12 @@ impl Reserve {
         }
     }
 
-    /// Is set to false when a write finds the disk full.
+    /// The flag that is cleared when a write finds the disk full.
     pub(super) fn room(&self) -> Room {
         self.room.clone()
     }
 
-    /// Does `write`; if the disk is full, gives the space back and does it once more.
+    /// Runs `write`. If the disk is full and the reserve is held, deletes the reserve file and runs `write` once more.
     pub(super) fn write_when_full<T>(
         &mut self,
         mut write: impl FnMut() -> Result<T, MetadataError>,
@@ -80,11 +80,12 @@ impl Reserve {
         }
     }
 
-    /// Whether the space is kept back.
+    /// Whether the reserve file exists.
     pub(super) fn is_held(&self) -> bool {
         self.is_held
     }
 
+    /// Deletes the reserve file, which frees its space.
     fn release(&mut self) -> Result<(), MetadataError> {
         self.is_held = false;
         match fs::remove_file(&self.path) {
@@ -95,13 +96,14 @@ impl Reserve {
         }
     }
 
-    /// Whether there is more space than the reserve takes: the last of it belongs to those who write records.
+    /// Whether more than [`AMPLE_BYTES`] are free. The reserve must not take the last space away from the partitions.
     fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
         fs::space(dir).is_ok_and(|space| space.usable_bytes > AMPLE_BYTES)
     }
 
-    /// Keeps the space back again, if it is not. A full disk is no error: it is tried again later.
+    /// Creates the reserve file if it is missing and the disk has ample space. A failure is only logged, as the caller
+    /// tries again later.
     pub(super) fn hold(&mut self) {
         if self.is_held || !self.has_free_space() {
             return;
@@ -115,7 +117,7 @@ impl Reserve {
             Ok(()) => self.is_held = true,
             Err(error) => {
                 tracing::debug!(%error, "no reserve for the metadata log");
-                // A part of it would take the last space for nothing.
+                // A partial file would use up the last space without counting as a reserve.
                 let _ = fs::remove_file(&self.path);
             }
         }

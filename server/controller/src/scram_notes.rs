@@ -1,7 +1,8 @@
-//! What the cluster keeps about SCRAM besides the credentials: a secret for made-up salts, and who was deleted.
+//! What the cluster stores about SCRAM besides the credentials: which users were deleted, and a secret from which the
+//! salts of unknown users are made up, so that a login does not reveal whether a user exists.
 //!
-//! Kafka has no record for either, so they are settings of broker -1, which cannot exist. Earlier releases and Apache
-//! Kafka keep such settings and ignore them.
+//! Kafka has no record for either, so they are stored as settings of broker -1, which cannot exist. Earlier releases
+//! and Apache Kafka keep such settings and ignore them.
 
 use std::sync::Arc;
 
@@ -13,22 +14,23 @@ use highwater_replication::cluster::{ClusterImage, ConfigMap, ConfigResource, Me
 use highwater_sasl::scram::{Algorithm, random_salt, salted_password};
 use highwater_storage::BrokerId;
 
-use crate::{ControllerHandle, Decision};
+use crate::error::log_failure;
+use crate::handle::{ControllerHandle, Decision};
 
 const SALT_SECRET: &str = "scram.salt.secret";
 
-/// The notes of one image.
+/// The salt secret and the deleted users of one metadata image.
 #[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct ScramNotes(Option<Arc<ConfigMap>>);
 
 impl ScramNotes {
-    /// The resource whose settings they are.
+    /// The config resource that holds the notes: broker -1.
     pub fn resource() -> ConfigResource {
         ConfigResource::broker(BrokerId(-1))
     }
 
-    /// Those of `image`.
+    /// The notes in `image`.
     pub fn of(image: &ClusterImage) -> Self {
         Self(image.configs(&Self::resource()).cloned())
     }
@@ -43,19 +45,22 @@ impl ScramNotes {
         (self.0.as_ref()).is_some_and(|notes| notes.contains_key(&deletion_key(user)))
     }
 
-    /// The record that goes with the deletion of a credential of `user`, unless it is there. Without it, a password
-    /// that some node's JAAS entry has for the user would count again, and the controller cannot know these entries.
+    /// The record that marks `user` as deleted; `None` if the mark exists. It is written with the deletion of a
+    /// credential. Without it, a password for that user in some node's JAAS entry would be valid again, and the
+    /// controller cannot see those entries.
     pub fn note_deletion(&self, user: &str) -> Option<MetadataRecord> {
         (!self.was_deleted(user)).then(|| record(deletion_key(user), "true".to_owned()))
     }
 }
 
-/// By a digest, so that a key is short and the name itself is gone.
+/// The key of the setting that marks `user` as deleted. It holds a digest, so that it is short and does not keep the
+/// name.
 fn deletion_key(user: &str) -> String {
     let digest = salted_password(Algorithm::Sha256, "deleted", user.as_bytes(), 1);
     format!("scram.deleted.{}", URL_SAFE_NO_PAD.encode(&digest[..16]))
 }
 
+/// The record that sets the note `name` to `value`.
 fn record(name: String, value: String) -> MetadataRecord {
     let resource = ScramNotes::resource();
     let record = ConfigRecord {
@@ -86,7 +91,8 @@ fn lacks_salt_secret(image: &ClusterImage) -> bool {
             || settings.any(|map| map.to_ascii_uppercase().contains(":SASL_")))
 }
 
-/// Has the active controller write the secret as soon as it is needed. Ends when the metadata has it.
+/// Writes a random salt secret as soon as the cluster needs one and this node is the active controller. Returns when
+/// the metadata has a secret.
 pub(crate) async fn provide_salt_secret(controller: ControllerHandle) {
     let mut published = controller.committed().published_offset();
     let mut active = controller.active_controller();
@@ -103,7 +109,7 @@ pub(crate) async fn provide_salt_secret(controller: ControllerHandle) {
                 response: (),
             });
             if let Err(error) = submitted.await {
-                crate::background::log_failure("storing the secret of SCRAM's salts", &error);
+                log_failure("storing the secret of SCRAM's salts", &error);
             }
         }
         tokio::select! {

@@ -1,5 +1,4 @@
-//! Starting the controller: the consensus, then the thread that decides requests; and the registration of a broker in the
-//! same process.
+//! Starts and stops the controller with its threads, and registers the broker of a single-node cluster.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -13,20 +12,21 @@ use highwater_replication::cluster::registration::BrokerRegistrationRequest;
 use highwater_storage::{BrokerEpoch, StorageError};
 use tokio::sync::{mpsc, watch};
 
-use super::handle::ControllerHandle;
+use super::handle::{ControllerHandle, Decision};
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
-use super::{ControllerError, Decision, QuorumView};
+use crate::error::ControllerError;
+use crate::quorum_view::QuorumView;
 
-/// Requests that may wait for the controller; more wait to be let in.
+/// The capacity of the controller's request queue. Further submitters wait.
 const REQUEST_QUEUE: usize = 1024;
-/// How long a start waits for this node to become the active controller, where it is the only one.
+/// How long the start of a sole controller waits for it to become active.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a controller needs to know.
+/// The settings of a controller.
 #[derive(Debug, Clone)]
 pub struct ControllerSettings {
     /// The quorum that it is part of.
@@ -47,8 +47,8 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// Takes up the consensus where this node left it, notifies `subscribers` of what changes from here on, and serves
-    /// requests whenever this node is the active controller. Blocks on the disk.
+    /// Starts the controller on the metadata in `replica`, and rejoins the quorum. It notifies `subscribers` of every
+    /// later change, and serves requests whenever this node is the active controller. Blocks on the disk.
     ///
     /// # Errors
     /// When what is on disk cannot be read, or does not fit the settings.
@@ -163,10 +163,11 @@ impl Controller {
         }
     }
 
-    /// Registers a broker of this process, which must be the only broker and this the only controller, and lets it lead
-    /// what it can lead, all with one entry: nobody else needs to be notified of the end of the run before. `last_stop_was_clean` says whether every
-    /// log directory was closed cleanly by the run that registered last: if not, partitions that it leads get a new
-    /// leader epoch, so that records lost with an unsynced tail cannot be mistaken for new ones.
+    /// Registers the broker of a single-node cluster, and returns its broker epoch. One entry ends its previous run,
+    /// registers it and makes it the leader of its partitions, since no other node has to see the steps.
+    ///
+    /// `last_stop_was_clean` says whether the previous run closed every log directory cleanly. If not, the partitions
+    /// get a new leader epoch, so that records that were lost with an unsynced tail cannot be mistaken for new ones.
     ///
     /// # Errors
     /// When the controller is not active or cannot write.
@@ -176,7 +177,7 @@ impl Controller {
         last_stop_was_clean: bool,
     ) -> Result<BrokerEpoch, ControllerError> {
         let submitted = self.handle.submit(move |image, _| {
-            // Nobody else is there: no setting of replicas matters.
+            // With a single broker, neither `min.insync.replicas` nor unclean elections matter.
             let defaults = ReplicationDefaults::default();
             match register_lone_broker(image, &defaults, registration, last_stop_was_clean) {
                 Ok((records, epoch)) => Decision {

@@ -1,4 +1,4 @@
-//! Small text files of a controller, such as those in which a format leaves its choices.
+//! Reads and writes a controller's small text files, such as those that `storage format` leaves.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -8,7 +8,8 @@ use highwater_metadata::MetadataError;
 use highwater_metadata::snapshot::write_durably;
 use highwater_storage::StorageError;
 
-/// What `parse` makes of the text at `path`; `None` without a file.
+/// Reads the file at `path` and parses its text; `None` if it does not exist. A parse error is reported as a corrupt
+/// file.
 pub(crate) fn read_text<T>(
     path: &Path,
     parse: impl FnOnce(&str) -> Result<T, String>,
@@ -22,6 +23,7 @@ pub(crate) fn read_text<T>(
     parsed.map(Some).map_err(corrupt)
 }
 
+/// Replaces the file at `path` by `text`, atomically and durably.
 pub(crate) fn write_text(path: &Path, text: &str) -> Result<(), MetadataError> {
     write_durably(path, "tmp", text.as_bytes())
 }

@@ -29,7 +29,7 @@ impl VoterSet {
         self.voters.iter().any(|voter| voter.id == id)
     }
 
-    /// The value of [`VOTERS_TAG`].
+    /// Encodes the voters and `is_dynamic` as the value of the tagged field [`VOTERS_TAG`].
     pub fn encode(&self) -> postcard::Result<Vec<u8>> {
         let voters = self.voters.iter();
         let voters = Vec::from_iter(voters.map(|voter| (voter.id, &voter.host, voter.port)));
@@ -73,6 +73,7 @@ pub enum VoterChangeError {
     /// This node is not the active controller.
     #[error("This node is not the active controller.")]
     NotLeader,
+    /// The controller is a voter already.
     #[error("{0}")]
     Duplicate(String),
     /// No voter has this id and directory, or it is the last one.
@@ -84,7 +85,7 @@ pub enum VoterChangeError {
     /// The request can never be granted.
     #[error("{0}")]
     Invalid(String),
-    /// It cannot be done now.
+    /// The change cannot be made now, or was not committed in time.
     #[error("{0}")]
     TimedOut(String),
 }

@@ -1,5 +1,16 @@
-//! The controller's thread: decides requests in order while this node is active, proposes their records as one entry for
-//! all that were waiting, and releases the responses when the entry is agreed on and applied.
+//! The controller's thread: decides requests in order while this node is active, proposes the records of all waiting
+//! requests as one entry, and releases their responses when that entry is committed and applied.
+//!
+//! # Invariants
+//! - At most one entry is in flight, and the next one is decided on the image that results from it. Requests that
+//!   arrive in the meantime wait, and then share an entry and its sync.
+//! - No request is decided in an epoch before the entry that begins the epoch is applied.
+//! - Disk space for an entry is reserved before it is proposed.
+//!
+//! # Example
+//! The node wins epoch 6, with the metadata log ending at offset 102. It proposes the `LeaderChange` batch at 102, and
+//! is active when that is applied. Request A then yields the offsets 103 and 104. B and C arrive while A's entry is in
+//! flight. They are decided after it, C on top of B's records, and share the entry that starts at 105.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,51 +32,53 @@ use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
 use super::quorum::{Applied, MetadataEntry, Quorum, QuorumEvent, Role};
-use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
+use crate::deadline::sleep_until_due;
+use crate::error::ControllerError;
+use crate::quorum_state;
+use crate::quorum_view::{ControllerNode, QuorumView};
 
-/// Requests that share one entry.
+/// The most requests that share one entry.
 const MAX_GROUP: usize = 256;
-/// A group that has grown to so many bytes is proposed; the requests behind it are decided on what comes of it.
+/// A group takes no further request once its batches have this size.
 const MAX_GROUP_BYTES: usize = 1 << 20;
-/// Space is kept back so long after it was found missing: a start, or what uses it up, is to be over.
+/// The pause before the reserve file is created or tried again, so that the start or the deletion that needs the space
+/// can finish first.
 const RESERVE_PAUSE: Duration = Duration::from_secs(1);
 /// How long a controller whose disk is full waits before it tries again to begin its epoch.
 const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 /// How soon a lease that was found expired is looked at again.
 const LEASE_RECHECK: Duration = Duration::from_millis(20);
-/// How long stopping waits for an entry that the others have not agreed on.
+/// How long a stop waits for an entry in flight to be committed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Everything that belongs to the thread of the controller.
+/// The state of the controller's thread.
 pub(super) struct Writer {
     pub(super) quorum: Quorum,
     pub(super) view: Arc<QuorumView>,
-    /// Has `image` for the controller's other parts. Its subscribers run on this thread, and must not wait.
+    /// Publishes `image` to the controller's other parts. Its subscribers run on this thread, and must not block.
     pub(super) committed: Arc<MetadataPublisher>,
     pub(super) publishing: Publishing,
-    /// The newest image that was agreed on.
+    /// The newest committed image.
     pub(super) image: Arc<ClusterImage>,
     /// `min.insync.replicas` for a new cluster.
     pub(super) min_insync_replicas: i32,
     pub(super) initial_features: InitialFeatures,
     pub(super) initial_credentials: Arc<InitialCredentials>,
-    /// Tells who waits for it that this node is active, or cannot be.
+    /// Announces that this node has become active, or has failed.
     pub(super) activation: watch::Sender<Activation>,
     pub(super) state: WriterState,
 }
 
-/// How far this node is on its way to be the active controller.
+/// Whether this node is the active controller.
 #[derive(Debug, Clone)]
 pub(super) enum Activation {
-    /// It is not, or not yet.
     Inactive,
-    /// It serves requests.
     Active,
-    /// It failed, and does nothing before a restart.
+    /// The controller has failed for this reason, and does nothing until a restart.
     Failed(Arc<str>),
 }
 
-/// What changes from event to event.
+/// The part of the [`Writer`] that starts from its default.
 #[derive(Default)]
 pub(super) struct WriterState {
     role: Role,
@@ -73,37 +86,41 @@ pub(super) struct WriterState {
     leaderless_since: Option<Instant>,
     /// The epoch whose first records this node has written.
     begun_epoch: Option<i32>,
-    /// When it is tried again to write them, on a disk that was full, or to become active after them.
+    /// When to call [`Writer::advance`] without an event: to retry the first records of an epoch on a full disk, or to
+    /// check the lease again.
     begin_due: Option<Instant>,
     in_flight: Option<InFlight>,
-    /// Requests that wait for the entry before them.
+    /// Requests that are not decided yet.
     waiting: VecDeque<Box<dyn ChangeRequest>>,
+    /// The number of the last proposal, which matches an outcome to its entry.
     last_number: u64,
     is_stopping: bool,
     failed: Option<Arc<str>>,
 }
 
-/// The entry that was proposed last and of which nothing was heard yet.
+/// The proposed entry whose outcome is not known yet.
 struct InFlight {
     number: u64,
-    /// The epoch that it begins, if it does.
+    /// The epoch whose first records the entry holds, if it does.
     begins: Option<i32>,
     proposed_at: Instant,
     releases: Vec<Release>,
 }
 
-/// Requests that were decided and wait to be agreed on together.
+/// Decided requests that will be proposed as one entry.
 struct Group {
     epoch: i32,
     base_offset: i64,
+    /// The committed image plus the records of the group so far.
     image: ClusterImage,
     batches: BytesMut,
     releases: Vec<Release>,
-    /// Whether every record deletes a topic, which frees space.
+    /// Whether every record deletes a topic. Such a group frees disk space, so it may use the reserve.
     only_deletes: bool,
 }
 
 impl Group {
+    /// An empty group whose records will follow those of `image`.
     fn new(image: &ClusterImage, epoch: i32) -> Self {
         Self {
             epoch,
@@ -115,18 +132,14 @@ impl Group {
         }
     }
 
-    /// Adds records, to be decided against by the next request.
+    /// Adds `records` as one batch, and applies them to the group's image, so that the next request sees them. After an
+    /// error the group is unchanged.
     fn add(&mut self, records: &[MetadataRecord], now_ms: i64) -> Result<(), MetadataError> {
         if records.is_empty() {
             return Ok(());
         }
         let base_offset = self.image.offset() + 1;
-        let last_offset = base_offset + records.len() as i64 - 1;
-        let applied = self.image.apply(records, last_offset, self.epoch);
-        let (image, _) = applied.map_err(|source| MetadataError::Apply {
-            offset: last_offset + 1,
-            source,
-        })?;
+        let image = self.image_with(records, base_offset + records.len() as i64 - 1)?;
         let batch = data_batch(records, base_offset, self.epoch, now_ms)?;
         self.batches.extend_from_slice(&batch);
         self.image = image;
@@ -135,20 +148,28 @@ impl Group {
         Ok(())
     }
 
-    /// Adds a batch that has an offset but changes nothing.
+    /// Adds a control batch of one record, which takes an offset but changes no metadata.
     fn add_control(&mut self, batch: &Bytes) -> Result<(), MetadataError> {
-        let offset = self.image.offset() + 1;
-        let applied = self.image.apply(&[], offset, self.epoch);
-        self.image = applied
-            .map_err(|source| MetadataError::Apply {
-                offset: offset + 1,
-                source,
-            })?
-            .0;
+        self.image = self.image_with(&[], self.image.offset() + 1)?;
         self.batches.extend_from_slice(batch);
         Ok(())
     }
+    /// The group's image after `records`, advanced to `last_offset`.
+    fn image_with(
+        &self,
+        records: &[MetadataRecord],
+        last_offset: i64,
+    ) -> Result<ClusterImage, MetadataError> {
+        let applied = self.image.apply(records, last_offset, self.epoch);
+        applied
+            .map(|(image, _)| image)
+            .map_err(|source| MetadataError::Apply {
+                offset: last_offset + 1,
+                source,
+            })
+    }
 
+    /// Moves the group's batches into an entry for the quorum.
     fn entry(&mut self) -> MetadataEntry {
         MetadataEntry {
             epoch: self.epoch,
@@ -160,7 +181,8 @@ impl Group {
 }
 
 impl Writer {
-    /// Runs until it is told to stop; serves what was submitted before that.
+    /// The loop of the controller's thread: handles the quorum's events and the submitted requests. After
+    /// [`QuorumEvent::Stop`] it finishes the requests that are queued, and stops the other two threads.
     pub(super) async fn run(
         mut self,
         mut requests: mpsc::Receiver<Box<dyn ChangeRequest>>,
@@ -171,13 +193,6 @@ impl Writer {
         let mut received = Vec::with_capacity(MAX_GROUP);
         loop {
             let is_waiting = self.state.in_flight.is_some();
-            let begin_due = self.state.begin_due;
-            let begin = async {
-                match begin_due {
-                    Some(due) => tokio::time::sleep_until(due).await,
-                    None => std::future::pending().await,
-                }
-            };
             let takes_requests = !is_waiting || !self.state.role.is_ready;
             tokio::select! {
                 biased;
@@ -198,7 +213,7 @@ impl Writer {
                     self.state.waiting.extend(received.drain(..));
                     self.advance();
                 }
-                () = begin => {
+                () = sleep_until_due(self.state.begin_due) => {
                     self.state.begin_due = None;
                     self.advance();
                 }
@@ -218,6 +233,7 @@ impl Writer {
         tracing::debug!(offset, "controller stopped");
     }
 
+    /// Handles one event of the quorum, and then does the work that it has made possible.
     fn on_event(&mut self, event: QuorumEvent) {
         match event {
             QuorumEvent::Image { image, delta } => {
@@ -233,6 +249,8 @@ impl Writer {
         self.advance();
     }
 
+    /// Handles a change of the epoch, the leader or this node's readiness to lead. The requests in flight fail if this
+    /// node is no longer ready or the epoch has changed.
     fn on_role(&mut self, role: Role) {
         let before = std::mem::replace(&mut self.state.role, role);
         if (before.epoch, before.leader) != (role.epoch, role.leader) {
@@ -254,23 +272,23 @@ impl Writer {
         }
         if before.epoch != role.epoch {
             self.state.begin_due = None;
-            // What it becomes of it, others decide; the entries of this epoch are decided on that.
+            // The next leader commits or drops the entry in flight before any entry of the new epoch, so stop waiting
+            // for it.
             self.fail_in_flight(role.leader);
         }
     }
 
+    /// Writes the epoch and leader to Kafka's `quorum-state` file. Nothing depends on it, so a failure is only logged.
     fn write_quorum_state(&self) {
         let Role { epoch, leader, .. } = self.state.role;
         let dir = self.view.metadata_log().dir();
-        if let Err(error) = quorum_state::write(dir, epoch, leader, &self.voter_ids()) {
+        if let Err(error) = quorum_state::write(dir, epoch, leader, &self.view.voter_ids()) {
             tracing::debug!(%error, "no quorum-state");
         }
     }
 
-    fn voter_ids(&self) -> Vec<i32> {
-        self.view.voters().iter().map(|voter| voter.id).collect()
-    }
-
+    /// Answers the requests of the entry that was proposed as `number`, according to its `result`. The outcome of an
+    /// entry that is no longer waited for is ignored.
     fn on_proposed(&mut self, number: u64, result: Result<Applied, ControllerError>) {
         let Some(in_flight) = self
             .state
@@ -300,6 +318,7 @@ impl Writer {
         }
     }
 
+    /// Fails the controller until a restart: it leaves the quorum, fails the requests in flight and announces `reason`.
     fn on_failed(&mut self, reason: &str) {
         tracing::error!(
             reason,
@@ -315,7 +334,8 @@ impl Writer {
         self.activation.send_replace(Activation::Failed(reason));
     }
 
-    /// Notifies those who wait for the entry under way that this node cannot say what becomes of it.
+    /// Answers the requests in flight with `NotController`, since this node cannot tell whether their entry will be
+    /// committed. The entry stays in flight, and still blocks the next one.
     fn release_in_flight(&mut self, leader: Option<i32>) {
         if let Some(in_flight) = &mut self.state.in_flight {
             for release in in_flight.releases.drain(..) {
@@ -324,18 +344,21 @@ impl Writer {
         }
     }
 
-    /// As [`Self::release_in_flight`], and does not wait for it any more.
+    /// Answers the requests in flight with `NotController`, and forgets their entry, so that the next one can be
+    /// proposed.
     fn fail_in_flight(&mut self, leader: Option<i32>) {
         self.release_in_flight(leader);
         self.state.in_flight = None;
     }
 
+    /// Whether this node may decide requests: it leads, has applied the first entry of its epoch, and holds the lease.
     fn is_active(&self) -> bool {
         let role = &self.state.role;
         role.is_ready && self.state.begun_epoch == Some(role.epoch) && self.quorum.has_quorum()
     }
 
-    /// Does what has become possible: begins an epoch, or decides the waiting requests.
+    /// Does whatever the current state allows: begins the epoch of a new leader, publishes who is active, and decides
+    /// the waiting requests, or refuses them if this node cannot lead.
     fn advance(&mut self) {
         let role = self.state.role;
         let is_begun = self.state.begun_epoch == Some(role.epoch);
@@ -345,7 +368,7 @@ impl Writer {
         }
         self.publish_active_controller();
         if role.is_ready && is_begun && !self.view.is_active() {
-            // If the lease is renewed before the consensus notices the gap, no event will say so.
+            // The lease has lapsed. If it is renewed before the quorum's thread notices the gap, no event will say so.
             self.state.begin_due = Some(clock::now() + LEASE_RECHECK);
         }
         if let Some(reason) = self.state.failed.clone() {
@@ -359,6 +382,8 @@ impl Writer {
         }
     }
 
+    /// Publishes the active controller to the [`QuorumView`] and to `activation`. This node names itself only while
+    /// [`Self::is_active`] holds.
     fn publish_active_controller(&self) {
         let role = &self.state.role;
         let own = self.view.node_id();
@@ -396,30 +421,32 @@ impl Writer {
         }
     }
 
-    /// Proposes what an epoch begins with: that this node leads, the end of a transaction that another left open, and
-    /// what a new cluster begins with.
+    /// Reserves space for the first entry of `epoch` and proposes it. On a full disk it tries again later if there are
+    /// other voters. Any other error fails the controller.
     fn begin_epoch(&mut self, epoch: i32) {
         let mut group = Group::new(&self.image, epoch);
         let added = self.add_first(&mut group);
-        // Who cannot begin cannot delete either.
+        // This may use the reserve: a controller that cannot begin its epoch cannot delete topics to free space either.
         let added = added.and_then(|()| self.quorum.reserve(group.batches.len() as u64, true));
         match added {
             Ok(()) => self.propose(group, Some(epoch)),
-            // Alone, a start says so at once.
+            // A sole voter fails instead, so that its start reports the full disk at once.
             Err(error) if error.is_storage_full() && self.view.voters().len() > 1 => {
                 tracing::error!(%error, epoch, "no space to begin to act as the active controller, waiting for some");
                 self.state.begin_due = Some(clock::now() + FULL_DISK_BACKOFF);
             }
-            // Others may have what this node lacks.
+            // Leave the quorum, so that a controller without this problem can lead.
             Err(error) => self.on_failed(&error.to_string()),
         }
     }
 
+    /// Adds the records that begin an epoch to `group`: the `LeaderChange` batch, the abort of a metadata transaction
+    /// that an earlier leader left open, and [`first_records`].
     fn add_first(&self, group: &mut Group) -> Result<(), MetadataError> {
         let now_ms = now_ms();
         let batch = leader_change_batch(
             self.view.node_id(),
-            &self.voter_ids(),
+            &self.view.voter_ids(),
             group.base_offset,
             group.epoch,
             now_ms,
@@ -439,8 +466,14 @@ impl Writer {
         group.add(&first, now_ms)
     }
 
-    /// Decides the waiting requests, as many as fit into one entry.
+    /// Decides as many waiting requests as fit into one entry, and proposes it. They are answered at once if they
+    /// change nothing, or if the disk has no space for the entry.
     fn decide_waiting(&mut self) {
+        debug_assert_eq!(
+            self.state.begun_epoch,
+            Some(self.state.role.epoch),
+            "requests are decided only after the first entry of the epoch"
+        );
         let now_ms = now_ms();
         let mut group = Group::new(&self.image, self.state.role.epoch);
         while group.releases.len() < MAX_GROUP && group.batches.len() < MAX_GROUP_BYTES {
@@ -483,7 +516,19 @@ impl Writer {
         }
     }
 
+    /// Proposes the batches of `group` as the entry in flight. `begins` is the epoch whose first records they are, if
+    /// so.
     fn propose(&mut self, mut group: Group, begins: Option<i32>) {
+        debug_assert!(
+            self.state.in_flight.is_none(),
+            "at most one entry is in flight"
+        );
+        debug_assert_eq!(
+            group.base_offset,
+            self.image.offset() + 1,
+            "an entry continues the committed image"
+        );
+        debug_assert!(!group.batches.is_empty(), "an entry has at least one batch");
         self.state.last_number += 1;
         let number = self.state.last_number;
         let (entry, proposed_at) = (group.entry(), clock::now());

@@ -1,5 +1,5 @@
-//! A controller that nobody calls asks the others: for a [seat](super::seat) until it has one, and later for the leader,
-//! which may have removed it or not know its address.
+//! Pings the peers on behalf of a controller that no leader calls: first until its log is [admitted](super::identity),
+//! and later whenever the leader is silent, since the leader may have removed it or may not know its address.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,32 +11,37 @@ use openraft::ServerState;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
 
+use super::copy_detector::CopyDetector;
+use super::identity::{Admission, Awaited, Identity, Round, decide};
 use super::message::ANY_NODE;
 use super::network::QuorumClient;
 use super::node::Node;
 use super::origin::has_nobody_to_ask;
-use super::place::Place;
 use super::roster::{Roster, listed, own_address};
-use super::seat::{Admission, Awaited, Round, Seat, decide};
-use super::types::{Raft, node_id, node_ids, raft_id};
+use super::types::Raft;
+use crate::raft_id::{node_id, node_ids, raft_id};
 
-/// Rounds without a leader after which the log says what is waited for.
+/// After this many rounds of pings without a leader, a voter list that differs from the voters is warned of.
 const ROUNDS_BEFORE_WARNING: u64 = 10;
-/// The same in leases, without a seat.
+/// After this many leases, a controller that is not admitted logs what it waits for.
 const LEASES_BEFORE_WARNING: u32 = 3;
-/// The most that passes between two rounds.
+/// The longest pause between two rounds of pings before admission.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// Returns when this node has a seat, on disk.
-pub(super) async fn until_seated(node: &Arc<Node>, place: &mut Place) -> Result<(), MetadataError> {
+/// Pings the peers in rounds until [`decide`] admits this node. Then stores its identity durably, makes a copied
+/// directory the original, and tells the roster.
+pub(super) async fn until_admitted(
+    node: &Arc<Node>,
+    copy_detector: &mut CopyDetector,
+) -> Result<(), MetadataError> {
     let Node { roster, store, .. } = &**node;
-    let is_copy = store.seat().is_some();
-    // Time for a leader to call that is newer than the copy.
+    let is_copy = store.identity().is_some();
+    // A copy waits one lease before it may vote, so that a leader that it does not know of can call.
     let listens_until = clock::now() + node.lease.limit() * u32::from(is_copy);
     let warning_due = clock::now() + node.lease.limit() * LEASES_BEFORE_WARNING;
     let (mut pauses, mut explained) = (node.pauses(MAX_PAUSE), None);
-    let (id, floor, term) = loop {
-        let own = node.standing(None);
+    let (id, min_log_id, term) = loop {
+        let own = node.status(None);
         let has_listened = clock::now() >= listens_until;
         let mut round = ping_all(node).await;
         round.has_silent_server &= !has_nobody_to_ask(&roster.settings);
@@ -46,38 +51,48 @@ pub(super) async fn until_seated(node: &Arc<Node>, place: &mut Place) -> Result<
                 break (own.id, None, 0);
             }
             Admission::Vote { .. } if !has_listened => {}
-            Admission::Vote { id, floor, term } => {
-                if let Some(last) = floor {
+            Admission::Vote {
+                id,
+                min_log_id,
+                term,
+            } => {
+                if let Some(last) = min_log_id {
                     tracing::info!(
                         entries = last.index,
                         "this controller takes its place as a voter again, and votes only for the most complete log"
                     );
                 }
-                break (id, floor, term);
+                break (id, min_log_id, term);
             }
             Admission::Wait(awaited) => {
                 if clock::now() >= warning_due && explained.as_ref() != Some(&awaited) {
-                    explain(&awaited, is_copy.then_some(place));
+                    explain(&awaited, is_copy.then_some(copy_detector));
                     explained = Some(awaited);
                 }
             }
         }
-        // Either way the next round decides.
+        // Start the next round after the pause, or as soon as a peer has news.
         let _ = timeout(pauses.next().unwrap_or(MAX_PAUSE), roster.news.notified()).await;
     };
     let stored = (id != raft_id(node_id(id))).then_some(id);
-    store.take_seat(Seat { id: stored, floor }, term)?;
-    place.adopt()?;
-    roster.set_seat(id);
+    store.admit(
+        Identity {
+            id: stored,
+            min_log_id,
+        },
+        term,
+    )?;
+    copy_detector.adopt()?;
+    roster.set_admitted(id);
     Ok(())
 }
 
-/// `copy` is the place of a log that is a copy.
-fn explain(awaited: &Awaited, copy: Option<&Place>) {
-    let vouch = copy.map_or_else(String::new, |place| {
+/// Logs a warning that tells the operator what this controller waits for. `copy` is given if its directory is a copy.
+fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
+    let vouch = copy.map_or_else(String::new, |copy_detector| {
         format!(
             ". This directory is a copy: if it is complete and the original never runs again, remove {} and restart",
-            place.pattern().display()
+            copy_detector.pattern().display()
         )
     });
     match awaited {
@@ -109,7 +124,8 @@ fn explain(awaited: &Awaited, copy: Option<&Place>) {
     }
 }
 
-/// Pings the others whenever no leader is heard, until the consensus ends on this node.
+/// Pings the peers twice a lease for as long as no leader is heard, so that a leader learns of this node and its
+/// address. Returns when Raft shuts down.
 pub(super) async fn announce(raft: Raft, node: Arc<Node>) {
     let lease = node.lease.limit();
     let mut metrics = raft.server_metrics();
@@ -134,7 +150,8 @@ pub(super) async fn announce(raft: Raft, node: Arc<Node>) {
     }
 }
 
-/// Pings every controller that this one knows of, and those that they know of.
+/// Pings every peer and bootstrap server that this node knows, and every further address that their answers name.
+/// Returns when each has answered or timed out.
 async fn ping_all(node: &Arc<Node>) -> Round {
     let roster = &node.roster;
     let ping = |id, address| {
@@ -159,7 +176,8 @@ async fn ping_all(node: &Arc<Node>) -> Round {
     let mut named = roster.addresses();
     loop {
         for (id, address) in named.drain(..) {
-            // A list says how its nodes are reached from here, but not where another one with this node's id is.
+            // A node of the voter list is reached only at its listed address. The exception is another controller with
+            // this node's own `node.id`, which the list cannot locate.
             let node = node_id(id);
             let is_listed = node != roster.settings.node_id && round.listed.contains(&node);
             if !is_listed && asked.insert(address.clone()) {
@@ -175,13 +193,15 @@ async fn ping_all(node: &Arc<Node>) -> Round {
             continue;
         };
         named.extend(answer.leader);
-        if let Some(standing) = answer.standing.filter(|it| it.id != roster.id()) {
-            named.extend(standing.addresses.iter().cloned());
-            round.answers.push(standing);
+        if let Some(status) = answer.status.filter(|it| it.id != roster.id()) {
+            named.extend(status.addresses.iter().cloned());
+            round.answers.push(status);
         }
     }
 }
 
+/// Warns, when no leader is found, if the voter list differs from the actual voters: editing it does not replace lost
+/// voters.
 fn explain_silence(roster: &Roster) {
     let voters = node_ids(roster.membership().get_joint_config().iter().flatten());
     let listed = node_ids(&listed(&roster.settings));

@@ -1,8 +1,8 @@
 //! Three controllers in one process, each with its own files and sockets, and a network that can be cut.
 
 mod histories;
+mod identities;
 mod links;
-mod seats;
 mod support;
 mod voters;
 

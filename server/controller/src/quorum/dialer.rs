@@ -1,4 +1,4 @@
-//! Makes connections to other controllers, with TLS and a login where their listener has them.
+//! Opens connections to other controllers, with TLS and a SASL login where their listener needs them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,25 +16,27 @@ use tokio::sync::oneshot;
 
 use super::member::Address;
 
-/// How long a refusal is repeated without asking, and how long a connection is kept for the next who needs one.
+/// How long the [`Outcome`] of a handshake is kept for the next caller.
 const KEPT: Duration = Duration::from_secs(1);
 
-/// A connection that is ready for messages.
-pub(super) struct Line {
+/// A connection whose handshakes are done.
+pub(super) struct Connection {
     pub(super) stream: Stream,
-    /// When its session is about to end.
+    /// When the SASL session is about to expire.
     renew_at: Option<Instant>,
 }
 
-impl Line {
-    /// A line carries one message at a time, so it is replaced instead of logged in again.
+impl Connection {
+    /// Whether the SASL session is still valid. An expiring connection is replaced rather than re-authenticated, which
+    /// costs little because it has no requests in flight.
     pub(super) fn is_usable(&self) -> bool {
         self.renew_at.is_none_or(|at| clock::now() < at)
     }
 }
 
-/// What became of the last set-up, if it is of use to the next caller: a line that its own did not wait for, or a refusal.
-type Outcome = Result<Line, String>;
+/// The result of a handshake that the next caller can use: a connection whose caller stopped waiting, or the reason why
+/// authentication failed.
+type Outcome = Result<Connection, String>;
 
 #[derive(Clone)]
 pub(super) struct Dialer {
@@ -53,8 +55,9 @@ impl Dialer {
         }
     }
 
-    /// A failure of TLS or of the login has the kind `PermissionDenied`.
-    pub(super) async fn dial(&self, address: Address) -> io::Result<Line> {
+    /// Connects to `address` and completes the handshakes, or reuses the outcome of a recent attempt. A failure of TLS
+    /// or of the login has the kind `PermissionDenied`.
+    pub(super) async fn dial(&self, address: Address) -> io::Result<Connection> {
         if let Some(outcome) = self.take_kept(&address) {
             return outcome.map_err(refusal);
         }
@@ -63,42 +66,46 @@ impl Dialer {
         stream.enable_nodelay()?;
         if self.config.security.current().is_plain() {
             let renew_at = None;
-            return Ok(Line { stream, renew_at });
+            return Ok(Connection { stream, renew_at });
         }
-        // A message may have less time than the handshakes take, so they go on without their caller.
+        // A request may time out before the handshakes end. They go on in a task, so that the retry finds them done.
         let (done, outcome) = oneshot::channel();
         task::spawn(self.clone().set_up(stream, address, done));
         outcome.await.map_err(io::Error::other)?
     }
 
+    /// Runs the TLS and SASL handshakes on `stream` and sends the result to `done`. Keeps an authentication failure,
+    /// and a connection that nobody waits for any more, for the next caller.
     async fn set_up(
         self,
         stream: Stream,
         address: Address,
-        done: oneshot::Sender<io::Result<Line>>,
+        done: oneshot::Sender<io::Result<Connection>>,
     ) {
         let keep = |outcome| (self.kept.lock()).insert(address.clone(), (clock::now(), outcome));
         let result = match secure(stream, &address.0, address.1, &self.config).await {
-            Ok((stream, renew_at)) => Ok(Line { stream, renew_at }),
+            Ok((stream, renew_at)) => Ok(Connection { stream, renew_at }),
             Err(error) if error.is_authentication() => {
                 keep(Err(error.to_string()));
                 Err(refusal(error.to_string()))
             }
             Err(error) => Err(io::Error::other(error)),
         };
-        if let Err(Ok(line)) = done.send(result) {
-            keep(Ok(line));
+        if let Err(Ok(connection)) = done.send(result) {
+            keep(Ok(connection));
         }
     }
 
+    /// The unexpired outcome of an earlier handshake with `address`. A connection is handed out once, and a failure
+    /// until it expires.
     fn take_kept(&self, address: &Address) -> Option<Outcome> {
         let mut kept = self.kept.lock();
         kept.retain(|_, (since, outcome)| {
-            since.elapsed() < KEPT && outcome.as_ref().map_or(true, Line::is_usable)
+            since.elapsed() < KEPT && outcome.as_ref().map_or(true, Connection::is_usable)
         });
         match kept.get(address)? {
             (_, Err(reason)) => Some(Err(reason.clone())),
-            (_, Ok(_)) => kept.remove(address).map(|(_, line)| line),
+            (_, Ok(_)) => kept.remove(address).map(|(_, connection)| connection),
         }
     }
 }

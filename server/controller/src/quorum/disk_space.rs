@@ -1,4 +1,4 @@
-//! Space on disk for an entry, before anyone is asked to agree on it: afterwards it cannot be refused any more.
+//! Reserves disk space for an entry before it is proposed or acknowledged, since a committed entry cannot be refused.
 
 #[cfg(test)]
 pub(super) mod tests;
@@ -13,10 +13,10 @@ use parking_lot::Mutex;
 use super::log_store::LogStore;
 use crate::reserve::{AMPLE_BYTES, RESERVE_BYTES, Reserve, Room};
 
-/// Reserved in the metadata log beyond what is needed, so that not every entry asks the file system.
+/// Extra bytes reserved in the metadata log, so that not every entry needs a call to the file system.
 const STEP_BYTES: u64 = 64 << 10;
 
-/// The files that an entry goes to: the quorum's log and the metadata log.
+/// The disk space of the two files that an entry goes to: the quorum log and the metadata log.
 pub(crate) struct DiskSpace {
     store: LogStore,
     log: Arc<Log>,
@@ -39,8 +39,8 @@ impl DiskSpace {
         }
     }
 
-    /// Reserves space for an entry of so many bytes in both logs. On a full disk, what is kept back is given up for it
-    /// if `may_use_reserve`.
+    /// Reserves space for an entry of `bytes` in both logs. On a full disk, `may_use_reserve` allows deleting the
+    /// [`Reserve`] file to make room.
     pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
         let take = || {
             #[cfg(test)]
@@ -56,12 +56,13 @@ impl DiskSpace {
         reserved.inspect_err(|_| self.room.set(false))
     }
 
-    /// Whether the disk took the last write, and had more than the reserve free when it was measured. Never waits.
+    /// Whether the disk took the last write, and had more than the reserve free when it was last measured. Does no I/O.
     pub(super) fn has_room(&self) -> bool {
         self.room.get()
     }
 
-    /// Asks the file system. A disk that was short of space has room again when the reserve could be made anew.
+    /// Updates [`Self::has_room`] from the file system's free space. A disk that was full must have [`AMPLE_BYTES`]
+    /// free to count as having room again, so that the state does not flap.
     pub(super) fn measure_room(&self) {
         let had_room = self.has_room();
         let needed = if had_room {
@@ -75,12 +76,12 @@ impl DiskSpace {
         }
     }
 
-    /// Whether space is kept back for the day the disk is full.
+    /// Whether the [`Reserve`] file exists.
     pub(crate) fn holds_reserve(&self) -> bool {
         self.reserve.lock().is_held()
     }
 
-    /// Keeps space back again for the day the disk is full, if there is enough.
+    /// Creates the [`Reserve`] file again if it is missing and the disk has enough space.
     pub(crate) fn hold_reserve(&self) {
         self.reserve.lock().hold();
     }

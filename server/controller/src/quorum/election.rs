@@ -1,9 +1,16 @@
-//! When this node asks to lead: some time after it last heard from a leader, not at the same moment as the others, and
-//! only if a majority would let it (KIP-996).
+//! The election timer, with a pre-vote (KIP-996): a voter becomes a candidate after a lease without a leader plus a
+//! random delay, and only if a majority says that it would vote for it.
 //!
-//! openraft looks at its own timer only as often as it sends signs of life, so that nodes that were started together
-//! ask together, again and again; and it raises its term each time, so that a node that was cut off unseats a leader
-//! when it is back. Its timer is off.
+//! openraft's own timer is off. It fires only on the heartbeat tick, so nodes that start together split the vote again
+//! and again. It also raises the term on each attempt, so a node that was cut off deposes the leader when it is back.
+//!
+//! # Invariants
+//! - A pre-vote changes no term and no vote, on either side.
+//! - A vetoed node does not try again until its log has changed.
+//!
+//! # Example
+//! 1 leads the voters 1, 2 and 3 in term 5, and 3 is cut off for a minute. Its pre-votes go unanswered, so it stays in
+//! term 5. When the network is back, 1 and 2 refuse its pre-vote because they have a leader, and 3 follows 1 again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,8 +27,8 @@ use super::network::QuorumClient;
 use super::node::Node;
 use super::types::{LogId, Raft};
 
-/// Leases of silence after which a voter stands for election that is being removed or cannot write. The others go
-/// first, but may need its entries.
+/// The election timeout, in leases, of a voter that is being removed or has a full disk. The other voters should win,
+/// but it must run in the end, since it may have entries that they lack.
 const RELUCTANT_LEASES: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,19 +39,20 @@ enum PreVote {
     Vetoed,
 }
 
-/// Whether `node` would vote for one whose log ends with `last_log_id`: it hears from no leader, is none that a majority
-/// answers, and has no more itself. Promises nothing.
+/// Answers a pre-vote: whether this node would vote for a candidate whose log ends with `last_log_id`. It would if it
+/// neither is nor hears a live leader, and that log reaches both its own and its `min_log_id`. The answer binds nobody.
 pub(super) fn would_vote(raft: &Raft, node: &Node, last_log_id: Option<LogId>) -> bool {
     let leads =
         raft.metrics().borrow().state == ServerState::Leader && !node.lease_left().is_zero();
     let hears_a_leader = node.silent_for(1) > clock::now();
-    !leads && !hears_a_leader && last_log_id >= node.store.last_log_id().max(node.floor())
+    !leads && !hears_a_leader && last_log_id >= node.store.last_log_id().max(node.min_log_id())
 }
 
-/// Asks for elections until the consensus ends on this node. The lease is also the election timeout.
+/// Runs the election timer until Raft shuts down: whenever the election timeout passes, holds a pre-vote and, if that
+/// is granted, starts an election. Every wait has a random part, so that two voters rarely run at once.
 pub(super) async fn stand_for_elections(raft: Raft, node: Arc<Node>) {
     let (mut clients, started, lease) = (BTreeMap::new(), clock::now(), node.lease.limit());
-    // A veto holds until the log changes, also if its sender stops.
+    // A veto holds until this node's log changes, even if the peer that gave it stops.
     let mut vetoed = None;
     sleep_until(lease_end(&raft, &node) + random_up_to(lease / 2)).await;
     loop {
@@ -70,16 +78,17 @@ pub(super) async fn stand_for_elections(raft: Raft, node: Arc<Node>) {
     }
 }
 
-/// Whether this node is a voter whose log reaches its floor, and can write what an epoch begins with.
+/// Whether this node may be a candidate: it is a voter, its log reaches its `min_log_id`, and it has disk space for the
+/// first entry of a term.
 fn may_stand(node: &Node, last_log_id: Option<LogId>) -> bool {
     let own = node.roster.id();
     node.disk_space.measure_room();
     node.roster.membership().voter_ids().any(|id| id == own)
-        && last_log_id >= node.floor()
+        && last_log_id >= node.min_log_id()
         && node.disk_space.reserve(entry_bytes(0), true).is_ok()
 }
 
-/// When whoever leads, if it is silent from now on, has been silent for its lease.
+/// When the election timeout ends if no leader is heard from now on. On the leader it is always a lease away.
 fn lease_end(raft: &Raft, node: &Node) -> Instant {
     let roster = &node.roster;
     let is_reluctant = is_leaving(&roster.membership(), roster.id()) || !node.disk_space.has_room();
@@ -90,8 +99,11 @@ fn lease_end(raft: &Raft, node: &Node) -> Instant {
     }
 }
 
-/// Whether a majority would vote for this node. The rest get time for a veto only if no leader was heard since
-/// `started`: a disk is emptied or restored while its node is down.
+/// Asks all peers whether they would vote for this node, and waits at most a lease. `clients` keeps the connections
+/// between rounds.
+///
+/// If no leader was heard since `started`, the start of the timer, a majority does not end the wait at once: the others
+/// get a quarter of a lease to veto, because this node's disk may have been emptied or restored while it was down.
 async fn pre_vote(
     node: &Arc<Node>,
     clients: &mut BTreeMap<u64, QuorumClient>,
@@ -100,7 +112,7 @@ async fn pre_vote(
 ) -> PreVote {
     let (membership, lease) = (node.roster.membership(), node.lease.limit());
     let mut asked = JoinSet::new();
-    // Those without a vote have a veto too: this log may be a backup from before they became voters.
+    // Learners may veto too: this log may be a backup from before they became voters.
     for other in node.roster.others() {
         let known = clients.remove(&other);
         let mut client = known.unwrap_or_else(|| QuorumClient::new(node, other, None));
@@ -126,7 +138,7 @@ async fn pre_vote(
     }
 }
 
-/// Any time from nothing to `longest`.
+/// A uniformly random duration between zero and `longest`.
 fn random_up_to(longest: Duration) -> Duration {
     longest.mul_f64(f64::from(random::u32()) / f64::from(u32::MAX))
 }

@@ -1,7 +1,13 @@
-//! Keeps messages of another history away from the consensus.
+//! Keeps requests from a controller with another history away from Raft.
 //!
-//! Raft takes entries of equal term and index for equal, and trusts a leader to have all that was committed. Neither holds
-//! after a majority was emptied or restored from a backup, so every message carries what is needed to check both.
+//! Raft takes two entries with the same term and index for equal, and trusts a leader to have every committed entry.
+//! Neither holds after a majority was emptied or restored from a backup, so every request carries a [`Trailer`] that
+//! lets the receiver check both.
+//!
+//! For example, 1, 2 and 3 have applied entry 50 of term 4. Then 1 and 2 are rolled back to entry 40 of term 3, in a
+//! way that they cannot detect. If 3 answers their pre-votes, it vetoes them ([`lacks_committed`]). If 3 is down, they
+//! elect a leader of term 4 and write another entry 50. When 3 is back, the checksums differ ([`conflict`]), and it
+//! stops instead of mixing the two histories.
 
 use highwater_metadata::{History, MetadataLog};
 use openraft::raft::AppendEntriesRequest;
@@ -12,17 +18,17 @@ use super::log_store::LogStore;
 use super::message::Message;
 use super::types::{LogId, QuorumTypes, epoch_of};
 
-/// Follows the envelope of a message. Earlier releases send none and ignore it.
+/// The part of a request after its envelope. Earlier releases neither send nor read it.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Trailer {
-    /// What the sender has applied.
+    /// The history of the sender's metadata log.
     pub(super) history: History,
-    /// Checksum of the entry that an AppendEntries request continues, unless it is purged.
+    /// The checksum of the entry at `prev_log_id` of an AppendEntries request, unless that entry is purged.
     pub(super) previous: Option<u32>,
 }
 
 impl Trailer {
-    /// The trailer of a message of this node.
+    /// The trailer that this node sends with `message`.
     pub(super) fn of(message: &Message, log: &MetadataLog, store: &LogStore) -> Self {
         let previous = match message {
             Message::AppendEntries(request) => request.prev_log_id,
@@ -36,8 +42,9 @@ impl Trailer {
     }
 }
 
-/// The index of an entry that shows `request` to be of another history: this node has other content under the same id, or
-/// would have to truncate what it has applied. Blocks on the disk.
+/// The index of an entry that proves `request` to be from another history: this node has other content under the same
+/// log id, or would have to truncate an entry that it has applied. `previous` is [`Trailer::previous`]. Blocks on the
+/// disk.
 pub(super) fn conflict(
     store: &LogStore,
     applied: &History,
@@ -52,7 +59,7 @@ pub(super) fn conflict(
             continue;
         };
         if own.log_id != log_id {
-            // A deposed leader may lack what was committed; the consensus rejects it.
+            // A deposed leader may rightly lack committed entries, and Raft rejects it anyway.
             let is_deposed =
                 request.vote.leader_id.term < store.vote().unwrap_or_default().leader_id.term;
             let is_lost = !is_deposed && has_applied_from(store, applied, log_id.index);
@@ -65,12 +72,12 @@ pub(super) fn conflict(
     None
 }
 
-/// Whether a log that ends with `last` lacks an entry that this node knows to be committed. Only voters that have lost
-/// entries could elect its owner. Blocks on the disk.
+/// Whether a candidate whose log ends with `last` lacks an entry that this node knows to be committed. Only voters that
+/// have lost entries could elect it. Blocks on the disk.
 pub(super) fn lacks_committed(store: &LogStore, applied: &History, last: Option<LogId>) -> bool {
     let index = last.map_or(0, |last| last.index);
     let own = store.last_log_id().map_or(0, |last| last.index);
-    // A leader proposes records only after an entry of its term is committed.
+    // A leader proposes records only after an entry of its term is committed, so records prove a commit after entry 0.
     let has_records = store.end_offset_at(own) > 0;
     (index == 0 && has_records)
         || store.purged().is_some_and(|purged| purged.index > index)

@@ -1,4 +1,5 @@
-//! What the leader does by itself: it sends signs of life, and steps down when it should not lead.
+//! The leader's timer: it sends heartbeats, and steps down when it has lost its majority, is being removed, or has a
+//! full disk while others have space.
 
 use std::sync::Arc;
 
@@ -13,26 +14,29 @@ use super::node::Node;
 use super::types::{Metrics, Raft, is_handing_over, vote_for_nobody};
 use crate::network_threads::NetworkThreads;
 
-/// Signs of life of a leader while one of them counts: some may be late or lost. A leader steps down when as many in a
-/// row have not brought its lease back.
+/// Heartbeats per lease, so that some may be late or lost. A leader steps down after this many rounds in a row without
+/// a lease.
 pub(super) const HEARTBEATS_IN_LEASE: u32 = 4;
 
-/// Why a leader steps down after a round of heartbeats, if it does, and at which level that is logged. `unanswered` are the
-/// rounds in a row after which it had no lease.
+/// The log level and the reason if the leader must step down after a round of heartbeats.
+///
+/// `unanswered` counts the rounds in a row without a lease. `is_replaced` says that the leader is being removed and has
+/// a successor, and `alone_is_full` that its disk is full while a majority can write.
 fn reason_to_step_down(
     unanswered: u32,
     is_replaced: bool,
     alone_is_full: bool,
 ) -> Option<(Level, &'static str)> {
     match unanswered {
-        // Also when the whole cluster stops.
+        // No warning, since this also happens whenever the whole cluster stops.
         HEARTBEATS_IN_LEASE.. => Some((Level::INFO, "no majority follows it")),
         _ if is_replaced => Some((Level::INFO, "it is being removed")),
         _ => alone_is_full.then_some((Level::WARN, "its disk is full")),
     }
 }
 
-/// Runs until the consensus ends on this node.
+/// Sends heartbeats while this node leads other members, and checks after each round whether it must step down. The
+/// heartbeats pause while the node's network `threads` are stuck. Returns when Raft shuts down.
 pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThreads) {
     let mut metrics = raft.metrics();
     let (mut term, mut unanswered, mut could_write) = (0, 0, true);
@@ -54,7 +58,7 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
         } else {
             unanswered + 1
         };
-        // A round later, since a disk that all nodes share has filled for the others too.
+        // Act on a full disk one round late: if all nodes share the disk, the others have reported it full by then.
         let can_write = node.disk_space.has_room();
         let may_write = std::mem::replace(&mut could_write, can_write) || can_write;
         if now.state != ServerState::Leader {
@@ -73,15 +77,17 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
             let epoch = term;
             log_at!(level, epoch, reason, "the active controller steps down");
             if unanswered == 0 {
-                // The others go first.
+                // This node stepped down by choice: restart its election timeout, so that another voter runs first.
                 node.on_contact();
             }
         }
     }
 }
 
-/// Whether the others can go on without this node's disk. If not, it stays: a leader releases its reserve only for a
-/// deletion or a new epoch, while a follower releases it for whatever the leader writes.
+/// Whether a majority without this leader has disk space, and one of them could be elected.
+///
+/// Otherwise a leader with a full disk stays. It gives up its reserve only for a deletion or a new epoch, whereas as a
+/// follower it would give it up for whatever the leader writes.
 fn others_can_write(metrics: &Metrics, node: &Node) -> bool {
     let membership = metrics.membership_config.membership();
     let mut writers = Ids::from_iter(membership.voter_ids());
@@ -90,7 +96,7 @@ fn others_can_write(metrics: &Metrics, node: &Node) -> bool {
         && has_successor(metrics, |id| writers.contains(&id))
 }
 
-/// Whether another voter that stays has every entry, so that it can be elected.
+/// Whether some other voter that `fits` has every entry, so that it can be elected, and is not being removed.
 fn has_successor(metrics: &Metrics, fits: impl Fn(u64) -> bool) -> bool {
     let sets = metrics.membership_config.membership().get_joint_config();
     metrics.replication.iter().flatten().any(|(id, matched)| {
@@ -101,8 +107,11 @@ fn has_successor(metrics: &Metrics, fits: impl Fn(u64) -> bool) -> bool {
     })
 }
 
-/// openraft has no call for this. A leader becomes a follower by granting a vote in the next term; one for nobody leaves
-/// it free to vote in that term. It is refused within a lease of the election.
+/// Makes this leader a follower, and returns whether that worked.
+///
+/// openraft has no call for it, so this sends the node itself a vote request for nobody in the next term. Granting it
+/// ends the leadership and leaves the node free to vote in that term. openraft refuses it within a lease of the
+/// election.
 async fn step_down(raft: &Raft, metrics: &Metrics) -> bool {
     let vote = vote_for_nobody(metrics.current_term + 1);
     let longest = openraft::LogId::new(openraft::CommittedLeaderId::new(u64::MAX, 0), u64::MAX);

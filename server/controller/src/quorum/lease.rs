@@ -1,4 +1,15 @@
-//! How long ago a majority answered: a leader that others may have replaced must not decide any more.
+//! The leader's lease: the time in which no other leader can have been elected, so that this one may decide requests.
+//!
+//! A follower that has heard from the leader votes for nobody else for the length of the lease. The leader counts that
+//! time from when it *sent* the request, which is never later than the follower counts from.
+//!
+//! # Invariants
+//! - Only answers of the newest term count, and only those of voters. A joint membership needs both majorities.
+//! - Once a follower turns out to have lost an acknowledged entry, the lease is void for the rest of the term.
+//!
+//! # Example
+//! The lease is 1,000 ms, and 1 leads the voters 1 to 5 in term 7. The latest heartbeats that 2, 3 and 4 answered were
+//! sent 100, 400 and 900 ms ago, and 5 is silent. The freshest majority is 1, 2 and 3, so 600 ms are left.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,25 +18,25 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::member::Ids;
-use super::types::{LogId, node_id};
+use super::types::LogId;
+use crate::raft_id::node_id;
 
-/// The time in which a leader may act on the last word from a majority: as long as a follower that answered votes for
-/// nobody else, counted from when the leader sent what was answered.
+/// The answers that the leader's lease is computed from.
 #[derive(Debug)]
 pub(super) struct Lease {
     limit: Duration,
     acks: Mutex<Acks>,
 }
 
-/// Who answered in the newest term.
+/// The followers' answers in the newest term, by Raft id.
 #[derive(Debug, Default)]
 struct Acks {
     term: u64,
-    /// When each of the others was sent what it answered last.
+    /// When the leader sent the latest request that each follower has answered.
     sent: BTreeMap<u64, Instant>,
     /// The last entry that each has acknowledged.
     matched: BTreeMap<u64, LogId>,
-    /// One of them has lost what it acknowledged, so what the leader has counted in this term is wrong.
+    /// Whether a follower has lost an entry that it acknowledged, so that the leader's counts of this term are wrong.
     is_void: bool,
 }
 
@@ -35,12 +46,13 @@ impl Lease {
         Self { limit, acks }
     }
 
-    /// How long the last word of a majority counts.
+    /// The full length of the lease.
     pub(super) fn limit(&self) -> Duration {
         self.limit
     }
 
-    /// Another one follows this node in `term`, by its answer to what was sent at `sent`.
+    /// Records that the peer `other` accepted this node as the leader of `term`, in its answer to a request sent at
+    /// `sent`.
     pub(super) fn on_ack(&self, other: u64, term: u64, sent: Instant) {
         self.on_term(term);
         let mut acks = self.acks.lock();
@@ -50,7 +62,7 @@ impl Lease {
         }
     }
 
-    /// Another one has the entries of `term`'s leader up to `last`.
+    /// Records that the peer `other` has acknowledged the entries up to `last` in `term`.
     pub(super) fn on_match(&self, other: u64, term: u64, last: Option<LogId>) {
         let mut acks = self.acks.lock();
         if term == acks.term && last > acks.matched.get(&other).copied() {
@@ -58,8 +70,8 @@ impl Lease {
         }
     }
 
-    /// Another one lacks `entry`. Returns whether it has acknowledged it in this term, which ends the lease for the term:
-    /// its disk was set back in a way that it cannot see itself.
+    /// Handles the answer that the peer `other` lacks `entry`. Returns true, and voids the lease for the term, if the
+    /// peer had acknowledged that entry: its disk was rolled back without its noticing.
     pub(super) fn on_conflict(&self, other: u64, term: u64, entry: Option<LogId>) -> bool {
         let mut acks = self.acks.lock();
         let has_lost = term == acks.term && entry <= acks.matched.get(&other).copied();
@@ -73,7 +85,7 @@ impl Lease {
         has_lost
     }
 
-    /// There is a term as new as this; what was answered in older ones counts no more.
+    /// Forgets all answers if `term` is newer than the term that they were given in.
     pub(super) fn on_term(&self, term: u64) {
         let mut acks = self.acks.lock();
         if term > acks.term {
@@ -82,7 +94,8 @@ impl Lease {
         }
     }
 
-    /// What is left of the lease of `node`; zero when it is over. During a change there are two sets of `voters`.
+    /// What is left of the lease of the leader `node`; zero once it has expired, and `Duration::MAX` for a sole voter.
+    /// `voters` has two sets during a change.
     pub(super) fn remaining(&self, node: u64, voters: &[Ids]) -> Duration {
         let acks = self.acks.lock();
         if acks.is_void {

@@ -1,8 +1,11 @@
-//! The file behind the quorum's log: records that are only ever appended, each with its checksum.
+//! The file of the quorum log: a header, then checksummed records that are only ever appended.
 //!
-//! A record is its length, a CRC-32C of what follows, the position up to which the file was on disk when it was
-//! written, and its content. A record that does not check out at the end is one whose write was cut off by a crash, and
-//! is truncated; one that is before what is known to have been on disk is damage, and is refused.
+//! A record is the length of its content, a CRC-32C of the rest, the *durable position* up to which the file had been
+//! synced when the record was written, and the content.
+//!
+//! The durable position tells a torn write from damage. Suppose the record at byte 500 fails its checksum. If a later
+//! intact record has a durable position above 500, the bad one had been synced and may have been acknowledged, so the
+//! file is refused. Otherwise a crash cut the write short, and the file is truncated at 500.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -15,12 +18,12 @@ use highwater_metadata::MetadataError;
 use highwater_metadata::snapshot::write_durably;
 use highwater_storage::StorageError;
 
-/// Begins the file: its kind, and in four bytes the version of the format.
+/// The start of the file: a magic string, and the version of the format in four bytes.
 const HEADER: &[u8; HEADER_BYTES as usize] = b"hwquorum\0\0\0\x01";
 const HEADER_BYTES: u64 = highwater_storage::log_manager::QUORUM_LOG_HEADER_BYTES;
 /// Length, checksum and durable position before each record's content.
 const FRAME_BYTES: usize = 16;
-/// The longest record; a longer claim is no record.
+/// The largest content of a record. A larger length field marks the record as invalid.
 const MAX_RECORD_BYTES: usize = 256 << 20;
 /// Space is reserved in steps of this size.
 const RESERVE_STEP_BYTES: u64 = 64 << 10;
@@ -48,10 +51,12 @@ pub(super) struct LogFile {
     path: PathBuf,
     file: File,
     end: u64,
-    /// What this process has forced to disk. What it found at the start may be in the page cache only.
+    /// The position up to which this process has synced the file. It starts at 0, since what was read at the start may
+    /// be in the page cache only.
     synced: u64,
     /// Whether the directory is yet to be synced: a process that was killed may have just created or renamed the file.
     needs_dir_sync: bool,
+    /// The position up to which disk space is allocated.
     reserved: u64,
 }
 
@@ -88,6 +93,7 @@ impl LogFile {
         Ok(log)
     }
 
+    /// Opens or creates the file, readable by its owner only, without reading it.
     fn open_file(path: &Path) -> Result<Self, MetadataError> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).mode(PRIVATE_MODE);
@@ -102,12 +108,13 @@ impl LogFile {
         })
     }
 
-    /// Where the next record will be.
+    /// The position at which the next record will be written.
     pub(super) fn end(&self) -> u64 {
         self.end
     }
 
-    /// Appends records with one write; they are not forced to disk yet. After an error the file is as before.
+    /// Appends one record for each of `contents` with a single write, without a sync, and returns where they are. After
+    /// an error the file has the same records as before.
     pub(super) fn append(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Extent>, MetadataError> {
         let total = contents.iter().map(|content| FRAME_BYTES + content.len());
         let mut buffer = Vec::with_capacity(total.sum());
@@ -123,7 +130,7 @@ impl LogFile {
             buffer.put_slice(content);
         }
         if let Err(error) = fs::write_all_at(&self.file, &buffer, self.end) {
-            // What is left behind the end is overwritten by the next append, or truncated at the next start.
+            // If this fails too, the next append overwrites the partial write, or the next start truncates it.
             let _ = fs::set_len(&self.file, self.end);
             self.reserved = self.end;
             return Err(self.failed("append to")(error));
@@ -134,6 +141,10 @@ impl LogFile {
 
     /// Forces everything that was appended to disk.
     pub(super) fn sync(&mut self) -> Result<(), MetadataError> {
+        debug_assert!(
+            self.synced <= self.end,
+            "a synced record is never truncated"
+        );
         if self.synced == self.end {
             return Ok(());
         }
@@ -146,7 +157,7 @@ impl LogFile {
         Ok(())
     }
 
-    /// The content of a record.
+    /// Reads the content of the record at `extent`, and verifies its checksum.
     pub(super) fn read(&self, extent: Extent) -> Result<Vec<u8>, MetadataError> {
         let limit = extent.position + extent.size_bytes();
         let content = self.read_frame(extent.position, limit)?;
@@ -169,15 +180,16 @@ impl LogFile {
         Ok(())
     }
 
-    /// Puts a new file with these records in place of this one: whole, or not at all.
+    /// Atomically and durably replaces the file by one with a record for each of `contents`, and returns where they
+    /// are.
     pub(super) fn rewrite(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Extent>, MetadataError> {
         let temporary = self.path.with_extension("tmp");
         let mut new = Self::open_file(&temporary)?;
-        // Its name is synced once it is the log's.
+        // The directory is synced below, after the rename.
         new.needs_dir_sync = false;
         let written = new.write_header().and_then(|()| new.append(contents));
         let written = written.and_then(|extents| new.sync().map(|()| extents));
-        // A file that stays is emptied by the next attempt.
+        // If the removal fails, the next attempt empties the temporary file.
         let extents = written.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
         fs::rename(&temporary, &self.path)
             .map_err(|error| StorageError::io("rename", &temporary, error))?;
@@ -188,7 +200,7 @@ impl LogFile {
         Ok(extents)
     }
 
-    /// Copies the file and returns the path of the copy.
+    /// Copies the file durably to one with the extension `backup`, and returns that path.
     pub(super) fn back_up(&self) -> Result<PathBuf, MetadataError> {
         let backup = self.path.with_extension("backup");
         let bytes = fs::read(&self.path).map_err(self.failed("read"))?;
@@ -196,6 +208,7 @@ impl LogFile {
         Ok(backup)
     }
 
+    /// Empties the file and writes its header.
     fn write_header(&mut self) -> Result<(), MetadataError> {
         fs::set_len(&self.file, 0)
             .and_then(|()| fs::write_all_at(&self.file, HEADER, 0))
@@ -212,7 +225,7 @@ impl LogFile {
         }
     }
 
-    /// The content of the record at `position`, if it checks out and ends before `limit`.
+    /// The content of the record at `position`; `None` if it extends past `limit` or fails its checksum.
     fn read_frame(&self, position: u64, limit: u64) -> Result<Option<Vec<u8>>, MetadataError> {
         let failed = self.failed("read");
         let Some(rest) = limit.checked_sub(position + FRAME_BYTES as u64) else {
@@ -230,7 +243,8 @@ impl LogFile {
         Ok((stored == checksum(durable, &content)).then_some(content))
     }
 
-    /// Truncates a record that was not written whole, unless a later one says that it had been on disk.
+    /// Truncates the file, which has `len` bytes, after its last valid record. Fails instead if a later record shows
+    /// that the invalid one had been synced: that is damage, not a torn write.
     fn truncate_torn_tail(&mut self, len: u64) -> Result<(), MetadataError> {
         let mut rest = vec![0; usize::try_from(len - self.end).unwrap_or(usize::MAX)];
         fs::read_exact_at(&self.file, &mut rest, self.end).map_err(self.failed("read"))?;
@@ -252,7 +266,7 @@ impl LogFile {
         Ok(())
     }
 
-    /// The folder may be as new as the file, so its own name is synced too.
+    /// Syncs the file's directory and the one above it, since the directory may be as new as the file.
     fn sync_dir(&self) -> Result<(), MetadataError> {
         for dir in self.path.ancestors().skip(1).take(2) {
             fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))?;
@@ -260,6 +274,7 @@ impl LogFile {
         Ok(())
     }
 
+    /// A function that wraps an I/O error with `action` and the file's path.
     fn failed(&self, action: &'static str) -> impl Fn(io::Error) -> MetadataError + Copy {
         move |error| StorageError::io(action, &self.path, error).into()
     }
@@ -274,6 +289,7 @@ fn parse_frame(mut bytes: &[u8]) -> (usize, u32, u64) {
     (bytes.get_u32() as usize, bytes.get_u32(), bytes.get_u64())
 }
 
+/// The CRC-32C of a record: of its durable position and its content.
 fn checksum(durable: u64, content: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&durable.to_be_bytes()), content)
 }

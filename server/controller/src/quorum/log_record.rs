@@ -1,4 +1,4 @@
-//! What the file of the quorum's log holds, and the state that it makes.
+//! The records in the file of the quorum log, and the in-memory state that replaying them gives.
 
 use std::collections::VecDeque;
 
@@ -8,26 +8,26 @@ use openraft::EntryPayload;
 use openraft::entry::RaftPayload as _;
 use serde::{Deserialize, Serialize};
 
+use super::identity::Identity;
 use super::log_file::{Extent, LOG_FILE};
 use super::member::{DetailsById, StoredMembership, details_of, restore, restore_stored};
-use super::seat::Seat;
 use super::types::{Entry, LogId, Vote, records_of};
 
-/// One change of the log, as it is in the file.
+/// One change of the log. The variants are stored by position, so their order must not change.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Record {
     Vote(Vote),
     Entry(Entry),
-    /// Entries from this index on are gone.
+    /// Removes the entries from this index on.
     Truncate(u64),
-    /// Entries up to this one are gone.
+    /// Removes the entries up to and including this one.
     Purge(LogId),
     /// What the state machine has on disk.
     Applied(AppliedState),
-    /// Whether the log is without a seat: it was begun anew, maybe in place of one that is lost.
-    Unseated(bool),
-    /// Written only where it is not the default, since earlier releases cannot read it.
-    Seat(Seat),
+    /// `true` marks the log as not [admitted](super::identity): it is new, and may replace a lost one.
+    NeedsAdmission(bool),
+    /// Written only for an identity other than the default, since earlier releases cannot read this record.
+    Identity(Identity),
 }
 
 /// What the state machine has applied and forced to disk.
@@ -37,20 +37,20 @@ pub(super) struct AppliedState {
     pub(super) membership: StoredMembership,
 }
 
-/// What is kept in memory of an entry.
+/// What is kept in memory of an entry. Its payload is read from the file when needed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Slot {
     pub(super) log_id: LogId,
     pub(super) extent: Extent,
-    /// Where the metadata log ends after this entry, if it is applied; -1 when no entry said yet.
+    /// The end offset of the metadata log once this entry is applied; -1 if no retained entry up to here has records.
     pub(super) end_offset: i64,
-    /// See [`records_of`].
+    /// Whether [`records_of`] finds batches in the entry.
     pub(super) has_records: bool,
     /// See [`checksum`].
     pub(super) checksum: u32,
 }
 
-/// The state that the records of the file make.
+/// The state of the log after all records of the file.
 #[derive(Default)]
 pub(super) struct Contents {
     pub(super) vote: Option<Vote>,
@@ -58,18 +58,18 @@ pub(super) struct Contents {
     /// All entries after `purged`, without a gap.
     pub(super) slots: VecDeque<Slot>,
     pub(super) applied: AppliedState,
-    pub(super) is_unseated: bool,
-    pub(super) seat: Seat,
+    pub(super) needs_admission: bool,
+    pub(super) identity: Identity,
 }
 
 impl Contents {
-    /// Takes the record that is at `extent` of the file.
+    /// Applies `record`, which is stored at `extent` of the file, to this state.
     pub(super) fn take(&mut self, record: Record, extent: Extent) {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Applied(applied) => self.applied = applied,
-            Record::Unseated(is_unseated) => self.is_unseated = is_unseated,
-            Record::Seat(seat) => self.seat = seat,
+            Record::NeedsAdmission(needs_admission) => self.needs_admission = needs_admission,
+            Record::Identity(identity) => self.identity = identity,
             Record::Truncate(from) => self.slots.truncate(self.count_before(from)),
             Record::Purge(upto) => self.purge(upto),
             Record::Entry(entry) => {
@@ -88,7 +88,7 @@ impl Contents {
         }
     }
 
-    /// Takes a record that was read from the file.
+    /// Applies a record that was read at a start. Fails for an entry that does not follow the last one.
     pub(super) fn replay(&mut self, record: Record, extent: Extent) -> Result<(), MetadataError> {
         // A log may begin anywhere when nothing was purged from it.
         if let (Record::Entry(entry), Some(last)) = (&record, self.last_log_id())
@@ -100,27 +100,31 @@ impl Contents {
         Ok(())
     }
 
+    /// Drops the entries up to and including `upto` from memory.
     pub(super) fn purge(&mut self, upto: LogId) {
         self.slots.drain(..self.count_before(upto.index + 1));
         self.purged = Some(upto);
     }
 
+    /// The id of the last entry, even if it has been purged.
     pub(super) fn last_log_id(&self) -> Option<LogId> {
         self.slots.back().map(|slot| slot.log_id).or(self.purged)
     }
 
+    /// The slot of the entry `index`; `None` if it is purged or not written yet.
     pub(super) fn slot(&self, index: u64) -> Option<Slot> {
         let slot = self.slots.get(self.count_before(index));
         slot.filter(|slot| slot.log_id.index == index).copied()
     }
 
-    /// How many slots are before the entry `index`.
+    /// The number of retained entries with an index below `index`.
     pub(super) fn count_before(&self, index: u64) -> usize {
         self.slots.partition_point(|slot| slot.log_id.index < index)
     }
 }
 
-/// Tells entries of two histories apart. The header of the first batch is enough: it holds that batch's time and checksum.
+/// A checksum that tells apart two entries with the same log id from different histories; 0 for an entry without
+/// batches. The header of the first batch is enough, as it holds that batch's timestamp and CRC.
 pub(super) fn checksum(entry: &Entry) -> u32 {
     let EntryPayload::Normal(entry) = &entry.payload else {
         return 0;
@@ -132,6 +136,7 @@ pub(super) fn corrupt(reason: String) -> MetadataError {
     MetadataError::corrupt(LOG_FILE, reason)
 }
 
+/// Encodes `record` with postcard, followed by the member details if it holds a membership that has any.
 pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
     let details = match record {
         Record::Entry(entry) => entry.get_membership().map(details_of).unwrap_or_default(),
@@ -146,6 +151,7 @@ pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
     encoded.map_err(|error| corrupt(format!("a record cannot be encoded: {error}")))
 }
 
+/// The inverse of [`encode`].
 pub(super) fn decode(content: &[u8]) -> Result<Record, MetadataError> {
     let decoded = postcard::take_from_bytes(content).and_then(|(mut record, rest)| {
         match &mut record {

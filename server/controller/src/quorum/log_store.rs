@@ -1,4 +1,18 @@
-//! The quorum's log and vote on disk, as the consensus reads and writes them.
+//! openraft's log storage: the entries, the vote and this log's identity, all in one append-only file.
+//!
+//! Every change is a [`Record`], a truncation and a purge too. Memory holds one [`Slot`] for each entry, and payloads
+//! are read from the file.
+//!
+//! # Invariants
+//! - The retained entries follow the last purged one without a gap.
+//! - With peers, an entry or a new vote is synced before openraft is told that it is stored. A sole controller syncs
+//!   only with entries that hold records ([`Durability`]).
+//! - The vote, the last log id and the identity can be read without waiting for the disk ([`Summary`]).
+//!
+//! # Example
+//! Follower 3 has the entries 7 to 9 of term 2, but only 7 was committed. It votes for 2 in term 3, whose entry 8 then
+//! replaces its own. The file now ends with `Entry(7)`, `Entry(8)`, `Entry(9)`, `Vote(term 3)`, `Truncate(8)` and
+//! `Entry(8)` of term 3. The truncation needs no sync of its own: the sync of the new entry covers it.
 
 mod purge;
 #[cfg(test)]
@@ -14,30 +28,30 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader, StorageIOError};
 use parking_lot::Mutex;
 
+use super::identity::Identity;
 use super::log_file::LogFile;
 use super::log_record::{AppliedState, Contents, Record, Slot, corrupt, decode, encode};
 use super::member::StoredMembership;
-use super::seat::Seat;
 use super::types::{Entry, LogId, QuorumTypes, StorageError, Vote, vote_for_nobody};
 
-/// At most so much is sent in one request, but at least one entry.
+/// The most bytes of entries that are read for one AppendEntries request. A larger entry is sent alone.
 const MAX_READ_BYTES: u64 = 1 << 20;
 
-/// When what was written is forced to disk.
+/// When writes to the log are synced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Durability {
-    /// Before it counts: other nodes rely on it.
+    /// Before openraft is told that an entry or vote is stored, because peers rely on it.
     Always,
-    /// With the next entry of a request. A quorum of one promises nothing to anyone before that.
+    /// Only with an entry that holds records. A quorum of one has promised nothing to anyone before that.
     WithRequests,
 }
 
-/// What is asked for often, and by threads that must not wait for the disk.
+/// A copy of the values that threads read often and without waiting for the disk.
 #[derive(Debug, Clone, Copy, Default)]
 struct Summary {
     vote: Option<Vote>,
     last_log_id: Option<LogId>,
-    seat: Option<Seat>,
+    identity: Option<Identity>,
 }
 
 struct Inner {
@@ -46,13 +60,13 @@ struct Inner {
     contents: Contents,
     /// A purge that is not in the file yet, because its snapshot is not on disk.
     pending_purge: Option<LogId>,
-    /// Index after the last entry of the snapshot on disk. Until it is known, no purge waits.
+    /// The index after the last entry of the snapshot on disk. While it is `None`, purges are written at once.
     snapshot_end: Option<u64>,
-    /// Set after each change. Never locked while something is written.
+    /// Updated after each change. Its lock is never held during I/O.
     summary: Arc<Mutex<Summary>>,
 }
 
-/// The log, for the consensus, its readers and the state machine; all see the same.
+/// A shared handle on the quorum log, for openraft, its readers and the state machine.
 #[derive(Clone)]
 pub(super) struct LogStore {
     inner: Arc<Mutex<Inner>>,
@@ -75,7 +89,7 @@ impl LogStore {
             snapshot_end: None,
             summary: Arc::clone(&summary),
         };
-        // A follower acknowledges entries that it has already without writing them again.
+        // Sync what was read: a follower acknowledges entries that it has already without writing them again.
         if inner.contents.vote.is_some() {
             inner.sync_unless_lazy()?;
         }
@@ -84,47 +98,50 @@ impl LogStore {
         Ok(Self { inner, summary })
     }
 
-    /// Begins a log that is empty or unused: with the entry that says who votes, and a vote that keeps every later epoch above
-    /// those that the metadata log has. `is_unseated` says that this may be in place of a log that is lost.
+    /// Initialises an empty or unused log with `first`, the initial membership, and with `vote`, whose term keeps later
+    /// epochs above those of the metadata log. `needs_admission` says that the log may replace a lost one, and must not
+    /// take part in Raft yet.
     pub(super) fn begin(
         &self,
         first: Entry,
         vote: Vote,
-        is_unseated: bool,
+        needs_admission: bool,
     ) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         if !inner.contents.slots.is_empty() {
             let nothing_applied = Record::Applied(AppliedState::default());
             inner.write(vec![nothing_applied, Record::Truncate(0)])?;
         }
-        // A start that did not come to its end has left one.
+        // Keep the vote that an earlier, unfinished start has left.
         let vote = Record::Vote(inner.contents.vote.unwrap_or(vote));
         inner.write(vec![
             vote,
-            Record::Unseated(is_unseated),
+            Record::NeedsAdmission(needs_admission),
             Record::Entry(first),
         ])?;
         inner.sync_unless_lazy()
     }
 
-    /// The seat of this log, if it has one.
-    pub(super) fn seat(&self) -> Option<Seat> {
-        self.summary.lock().seat
+    /// The identity of this log; `None` while it is marked as needing admission.
+    pub(super) fn identity(&self) -> Option<Identity> {
+        self.summary.lock().identity
     }
 
-    /// Gives the log a seat, and makes it vote in no term below `term`.
-    pub(super) fn take_seat(&self, seat: Seat, term: u64) -> Result<(), MetadataError> {
+    /// Durably stores `identity` and marks the log as admitted. Raises its term to `term`, so that it votes in no
+    /// earlier one.
+    pub(super) fn admit(&self, identity: Identity, term: u64) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         if inner.contents.vote.unwrap_or_default().leader_id().term < term {
             inner.save_vote(vote_for_nobody(term))?;
         }
-        let changed = (seat != inner.contents.seat).then_some(Record::Seat(seat));
-        let records = changed.into_iter().chain([Record::Unseated(false)]);
+        let changed = (identity != inner.contents.identity).then_some(Record::Identity(identity));
+        let records = changed.into_iter().chain([Record::NeedsAdmission(false)]);
         inner.write(records.collect())?;
         inner.file.sync()
     }
 
-    /// Forgets that this node won the vote: it asks again after a start, in an epoch of its own.
+    /// Marks a stored vote for `node` itself as not won, in memory only. A restarted leader then has to win a new
+    /// election, and so starts a new epoch, instead of resuming its old term.
     pub(super) fn resign(&self, node: u64) {
         let mut inner = self.inner.lock();
         if let Some(vote) = &mut inner.contents.vote
@@ -139,18 +156,18 @@ impl LogStore {
         self.summary.lock().vote
     }
 
-    /// The last entry.
+    /// The id of the last entry, even if it has been purged.
     pub(super) fn last_log_id(&self) -> Option<LogId> {
         self.summary.lock().last_log_id
     }
 
-    /// What the state machine had on disk.
+    /// The last recorded progress of the state machine.
     pub(super) fn applied(&self) -> AppliedState {
         self.inner.lock().contents.applied.clone()
     }
 
-    /// Notes what the state machine has on disk. It is not forced to disk itself: an older note is as good, but that
-    /// more is applied again.
+    /// Records how far the state machine is on disk. This is not synced: with an older record, a start merely applies
+    /// more entries again.
     pub(super) fn set_applied(&self, applied: AppliedState) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         if inner.contents.applied == applied {
@@ -160,12 +177,12 @@ impl LogStore {
         }
     }
 
-    /// Reserves space on disk for entries of so many bytes.
+    /// Allocates disk space for `bytes` of further entries.
     pub(super) fn reserve(&self, bytes: u64) -> Result<(), MetadataError> {
         self.inner.lock().file.reserve(bytes)
     }
 
-    /// Changes to [`Durability::Always`], also for what is written already.
+    /// Switches to [`Durability::Always`], and syncs what has been written so far.
     pub(super) fn sync_always(&self) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         inner.durability = Durability::Always;
@@ -177,11 +194,12 @@ impl LogStore {
         self.inner.lock().file.sync()
     }
 
-    /// Where the metadata log of a node ends that has everything up to `index`; -1 when that is not known.
+    /// The end offset that the metadata log has once the entry `index` is applied; -1 if that is not known.
     pub(super) fn end_offset_at(&self, index: u64) -> i64 {
         self.slot(index).map_or(-1, |slot| slot.end_offset)
     }
 
+    /// What is kept in memory of the entry `index`; `None` if it is purged or not written yet.
     pub(super) fn slot(&self, index: u64) -> Option<Slot> {
         self.inner.lock().contents.slot(index)
     }
@@ -215,7 +233,7 @@ impl LogStore {
         self.inner.lock().contents.purged
     }
 
-    /// Who votes, as the newest entry says that does; `None` when none in the log does.
+    /// The newest membership among the retained entries; `None` if none of them is one. Reads from the disk.
     pub(super) fn membership(&self) -> Result<Option<StoredMembership>, MetadataError> {
         let inner = self.inner.lock();
         let newest_first = inner.contents.slots.iter().rev();
@@ -229,7 +247,7 @@ impl LogStore {
 }
 
 impl Inner {
-    /// Appends records to the file with one write, and lets them take effect.
+    /// Appends `records` to the file with one write, without a sync, and applies them to the state in memory.
     fn write(&mut self, records: Vec<Record>) -> Result<(), MetadataError> {
         let encoded: Result<Vec<_>, _> = records.iter().map(encode).collect();
         for (record, extent) in records.into_iter().zip(self.file.append(&encoded?)?) {
@@ -239,15 +257,16 @@ impl Inner {
         Ok(())
     }
 
-    /// Notifies those who do not wait for the disk what has changed.
+    /// Copies the current vote, last log id and identity to the [`Summary`].
     fn update_summary(&self) {
         *self.summary.lock() = Summary {
             vote: self.contents.vote,
             last_log_id: self.contents.last_log_id(),
-            seat: (!self.contents.is_unseated).then_some(self.contents.seat),
+            identity: (!self.contents.needs_admission).then_some(self.contents.identity),
         };
     }
 
+    /// Reads the entry of `slot` from the file.
     fn entry(&self, slot: &Slot) -> Result<Entry, MetadataError> {
         match decode(&self.file.read(slot.extent)?)? {
             Record::Entry(entry) if entry.log_id == slot.log_id => Ok(entry),
@@ -255,6 +274,7 @@ impl Inner {
         }
     }
 
+    /// Syncs the file, unless this is a quorum of one that syncs only with requests.
     fn sync_unless_lazy(&mut self) -> Result<(), MetadataError> {
         match self.durability {
             Durability::Always => self.file.sync(),
@@ -262,8 +282,9 @@ impl Inner {
         }
     }
 
+    /// Writes `vote`, and syncs it as the durability demands if its term or candidate is new.
     fn save_vote(&mut self, vote: Vote) -> Result<(), MetadataError> {
-        // That a vote was won is news for this process alone: after a start it asks again.
+        // That the same vote has now won needs no sync: a start does not rely on it.
         let is_known = self.contents.vote.map(|it| it.leader_id) == Some(vote.leader_id);
         self.write(vec![Record::Vote(vote)])?;
         if is_known {
@@ -272,14 +293,15 @@ impl Inner {
         self.sync_unless_lazy()
     }
 
+    /// Writes `entries`, and syncs them if they hold records or the log has peers.
     fn append(&mut self, entries: Vec<Entry>) -> Result<(), MetadataError> {
         let mut payloads = entries.iter().map(|entry| &entry.payload);
         let has_request = (payloads.clone()).any(|it| matches!(it, EntryPayload::Normal(_)));
-        // A quorum of one is getting company.
+        // A membership entry means that a quorum of one is getting peers.
         if payloads.any(|it| matches!(it, EntryPayload::Membership(_))) {
             self.durability = Durability::Always;
         }
-        // The file must have no gap.
+        // These entries may follow a received snapshot. Without its purge, the file would have a gap before them.
         self.write_pending_purge()?;
         self.write(entries.into_iter().map(Record::Entry).collect())?;
         if has_request {

@@ -1,7 +1,7 @@
-//! What the quorum's log says about each controller: where it is, and which directory it has.
+//! The members of the quorum: what the log stores about each controller, and questions about a membership.
 //!
-//! Earlier releases have only ids in a membership. A [`Member`] is therefore encoded as nothing, and its details follow
-//! the record or message that holds the membership, where those releases do not look.
+//! Earlier releases store only ids in a membership. A [`Member`] is therefore encoded as nothing, and its [`Details`]
+//! follow the record or message that holds the membership, where those releases do not look.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +9,13 @@ use serde::{Deserialize, Serialize};
 
 pub(super) type Membership = openraft::Membership<u64, Member>;
 pub(super) type StoredMembership = openraft::StoredMembership<u64, Member>;
+/// A set of Raft ids.
 pub(super) type Ids = BTreeSet<u64>;
 pub(super) type DetailsById = BTreeMap<u64, Details>;
 /// Host and port of a controller listener.
 pub(super) type Address = (String, u16);
 
-/// A voter or learner. It has no details until it has answered a leader, both of a release that stores them.
+/// A voter or learner. It has no details until it has answered a leader, and both run a release that stores them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "()", into = "()")]
 pub(crate) struct Member(pub(super) Option<Details>);
@@ -29,27 +30,29 @@ impl From<Member> for () {
     fn from(_: Member) {}
 }
 
-/// Stored and sent: fields must not change.
+/// The address and directory of a member. They are stored and sent, so the fields must not change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Details {
     pub(super) address: Address,
     pub(super) directory_id: uuid::Bytes,
-    /// See [`is_dynamic`]. A membership has no other place for it.
+    /// See [`is_dynamic`]. It belongs to the whole membership, but openraft's type has no field for it.
     pub(super) is_dynamic: bool,
 }
 
-/// What a running controller says of itself with every message and answer. Fields must not change.
+/// What a running controller reports about itself in every request and answer. Other releases read it, so the fields
+/// must not change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Profile {
     pub(super) address: Address,
     pub(super) directory_id: uuid::Bytes,
     /// The `node.id`s in its `controller.quorum.voters`.
     pub(super) listed: Ids,
-    /// Whether its log has a [seat](super::seat).
+    /// Whether its log is [admitted](super::identity).
     pub(super) may_vote: bool,
 }
 
-/// Whether a request has changed the voters. From then on `controller.quorum.voters` does not.
+/// Whether an AddRaftVoter or RemoveRaftVoter request has ever changed the voters. From then on,
+/// `controller.quorum.voters` no longer changes them.
 pub(super) fn is_dynamic(membership: &Membership) -> bool {
     let mut details = membership.nodes().filter_map(|(_, node)| node.0.as_ref());
     details.any(|details| details.is_dynamic)
@@ -72,6 +75,7 @@ pub(super) fn is_majority(sets: &[Ids], ids: &Ids) -> bool {
     !sets.is_empty() && sets.iter().all(has_most)
 }
 
+/// The details of the members that have any, by Raft id, to be encoded after the membership.
 pub(super) fn details_of(membership: &Membership) -> DetailsById {
     let nodes = membership.nodes();
     nodes
@@ -79,7 +83,7 @@ pub(super) fn details_of(membership: &Membership) -> DetailsById {
         .collect()
 }
 
-/// Gives a decoded membership its details back.
+/// Puts `details` back into a decoded membership, whose encoding leaves them out.
 pub(super) fn restore(membership: &mut Membership, mut details: DetailsById) {
     let nodes: BTreeMap<_, _> = membership
         .nodes()
@@ -88,13 +92,14 @@ pub(super) fn restore(membership: &mut Membership, mut details: DetailsById) {
     *membership = Membership::new(membership.get_joint_config().clone(), nodes);
 }
 
+/// [`restore`] for a membership with its log id.
 pub(super) fn restore_stored(stored: &mut StoredMembership, details: DetailsById) {
     let mut membership = stored.membership().clone();
     restore(&mut membership, details);
     *stored = StoredMembership::new(*stored.log_id(), membership);
 }
 
-/// What an entry with this many members takes on disk, not less.
+/// An upper bound for the bytes that a membership entry with this many members takes on disk.
 pub(super) fn entry_bytes(members: usize) -> u64 {
     1024 + 320 * members as u64
 }

@@ -1,5 +1,8 @@
-//! What controllers say to each other: the messages of the consensus in Kafka's frames, on the controller listener, under
-//! an api key that ApiVersions does not list.
+//! The messages between controllers. They are encoded with postcard and travel in Kafka's frames on the controller
+//! listener, under an API key that ApiVersions does not list.
+//!
+//! The body of a request is an [`Envelope`], a history [`Trailer`](super::history_check::Trailer) and a [`SenderInfo`].
+//! Each release reads as many parts of a request or answer as it knows, so a new part goes at the end.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
@@ -12,8 +15,8 @@ use openraft::raft::{
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::identity::LogStatus;
 use super::member::{Address, DetailsById, Ids, Profile, details_of, restore, restore_stored};
-use super::seat::Standing;
 use super::types::{Entry, LogId, QuorumTypes};
 
 /// The api key of messages between controllers: none of Kafka's.
@@ -24,12 +27,13 @@ pub(super) const QUORUM_API_VERSION: i16 = 0;
 
 /// The target of a ping to a bootstrap server, whose id is not known.
 pub(super) const ANY_NODE: u64 = u64::MAX;
-/// The end of the refusal of a node with another cluster id.
+/// Ends the refusal that a node with another cluster id gets.
 pub(super) const OTHER_CLUSTER_HINT: &str = "a new node needs the cluster's id as CLUSTER_ID or from `storage format`, on empty directories";
-/// The end of the refusal of a node that the authorizer does not let in.
+/// Ends the refusal that a node gets whose principal is not authorized.
 pub(super) const NO_RIGHT_HINT: &str = "lacks ClusterAction on the cluster: a controller's principal must be in super.users of every controller";
 
-/// A message, with whom it is from and for: an address may lead to another node than the sender believes.
+/// A message with its cluster and the Raft ids of both ends. The receiver checks them, because an address may lead to
+/// another node than the sender believes.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Envelope {
     pub(super) cluster_id: String,
@@ -43,14 +47,14 @@ pub(super) enum Message {
     AppendEntries(AppendEntriesRequest<QuorumTypes>),
     Vote(VoteRequest<u64>),
     InstallSnapshot(InstallSnapshotRequest<QuorumTypes>),
-    /// Whether the node would vote for one whose log ends so.
+    /// Asks whether the receiver would vote for a candidate whose log ends with this entry.
     PreVote(Option<LogId>),
-    /// Whether the node can be heard. It does not take this for a sign of a leader.
+    /// Asks only for the receiver's status. Unlike a heartbeat, it does not restart the election timeout.
     Ping,
 }
 
 impl Message {
-    /// The details of each membership in it, which its encoding leaves out.
+    /// The member details of each membership in this message, in order. The message's own encoding leaves them out.
     pub(super) fn details(&self) -> Vec<DetailsById> {
         match self {
             Self::AppendEntries(request) => {
@@ -64,7 +68,7 @@ impl Message {
         }
     }
 
-    /// Puts [`Self::details`] back.
+    /// Puts the result of [`Self::details`] back into the memberships of a decoded message.
     pub(super) fn restore(&mut self, details: Vec<DetailsById>) {
         let mut details = details.into_iter();
         let mut next = || details.next().unwrap_or_default();
@@ -84,49 +88,50 @@ impl Message {
     }
 }
 
-/// Follows the trailer of a message. Earlier releases send none and ignore it.
+/// The last part of a request. Earlier releases neither send nor read it.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SenderInfo {
     pub(super) profile: Profile,
     /// The sets of voters in the sender's log.
     pub(super) voters: Vec<Ids>,
-    /// [`Message::details`].
+    /// See [`Message::details`].
     pub(super) details: Vec<DetailsById>,
 }
 
-/// What an answer says of its sender, as far as its release does.
+/// What an answer reports about the controller that sent it. An earlier release leaves out parts.
 #[derive(Default)]
 pub(super) struct Responder {
     pub(super) profile: Option<Profile>,
     pub(super) leader: Option<(u64, Address)>,
-    pub(super) standing: Option<Standing>,
+    pub(super) status: Option<LogStatus>,
 }
 
-/// Each release reads as many parts of an answer as it knows, so a new part goes to the end.
+/// Encodes `answer`, followed by what this node reports about itself and about the leader that it knows.
 pub(super) fn encode_answer(
     answer: &Answer,
     profile: &Profile,
     leader: Option<(u64, Address)>,
-    standing: &Standing,
+    status: &LogStatus,
 ) -> postcard::Result<Vec<u8>> {
-    postcard::to_stdvec(&(answer, (profile, leader), standing, standing.stored_seat))
+    postcard::to_stdvec(&(answer, (profile, leader), status, status.stored_id))
 }
 
+/// The inverse of [`encode_answer`]. It accepts the shorter answers of earlier releases.
 pub(super) fn decode_answer(bytes: &[u8]) -> postcard::Result<(Answer, Responder)> {
     let (answer, rest) = postcard::take_from_bytes(bytes)?;
     let (sender, rest) = take_optional::<(Profile, Option<(u64, Address)>)>(rest)?;
-    let (standing, rest) = take_optional::<Standing>(rest)?;
-    let stored_seat = take_optional(rest)?.0.flatten();
+    let (status, rest) = take_optional::<LogStatus>(rest)?;
+    let stored_id = take_optional(rest)?.0.flatten();
     let (profile, leader) = sender.unzip();
     let responder = Responder {
         profile,
         leader: leader.flatten(),
-        standing: standing.map(|it| Standing { stored_seat, ..it }),
+        status: status.map(|it| LogStatus { stored_id, ..it }),
     };
     Ok((answer, responder))
 }
 
-/// Decodes a part that earlier releases do not send, and returns what follows it.
+/// Decodes a part that earlier releases do not send, so `None` if `bytes` is empty. Also returns the bytes after it.
 pub(super) fn take_optional<T: DeserializeOwned>(
     bytes: &[u8],
 ) -> postcard::Result<(Option<T>, &[u8])> {
@@ -142,18 +147,19 @@ pub(super) enum Answer {
     Vote(VoteResponse<u64>),
     InstallSnapshot(InstallSnapshotResponse<u64>),
     PreVote(bool),
-    /// The part does not continue what was received: begin again.
+    /// The snapshot chunk does not continue what was received: the leader must start over.
     SnapshotMismatch(SnapshotMismatch),
-    /// The node takes no message now, or not this one; says why.
+    /// The receiver did not process the message, for this reason.
     Refused(String),
     Ping,
-    /// To a pre-vote with a trailer: the candidate lacks committed entries, and must not lead whoever votes for it.
+    /// Answers a pre-vote that has a history trailer: the candidate lacks committed entries, and must not lead even if
+    /// a majority would vote for it.
     Veto,
 }
 
-/// The frame of a message, with its length.
+/// Wraps `body` in a Kafka request frame: the length, then a header with [`QUORUM_API_KEY`].
 pub(super) fn request_frame(body: &[u8]) -> Bytes {
-    // Key, version, a correlation id that one request at a time does not need, and a client id that is null.
+    // API key, version, correlation id (always 0, as requests are not pipelined) and a null client id.
     const HEADER_BYTES: usize = 10;
     let mut frame = BytesMut::with_capacity(4 + HEADER_BYTES + body.len());
     frame.put_u32((HEADER_BYTES + body.len()) as u32);

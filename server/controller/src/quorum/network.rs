@@ -1,4 +1,4 @@
-//! The client of another controller: one request at a time, on a connection that is made when it is needed.
+//! The client side of the quorum: sends one request at a time to one peer, and connects on demand.
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
@@ -10,14 +10,15 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use super::dialer::Line;
+use super::dialer::Connection;
 use super::history_check::Trailer;
 use super::member::Address;
 use super::message::{
     ANY_NODE, Answer, Envelope, Message, Responder, SenderInfo, decode_answer, request_frame,
 };
 use super::node::Node;
-use super::types::{QuorumTypes, node_id};
+use super::types::QuorumTypes;
+use crate::raft_id::node_id;
 
 /// The longest answer: none carries more than a vote, the name of a snapshot and the addresses of the controllers.
 const MAX_ANSWER_BYTES: usize = 64 << 10;
@@ -25,33 +26,37 @@ const MAX_ANSWER_BYTES: usize = 64 << 10;
 pub(super) struct QuorumClient {
     pub(super) node: Arc<Node>,
     pub(super) target: u64,
+    /// A fixed address to call. Without one, the roster is asked for each new connection.
     address: Option<Address>,
-    /// By the last answer.
+    /// What the peer reported about itself in its last answer.
     responder: Responder,
-    /// Taken out while a request is under way: one that was given up leaves nothing behind that could be mistaken for
-    /// the answer to the next.
-    line: Option<(Line, Address)>,
+    /// The open connection and its address. It is taken out during a request, so that a cancelled request drops it, and
+    /// a late answer cannot be mistaken for the next one.
+    connection: Option<(Connection, Address)>,
 }
 
 impl QuorumClient {
-    /// A client of `target`: at `address`, or else wherever it is known to be when a connection is made.
+    /// A client for the peer with the Raft id `target`. It connects to `address` or, without one, to wherever the
+    /// roster locates the peer at that time.
     pub(super) fn new(node: &Arc<Node>, target: u64, address: Option<Address>) -> Self {
         Self {
             node: Arc::clone(node),
             target,
             address,
             responder: Responder::default(),
-            line: None,
+            connection: None,
         }
     }
 
-    /// Makes the two nodes known to each other.
+    /// Pings the peer, which thereby learns of this node, and returns what it reports about itself. Times out after a
+    /// lease.
     pub(super) async fn ping(mut self) -> io::Result<Responder> {
         timeout(self.node.lease.limit(), self.call(Message::Ping)).await??;
         Ok(self.responder)
     }
 
-    /// Sends entries or a heartbeat, and counts the answer for the lease.
+    /// Sends entries or a heartbeat, and records the answer for the lease and for DescribeQuorum. Fails if the follower
+    /// has lost entries that it had acknowledged.
     pub(super) async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<QuorumTypes>,
@@ -65,12 +70,13 @@ impl QuorumClient {
         };
         let Node { lease, roster, .. } = &*self.node;
         match &mut response {
-            // An election that this node won before it lost its disk does not make it the leader now.
+            // The peer may remember an election that this node won before it lost its disk. That must not make this
+            // node the leader now.
             AppendEntriesResponse::HigherVote(vote) => {
                 let is_own = vote.leader_id().voted_for() == Some(roster.id());
                 vote.committed &= !is_own || vote.leader_id().term <= term;
             }
-            // openraft cannot take back what it has counted.
+            // openraft cannot lower a follower's matched index, so it must not see this conflict.
             AppendEntriesResponse::Conflict if lease.on_conflict(self.target, term, previous) => {
                 return Err(io::Error::other("it has lost entries"));
             }
@@ -83,26 +89,29 @@ impl QuorumClient {
         Ok(response)
     }
 
-    /// Sends a message, and notes whether the other controller can be reached.
+    /// Sends `message` and returns the answer. Logs when the peer stops or starts answering, and marks its process as
+    /// gone if the connection is refused.
     pub(super) async fn call(&mut self, message: Message) -> io::Result<Answer> {
         let result = self.try_call(message).await;
         let (node, failure) = (&self.node, result.as_ref().err());
         let name = match (&self.address, self.target) {
-            // The log of a node that is heard under another id is gone, which is no news.
-            (_, id) if failure.is_some() && node.roster.has_double(id) => return result,
+            // The node runs under another Raft id now, so a failure for its former id is expected.
+            (_, id) if failure.is_some() && node.roster.has_duplicate(id) => return result,
             (None, id) => node_id(id).to_string(),
             (Some((host, port)), ANY_NODE) => format!("{host}:{port}"),
-            // An address by hearsay says nothing about the node.
+            // A failure at an address that a third party named says nothing about the node.
             (Some(_), _) => return result,
         };
         node.reachable.note(&name, failure);
-        // A port that refuses connections belongs to no process; anything else may be the network.
+        // Only a refused connection proves that no process listens; any other failure may be the network's.
         if failure.is_none_or(|error| error.kind() == ErrorKind::ConnectionRefused) {
             node.view.set_gone(node_id(self.target), failure.is_some());
         }
         result
     }
 
+    /// Sends `message` with this node's history and profile, and decodes the answer. If a reused connection fails, it
+    /// retries once on a new one. A refusal becomes an error of the kind `PermissionDenied`.
     async fn try_call(&mut self, message: Message) -> io::Result<Answer> {
         let Node { roster, view, .. } = &*self.node;
         let trailer = Trailer::of(&message, view.metadata_log(), &self.node.store);
@@ -118,18 +127,21 @@ impl QuorumClient {
             message,
         };
         let body = postcard::to_stdvec(&(envelope, trailer, sender)).map_err(io::Error::other)?;
-        let kept = self.line.take().filter(|(line, _)| line.is_usable());
-        let ((mut line, mut address), is_reused) = match kept {
+        let kept = self
+            .connection
+            .take()
+            .filter(|(connection, _)| connection.is_usable());
+        let ((mut connection, mut address), is_reused) = match kept {
             Some(kept) => (kept, true),
             None => (self.connect().await?, false),
         };
         let frame = request_frame(&body);
         view.counters().on_request_sent(body.len());
-        let answer = match exchange(&mut line.stream, &frame).await {
+        let answer = match exchange(&mut connection.stream, &frame).await {
             Err(_) if is_reused => {
-                // The other one may have been started again meanwhile.
-                (line, address) = self.connect().await?;
-                exchange(&mut line.stream, &frame).await?
+                // The peer may have restarted since the connection was last used.
+                (connection, address) = self.connect().await?;
+                exchange(&mut connection.stream, &frame).await?
             }
             result => result?,
         };
@@ -140,19 +152,20 @@ impl QuorumClient {
             return Err(io::Error::new(ErrorKind::PermissionDenied, reason));
         }
         roster.on_answer(self.target, &address, &responder);
-        (self.responder, self.line) = (responder, Some((line, address)));
+        (self.responder, self.connection) = (responder, Some((connection, address)));
         Ok(answer)
     }
 
-    async fn connect(&self) -> io::Result<(Line, Address)> {
+    /// Opens a connection to the peer within one lease, and returns it with the address that was dialled.
+    async fn connect(&self) -> io::Result<(Connection, Address)> {
         let Node { roster, dialer, .. } = &*self.node;
         let address = (self.address.clone()).or_else(|| roster.address_to_dial(self.target));
         let address = address.ok_or_else(|| io::Error::other("its address is not known"))?;
-        let line = timeout(self.node.lease.limit(), dialer.dial(address.clone())).await??;
-        Ok((line, address))
+        let connection = timeout(self.node.lease.limit(), dialer.dial(address.clone())).await??;
+        Ok((connection, address))
     }
 
-    /// Notes how far the other one is, for DescribeQuorum.
+    /// Records for DescribeQuorum that the peer has the entries up to `index`, as an end offset of the metadata log.
     fn note_progress(&self, index: u64) {
         let Node { store, view, .. } = &*self.node;
         let end_offset = match store.end_offset_at(index) {
@@ -166,11 +179,12 @@ impl QuorumClient {
     }
 }
 
+/// The error for an answer that does not match the kind of its request.
 pub(super) fn unexpected(answer: &Answer) -> io::Error {
     io::Error::other(format!("the answer is of another kind: {answer:?}"))
 }
 
-/// Sends a frame and reads the answer to it.
+/// Writes a request frame, and returns the body of the response without its length and correlation id.
 async fn exchange(stream: &mut Stream, frame: &Bytes) -> io::Result<Vec<u8>> {
     stream.write_all(frame).await?;
     let len = usize::try_from(stream.read_i32().await?).unwrap_or(usize::MAX);

@@ -1,4 +1,4 @@
-//! This controller in the quorum: what the tasks of the consensus, its server and its clients share.
+//! The state of this controller that the quorum's tasks, its server and its clients share.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,21 +8,21 @@ use parking_lot::Mutex;
 
 use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
+use super::event::{Events, QuorumEvent};
+use super::identity::LogStatus;
 use super::lease::Lease;
 use super::log_store::LogStore;
 use super::origin::runs_alone;
 use super::reachable::Reachable;
 use super::roster::{Roster, own_address};
-use super::seat::Standing;
 use super::types::{LogId, Vote};
-use super::{Events, QuorumEvent};
-use crate::QuorumView;
+use crate::quorum_view::QuorumView;
 
 pub(super) struct Node {
     pub(super) cluster_id: Arc<str>,
-    /// Whether it started without a seat.
-    pub(super) is_new_seat: bool,
-    /// [`Standing::has_data`].
+    /// Whether the log was not admitted yet when this process started.
+    pub(super) needed_admission: bool,
+    /// See [`LogStatus::has_data`].
     pub(super) has_data: bool,
     pub(super) store: LogStore,
     pub(super) disk_space: DiskSpace,
@@ -37,17 +37,17 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// What this node says of its log to `asker`.
-    pub(super) fn standing(&self, asker: Option<u64>) -> Standing {
-        // In this order: the store has a seat before the roster says so.
-        let (id, is_seated) = self.roster.own();
+    /// The status that this node reports to the peer with the Raft id `asker`, or uses itself for `None`.
+    pub(super) fn status(&self, asker: Option<u64>) -> LogStatus {
+        // Read the roster first: the store has the identity before the roster says "admitted".
+        let (id, is_admitted) = self.roster.own();
         let vote = self.vote().leader_id;
         let settings = &self.roster.settings;
-        Standing {
+        LogStatus {
             id,
-            is_seated,
+            is_admitted,
             last_log_id: self.store.last_log_id(),
-            floor: self.floor(),
+            min_log_id: self.min_log_id(),
             unused_term: vote.term + u64::from(vote.voted_for.is_some()),
             voters: self.roster.membership().get_joint_config().clone(),
             has_data: self.has_data,
@@ -56,36 +56,42 @@ impl Node {
             leads: self.roster.leader().is_some_and(|(leader, _)| leader == id),
             address: own_address(settings),
             addresses: Vec::new(),
-            stored_seat: self.store.seat().map(|seat| seat.id(settings.node_id)),
+            stored_id: self
+                .store
+                .identity()
+                .map(|identity| identity.id(settings.node_id)),
         }
     }
 
-    /// See [`runs_alone`].
+    /// Whether this node is admitted and is the only controller: see [`runs_alone`].
     pub(super) fn is_alone(&self) -> bool {
-        let (roster, (id, is_seated)) = (&self.roster, self.roster.own());
-        is_seated && runs_alone(&roster.membership(), id, &roster.settings, &self.store)
+        let (roster, (id, is_admitted)) = (&self.roster, self.roster.own());
+        is_admitted && runs_alone(&roster.membership(), id, &roster.settings, &self.store)
     }
 
+    /// The vote that this node saved last, or a vote for nobody in term 0.
     pub(super) fn vote(&self) -> Vote {
         self.store.vote().unwrap_or_default()
     }
 
-    /// The shortest log that this node votes for, however short its own is.
-    pub(super) fn floor(&self) -> Option<LogId> {
-        self.store.seat()?.floor
+    /// The entry that a candidate's log must reach to get this node's vote, however short this node's own log is. Only
+    /// a voter that resumed after a loss or a restore has one.
+    pub(super) fn min_log_id(&self) -> Option<LogId> {
+        self.store.identity()?.min_log_id
     }
 
-    /// How long this node, if it leads, may still act on the last word of a majority.
+    /// How much longer this node, as the leader, may act without another answer from a majority.
     pub(super) fn lease_left(&self) -> Duration {
         let (id, membership) = (self.roster.id(), self.roster.membership());
         self.lease.remaining(id, membership.get_joint_config())
     }
 
+    /// Restarts the election timeout, as when a leader was heard or a vote granted.
     pub(super) fn on_contact(&self) {
         *self.last_contact.lock() = Some(clock::now());
     }
 
-    /// When whoever leads will have been silent for so many leases; now, if none was ever heard.
+    /// The instant that is `leases` leases after the last contact with a leader or candidate; now, if there was none.
     pub(super) fn silent_for(&self, leases: u32) -> Instant {
         let last = *self.last_contact.lock();
         last.map_or_else(clock::now, |last| last + self.lease.limit() * leases)
@@ -97,7 +103,7 @@ impl Node {
         std::iter::successors(Some(first), move |pause| Some(max.min(*pause * 2)))
     }
 
-    /// Tells the controller's thread, unless that has stopped.
+    /// Sends `event` to the controller's thread. It is dropped if that thread has stopped.
     pub(super) fn report(&self, event: QuorumEvent) {
         let _ = self.events.send(event);
     }

@@ -1,7 +1,7 @@
-//! Opens the quorum's log, or begins it with the voters that the settings suggest.
+//! Checks the quorum log at a start, and initialises a new one with the voters that the settings suggest.
 //!
-//! That first entry is each node's own guess. It counts in the first election of a new cluster; a node that joins
-//! another one has a new id, which is not in it.
+//! That initial membership, entry 0, is each node's own guess. It matters only in the first election of a new cluster:
+//! a node that joins an existing cluster does so under a new Raft id, which entry 0 does not name.
 
 use std::path::Path;
 
@@ -10,26 +10,30 @@ use highwater_metadata::{MetadataError, MetadataReplica, RECOVERY_HINT};
 use highwater_storage::LeaderEpoch;
 use openraft::entry::RaftEntry;
 
+use super::copy_detector::CopyDetector;
+use super::identity::has_only_initial_entry;
 use super::log_file::LOG_FILE;
 use super::log_store::LogStore;
 use super::member::{Details, Ids, Membership, is_alone, is_dynamic, restore};
-use super::place::Place;
 use super::rebuild::{adopt_rebuilt, is_rebuilt};
 use super::roster::listed;
-use super::seat::has_only_begun;
 use super::snapshot_meta::SnapshotMetaFile;
-use super::types::{Entry, LogId, node_id, node_ids, raft_id, vote_for_nobody};
+use super::types::{Entry, LogId, vote_for_nobody};
 use crate::error::ControllerError;
 use crate::initial_controllers::InitialControllers;
 use crate::quorum_state;
+use crate::raft_id::{node_id, node_ids, raft_id};
 
-/// Makes `store`, which was opened with lazy durability, ready for the consensus. Returns its newest membership, and its
-/// id in the consensus unless the log is new or a copy. Blocks on the disk.
+/// Makes `store` ready for Raft: initialises a new log, detects a copied one, reconciles the log with the snapshot, and
+/// turns on syncing of every write unless this controller runs alone.
+///
+/// Returns the newest membership, and this node's Raft id if the log is admitted. Fails if the data contradicts the
+/// settings. Blocks on the disk.
 pub(super) fn prepare(
     store: &LogStore,
     replica: &MetadataReplica,
     settings: &QuorumSettings,
-    place: &mut Place,
+    copy_detector: &mut CopyDetector,
 ) -> Result<(Membership, Option<u64>), ControllerError> {
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
     let is_new = store.last_log_id().is_none();
@@ -43,34 +47,41 @@ pub(super) fn prepare(
         );
     }
     let first = first_membership(settings, initial, replica.was_lost());
-    // Until it has voted or received anything, a node may be given other settings.
-    let is_unused = has_only_begun(store.last_log_id())
+    // Until a node has voted or received anything, changed settings may still replace its entry 0.
+    let is_unused = has_only_initial_entry(store.last_log_id())
         && store
             .vote()
             .is_none_or(|vote| vote.leader_id.voted_for.is_none())
-        && store.seat().is_none_or(|seat| seat == Default::default())
+        && store
+            .identity()
+            .is_none_or(|identity| identity == Default::default())
         && replica.image().offset() < 0;
     if is_new || (is_unused && newest_membership(store, None)? != first) {
         begin(store, replica, settings, &first)?;
     }
     let snapshot = SnapshotMetaFile::read(replica.dir())?;
     let mut membership = newest_membership(store, snapshot.as_ref())?;
-    let stored_seat = || store.seat().map(|seat| seat.id(settings.node_id));
+    let stored_id = || {
+        store
+            .identity()
+            .map(|identity| identity.id(settings.node_id))
+    };
     let last = store.last_log_id();
     let in_snapshot = snapshot.as_ref().and_then(|meta| meta.last_log_id);
-    let mut is_copy = place.is_copy(last.max(in_snapshot).map_or(0, |last| last.index))?;
-    // With a listener, a copy of the only voter may be called by a leader that it knows nothing of.
-    if is_copy && settings.own.port == 0 && membership.voter_ids().eq(stored_seat()) {
-        place.adopt()?;
+    let mut is_copy = copy_detector.is_copy(last.max(in_snapshot).map_or(0, |last| last.index))?;
+    // A copy of the only voter is trusted if it has no controller listener. With a listener it must wait: a leader that
+    // joined after the copy was taken may call.
+    if is_copy && settings.own.port == 0 && membership.voter_ids().eq(stored_id()) {
+        copy_detector.adopt()?;
         is_copy = false;
     }
-    let seat = || stored_seat().filter(|_| !is_copy);
-    let is_alone = seat().is_some_and(|id| runs_alone(&membership, id, settings, store));
+    let admitted_id = || stored_id().filter(|_| !is_copy);
+    let is_alone = admitted_id().is_some_and(|id| runs_alone(&membership, id, settings, store));
     if !is_alone {
         store.sync_always()?;
     }
     store.recover(in_snapshot, Entry::new_membership(LogId::default(), first))?;
-    // The consensus would count such entries as this node's, in elections too.
+    // Raft would count such entries as present on this node, in elections too.
     assert!(
         is_alone || store.purged() <= in_snapshot.max(store.applied().last_applied),
         "entries of the quorum's log were purged that no snapshot has"
@@ -79,16 +90,17 @@ pub(super) fn prepare(
         membership = newest_membership(store, snapshot.as_ref())?;
     }
     check_settings(&membership, settings)?;
-    Ok((membership, seat()))
+    Ok((membership, admitted_id()))
 }
 
-/// Whether the settings name no other controller.
+/// Whether this node has no controller listener, or its settings name no other controller.
 pub(super) fn has_nobody_to_ask(settings: &QuorumSettings) -> bool {
     settings.own.port == 0
         || (settings.is_quorum_of_one() && foreign_bootstrap_server(settings).is_none())
 }
 
-/// Whether `id` is the only controller that its log and its settings know of, and has all of the log.
+/// Whether `id` may elect itself without asking anyone: it is the only member, the voter list names no second node, and
+/// its log reaches its `min_log_id`.
 pub(super) fn runs_alone(
     membership: &Membership,
     id: u64,
@@ -97,10 +109,11 @@ pub(super) fn runs_alone(
 ) -> bool {
     is_alone(membership, id)
         && settings.voters.len() <= 1
-        && store.last_log_id() >= store.seat().and_then(|seat| seat.floor)
+        && store.last_log_id() >= store.identity().and_then(|identity| identity.min_log_id)
 }
 
-/// Notes that the cluster exists and has other voters: should this node lose its metadata, it joins them again.
+/// Overwrites the stored initial controllers with "none", once the quorum has other voters. If this node loses its
+/// metadata later, it then joins the cluster again instead of founding a new one.
 pub(super) fn mark_joined(metadata_dir: &Path) -> Result<(), MetadataError> {
     let dir = data_dir(metadata_dir);
     match InitialControllers::read(dir)? {
@@ -109,11 +122,13 @@ pub(super) fn mark_joined(metadata_dir: &Path) -> Result<(), MetadataError> {
     }
 }
 
+/// The directory that holds `meta.properties` and the folder of the metadata log.
 fn data_dir(metadata_dir: &Path) -> &Path {
     metadata_dir.parent().unwrap_or(metadata_dir)
 }
 
-/// Without voters for a node that joins a cluster.
+/// The membership for entry 0: the voter list, or else what `storage format` stored, or else this node alone if the
+/// settings name no other. It is empty for a node that must join an existing cluster.
 fn first_membership(
     settings: &QuorumSettings,
     initial: Option<InitialControllers>,
@@ -144,7 +159,8 @@ fn first_membership(
     }
 }
 
-/// The only bootstrap server, unless it is plainly this node.
+/// The bootstrap server of a node that has exactly one and no voter list, unless that address is evidently the node's
+/// own.
 fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&(String, u16)> {
     let own = &settings.own;
     let ([], [server]) = (&settings.voters[..], &settings.bootstrap_servers[..]) else {
@@ -155,6 +171,7 @@ fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&(String, u16)>
     (!is_own).then_some(server)
 }
 
+/// The newest of the memberships in the log's entries, in its applied state and in `snapshot`. Empty if there is none.
 fn newest_membership(
     store: &LogStore,
     snapshot: Option<&SnapshotMetaFile>,
@@ -168,6 +185,11 @@ fn newest_membership(
     Ok(newest.unwrap_or_default().membership().clone())
 }
 
+/// Initialises the quorum log with `first` as entry 0 and a term that continues the epochs of the metadata log. The log
+/// is admitted at once only for a rebuilt cluster or an evident sole voter.
+///
+/// Fails where existing metadata would split the cluster's history: a broker's copy as the only voter, or a
+/// controller's metadata without a quorum log among several voters.
 fn begin(
     store: &LogStore,
     replica: &MetadataReplica,
@@ -182,10 +204,12 @@ fn begin(
     }
     let (is_rebuilt, image) = (adopt_rebuilt(replica, first)?, replica.image());
     let has_metadata = image.offset() >= 0;
-    // Others may know better: this may be a new controller, or a voter whose disk was replaced.
-    let is_seated =
+    // In any other case the peers must be asked first: this may be a new controller, or a voter whose disk was
+    // replaced.
+    let is_admitted =
         is_rebuilt || (is_alone(first, id) && (has_nobody_to_ask(settings) || has_metadata));
-    // A broker that is given the controller role has metadata too, but no such file.
+    // Only a controller writes `quorum-state`. A broker that is given the controller role has metadata, but not that
+    // file.
     let in_state = match store.last_log_id() {
         None => quorum_state::read_leader_epoch(replica.dir())?,
         Some(_) => None,
@@ -196,27 +220,29 @@ fn begin(
     // That this node has registered as a controller proves nothing: it may have given up that role since.
     let has_other_nodes = nodes.any(|node| *node != node_id(id));
     let was_broker = in_state.is_none() && has_other_nodes;
-    if is_seated && !is_rebuilt && was_broker {
+    if is_admitted && !is_rebuilt && was_broker {
         return Err(ControllerError::Incompatible(format!(
             "{dir} is a broker's copy of the metadata, and as the only voter this node would begin a second history: \
              name the cluster's controllers in controller.quorum.voters. If they are gone for good, {RECOVERY_HINT}"
         )));
     }
-    if !is_seated && has_metadata && in_state.is_some() {
+    if !is_admitted && has_metadata && in_state.is_some() {
         return Err(ControllerError::Incompatible(format!(
             "{dir} has metadata of Apache Kafka or of an early release: start this node once as the only voter \
              before others are added. If the file {LOG_FILE} was lost, {RECOVERY_HINT}"
         )));
     }
-    // The epochs go on from those of the metadata.
+    // Terms continue from the highest epoch of the metadata, so that epochs never go back.
     let in_log = replica.log().latest_epoch().unwrap_or(LeaderEpoch(0)).0;
     let epoch = in_log.max(in_state.unwrap_or(0)).max(image.epoch());
     replica.log().flush()?;
     let vote = vote_for_nobody(epoch.max(0).unsigned_abs().into());
     let first = Entry::new_membership(LogId::default(), first.clone());
-    Ok(store.begin(first, vote, !is_seated)?)
+    Ok(store.begin(first, vote, !is_admitted)?)
 }
 
+/// Fails if this node has no controller listener although it is not the only voter. Logs a voter list that differs from
+/// the voters of `membership`.
 fn check_settings(
     membership: &Membership,
     settings: &QuorumSettings,

@@ -1,11 +1,22 @@
-//! The leader's next change of the membership. Pure.
+//! Chooses the leader's next change of the membership. No I/O: [`super::reconfigure`] carries it out.
 //!
-//! The log alone says who votes. Any controller of the cluster that turns up becomes a learner. The voters change on a
-//! request, or to a list on which all controllers that it names agree; each has one list, so lists that differ during a
-//! rolling restart cannot move the voters back and forth. A step is one entry, and any leader continues from any step.
+//! Any running controller of the cluster becomes a learner. The voters change in three cases: on an AddRaftVoter or
+//! RemoveRaftVoter request; to a voter list on which all the controllers that it names agree; and when a controller is
+//! back on another directory, which makes it a learner with a new [identity](super::identity) beside its old voter.
 //!
-//! A controller that comes back on another directory has a new [seat](super::seat), so it is a learner beside the voter
-//! that it was, and takes that one's place by a change of the voters like any other.
+//! # Invariants
+//! - The log alone says who votes. Each controller has one voter list, so lists that differ during a rolling restart
+//!   cannot move the voters back and forth.
+//! - A step writes at most one entry, and is chosen only when the membership before it is committed. Any leader can
+//!   continue from any step.
+//! - A change begins only if a majority of the new voters is running and caught up.
+//!
+//! # Example
+//! Controllers 1, 2 and 3 vote, 1 leads, and the log ends with entry 50. Controller 4 starts and pings the leader,
+//! which makes it a learner with entry 51 ([`Step::SetMembers`]). An AddRaftVoter request for 4 waits until 4 has
+//! caught up. Entry 52 then marks the quorum as dynamic, entry 53 is the joint membership of {1, 2, 3} and {1, 2, 3,
+//! 4}, and entry 54 leaves {1, 2, 3, 4} alone (both [`Step::SetVoters`]). If 1 dies after entry 53 is committed, its
+//! successor finds the joint membership and writes the last step.
 
 #[cfg(test)]
 mod tests;
@@ -19,34 +30,36 @@ use uuid::Uuid;
 use super::member::{
     Details, DetailsById, Ids, Membership, Profile, is_alone, is_dynamic, is_majority,
 };
-use super::types::{node_id, node_ids};
+use crate::raft_id::{node_id, node_ids};
 use crate::voter_set::{VoterChange, VoterChangeError};
 
-/// Voters and learners together.
+/// The most members of a quorum, voters and learners together.
 pub(super) const MAX_MEMBERS: usize = 3 * MAX_VOTERS;
 
-/// What the leader knows.
+/// What the leader knows about the members when it chooses a step. All ids are Raft ids.
 pub(super) struct Situation {
     pub(super) leader: u64,
-    /// It is committed.
+    /// The newest membership, which is committed.
     pub(super) membership: Membership,
-    /// Whether that is the log's first entry, which each node writes itself and so never receives.
+    /// Whether the membership is entry 0, which each node writes itself and so never receives from the leader.
     pub(super) is_first_entry: bool,
-    /// The controllers that are running, the leader too. One of an earlier release has no profile.
+    /// The running controllers, the leader included. A controller of an earlier release has no profile.
     pub(super) live: BTreeMap<u64, Option<Profile>>,
     /// The members that have nearly all of the log.
     pub(super) caught_up: Ids,
-    /// The members that have missed some heartbeats.
+    /// The members that have not answered for half a lease.
     pub(super) silent: Ids,
-    /// The members that have been silent for long.
+    /// The members that have not answered for many leases.
     pub(super) expired: Ids,
-    /// Whether an empty node would be sent a snapshot.
+    /// Whether the start of the log is purged, so that an empty node would be sent a snapshot.
     pub(super) is_compacted: bool,
 }
 
+/// One action of the leader on the membership.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Replace the log by a snapshot: a single node may have metadata from before its quorum's log began.
+    /// Take a snapshot and purge the log before the first learner joins: a sole controller may have metadata from
+    /// before its quorum log began, which only a snapshot carries.
     Compact,
     /// Store these details; a node that is no member becomes a learner.
     SetMembers(DetailsById),
@@ -55,21 +68,26 @@ pub(super) enum Step {
     SetVoters(Ids),
 }
 
-/// The answer to a request.
+/// The leader's judgement of a request to change the voters.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
+    /// The change may begin, towards these voters.
     Grant(Ids),
-    /// Not yet, for this reason.
+    /// The change cannot begin yet. The text is the error message in case the request times out.
     Wait(String),
     Refuse(VoterChangeError),
 }
 
 impl Situation {
-    /// `requested` are the voters of a granted request.
+    /// The next step, or `None` if there is nothing to do now. `requested` are the voters that a granted request asks
+    /// for.
+    ///
+    /// In order of priority: end a joint membership, compact, add learners and store changed addresses, drop expired
+    /// learners, change the voters.
     pub(super) fn next_step(&self, requested: Option<&Ids>) -> Option<Step> {
         if let [_, goal] = self.membership.get_joint_config().as_slice() {
-            // A leader that leaves hands over first. Were it the only one with the last entry, it could neither stand
-            // for election nor vote for the others, who may need its vote.
+            // A leader that is being removed leaves the last entry to its successor. If it alone had that entry, it
+            // could neither be a candidate nor vote for the others, who may need its vote.
             let stays = goal.contains(&self.leader);
             return stays.then(|| Step::SetVoters(goal.clone()));
         }
@@ -93,6 +111,7 @@ impl Situation {
         goal.or_else(|| self.replacement()).map(Step::SetVoters)
     }
 
+    /// Judges an AddRaftVoter or RemoveRaftVoter request: grants it, refuses it, or lets it wait.
     pub(super) fn judge(&self, change: &VoterChange) -> Verdict {
         let [voters] = self.membership.get_joint_config().as_slice() else {
             return Verdict::Wait("An earlier change of the voters is not complete.".to_owned());
@@ -101,16 +120,22 @@ impl Situation {
             VoterChange::Add {
                 voter,
                 directory_id,
-            } => self.with(voters, voter.id, *directory_id),
-            VoterChange::Remove { id, directory_id } => self.without(voters, *id, *directory_id),
+            } => self.with_voter(voters, voter.id, *directory_id),
+            VoterChange::Remove { id, directory_id } => {
+                self.without_voter(voters, *id, *directory_id)
+            }
         };
         match goal {
-            Ok(goal) => self.against_voters(&goal).unwrap_or(Verdict::Grant(goal)),
+            Ok(goal) => {
+                debug_assert!(!goal.is_empty(), "the last voter is never removed");
+                self.against_voters(&goal).unwrap_or(Verdict::Grant(goal))
+            }
             Err(objection) => objection,
         }
     }
 
-    fn with(&self, voters: &Ids, node: i32, directory_id: Uuid) -> Result<Ids, Verdict> {
+    /// `voters` plus the caught-up controller `node` that runs on `directory_id`, or why it cannot be added now.
+    fn with_voter(&self, voters: &Ids, node: i32, directory_id: Uuid) -> Result<Ids, Verdict> {
         let given = directory_id.into_bytes();
         let nodes = node_ids(voters);
         let running = Vec::from_iter(self.running(node));
@@ -135,9 +160,10 @@ impl Situation {
         Err(Verdict::Refuse(error))
     }
 
-    fn without(&self, voters: &Ids, node: i32, directory_id: Uuid) -> Result<Ids, Verdict> {
+    /// `voters` minus the controller `node`, or why it cannot be removed. A nil `directory_id` matches any directory.
+    fn without_voter(&self, voters: &Ids, node: i32, directory_id: Uuid) -> Result<Ids, Verdict> {
         let given = directory_id.into_bytes();
-        // DescribeQuorum shows no directories for the voters of a list.
+        // DescribeQuorum shows no directory ids for a static quorum, so the caller may not know the id.
         let matches = |id: &&u64| {
             node_id(**id) == node
                 && (directory_id.is_nil()
@@ -157,7 +183,8 @@ impl Situation {
         Err(Verdict::Refuse(VoterChangeError::NotFound(text)))
     }
 
-    /// What speaks against `goal`, however it is asked for.
+    /// Why the voters cannot change to `goal` now, if anything prevents it: a voter runs a release that cannot change
+    /// voters, or no majority of `goal` is running and caught up.
     fn against_voters(&self, goal: &Ids) -> Option<Verdict> {
         let is_outdated = |id: &u64| match self.live.get(id) {
             Some(profile) => profile.is_none(),
@@ -179,13 +206,16 @@ impl Situation {
         })
     }
 
-    /// The voters by the one list of a voter that all controllers in it have, if it names other nodes than vote.
+    /// The new voters of a static quorum whose `controller.quorum.voters` was edited, or `None` if no change is due.
+    ///
+    /// A voter's list counts once every controller that it names runs with that same list and has caught up. Two
+    /// different lists that both meet this block each other.
     fn agreed_list(&self) -> Option<Ids> {
         if is_dynamic(&self.membership) {
             return None;
         }
         let voters: Ids = self.membership.voter_ids().collect();
-        // Of two with one `node.id`, the voter counts.
+        // Of two controllers with the same `node.id`, prefer the voter.
         let of_node = |listed: &u64| {
             let running = self.running(node_id(*listed));
             running.max_by_key(|(id, _)| (voters.contains(id), self.is_ready(*id)))
@@ -207,8 +237,11 @@ impl Situation {
         is_due.then_some(goal)
     }
 
-    /// The voters with a learner in place of the silent voter that has its `node.id`. A list names its voters by that id
-    /// alone. Without one, as in Kafka, only a request lets another directory vote.
+    /// The voters after a caught-up learner has replaced the silent voter with the same `node.id`, or `None` if no
+    /// replacement is due.
+    ///
+    /// A voter list names its voters by `node.id` alone, so any directory may step in. Without a list the directory id
+    /// must match: as in Kafka, only a request lets another directory vote.
     fn replacement(&self) -> Option<Ids> {
         let voters: Ids = self.membership.voter_ids().collect();
         let has_list = |id: u64| self.profile(id).is_some_and(|it| !it.listed.is_empty());
@@ -218,7 +251,8 @@ impl Situation {
             let (old, new) = (self.details(voter), self.profile(learner)?);
             let is_named = (is_by_list && has_list(learner))
                 || old.is_some_and(|old| old.directory_id == new.directory_id);
-            // A voter at another address may only be restarting. A list has one address for both.
+            // A voter at another address than the learner may only be restarting, so it gets more time. With a voter
+            // list, both have the same address.
             let is_gone = if is_by_list || old.is_none_or(|old| old.address == new.address) {
                 self.silent.contains(&voter)
             } else {
@@ -231,6 +265,8 @@ impl Situation {
         learners.filter(|id| self.is_ready(*id)).find_map(replace)
     }
 
+    /// The details to store for the running controllers that are no members yet, as far as [`MAX_MEMBERS`] allows, or
+    /// whose stored details are out of date. `becomes_dynamic` also marks the quorum as dynamic.
     fn changed_details(&self, becomes_dynamic: bool) -> DetailsById {
         let was_dynamic = is_dynamic(&self.membership);
         let mut members = self.membership.nodes().count();
@@ -256,11 +292,12 @@ impl Situation {
         changed
     }
 
+    /// Whether `id` could vote at once: it is running, admitted and caught up.
     fn is_ready(&self, id: u64) -> bool {
         self.caught_up.contains(&id) && self.profile(id).is_some_and(|profile| profile.may_vote)
     }
 
-    /// The controllers that run with this `node.id`.
+    /// The Raft ids and profiles of the running controllers whose `node.id` is `node`.
     fn running(&self, node: i32) -> impl Iterator<Item = (u64, &Profile)> {
         let live = self
             .live
@@ -269,10 +306,12 @@ impl Situation {
         live.filter_map(|(id, profile)| Some((*id, profile.as_ref()?)))
     }
 
+    /// What `id` reports about itself, if it is running.
     fn profile(&self, id: u64) -> Option<&Profile> {
         self.live.get(&id)?.as_ref()
     }
 
+    /// What the membership stores about `id`.
     fn details(&self, id: u64) -> Option<&Details> {
         self.membership.get_node(&id)?.0.as_ref()
     }

@@ -12,21 +12,24 @@ use parking_lot::Mutex;
 
 use super::message::{NO_RIGHT_HINT, OTHER_CLUSTER_HINT};
 
-/// Which controllers answer, so that the log reports it once when it changes. None is known at first. The flag says
-/// whether the last failure was a refusal.
+/// The outage of each peer, by name, so that a change is logged once and not for every request. The flag says whether
+/// the peer's last failure was a refusal.
 #[derive(Clone, Default)]
 pub(super) struct Reachable(Arc<Mutex<BTreeMap<String, (Outage, bool)>>>);
 
 impl Reachable {
-    /// Followers do not ask, so a failure says nothing about the time long after it.
+    /// A failure after this long a pause starts a new outage. A follower rarely calls its peers, so an old failure says
+    /// nothing about the time since.
     const FORGET_AFTER: Duration = Duration::from_secs(10);
 
+    /// Records the result of a request to `controller`, `None` for success, and logs when the peer starts or stops
+    /// answering.
     pub(super) fn note(&self, controller: &str, failure: Option<&io::Error>) {
         let mut outages = self.0.lock();
         let is_new = !outages.contains_key(controller);
         let (outage, was_refused) = outages.entry(controller.to_owned()).or_default();
         if let Some(error) = failure {
-            // The reason for a refusal is news, also after a silence.
+            // A change between silence and refusal starts a new outage, so that the reason for the refusal is logged.
             let is_refused = error.kind() == io::ErrorKind::PermissionDenied;
             let has_changed = std::mem::replace(was_refused, is_refused) != is_refused;
             if has_changed {
@@ -36,7 +39,7 @@ impl Reachable {
             outage.expire(Self::FORGET_AFTER, now);
             let level = outage.on_failure(now);
             drop(outages);
-            // A controller that is stopping refuses too, which is no reason to warn.
+            // Warn only of a wrong cluster id or a missing permission: a controller that is stopping refuses too.
             let hints = [OTHER_CLUSTER_HINT, NO_RIGHT_HINT];
             if has_changed
                 && is_refused

@@ -1,4 +1,5 @@
-//! The quorum's files in a recovery: reading what the old ones hold, and starting new ones from a snapshot.
+//! The quorum's part in `recover-metadata`: reading the old quorum log, and starting a new quorum from a rebuilt
+//! snapshot.
 
 use std::path::Path;
 
@@ -12,8 +13,8 @@ use super::member::{Membership, StoredMembership};
 use super::snapshot_meta::SnapshotMetaFile;
 use super::types::{LogId, records_of};
 
-/// Appends what only the quorum's log beside `replica` has: that log is synced with every entry, the metadata log is not.
-/// The last entries may never have been committed, so `replica` must be a scratch copy.
+/// Appends to `replica` the records that only the quorum log in its directory has: that log is synced with every entry,
+/// and the metadata log is not. The last entries may never have been committed, so `replica` must be a scratch copy.
 pub fn replay_quorum_log(replica: &mut MetadataReplica) -> Result<(), MetadataError> {
     let store = LogStore::open(&replica.dir().join(LOG_FILE), Durability::WithRequests)?;
     for entry in store.entries(&.., u64::MAX)? {
@@ -28,8 +29,8 @@ pub fn replay_quorum_log(replica: &mut MetadataReplica) -> Result<(), MetadataEr
     Ok(())
 }
 
-/// The entry that a rebuilt snapshot stands for. Its index is above those of the quorum before, so a controller that
-/// still has an old log installs the snapshot.
+/// The log id that a rebuilt snapshot of `epoch` claims to end with. Its index is above any of the former quorum, so a
+/// controller that still has an old log installs the snapshot.
 fn rebuilt_log_id(epoch: i32) -> LogId {
     let term = u64::from(epoch.unsigned_abs());
     LogId::new(CommittedLeaderId::new(term, 0), term << 32)
@@ -51,6 +52,7 @@ pub fn is_rebuilt(replica: &MetadataReplica) -> Result<bool, MetadataError> {
     Ok(rebuilt_meta(replica)?.is_some())
 }
 
+/// The description of the snapshot of `replica`, if it is a rebuilt one and no record follows it.
 fn rebuilt_meta(replica: &MetadataReplica) -> Result<Option<SnapshotMetaFile>, MetadataError> {
     Ok(SnapshotMetaFile::read(replica.dir())?.filter(|meta| {
         meta.last_log_id == Some(rebuilt_log_id(meta.epoch))
@@ -58,7 +60,7 @@ fn rebuilt_meta(replica: &MetadataReplica) -> Result<Option<SnapshotMetaFile>, M
     }))
 }
 
-/// If `replica` is rebuilt, gives its snapshot the voters and returns true.
+/// If `replica` holds only a rebuilt snapshot, stores `voters` as that snapshot's membership and returns true.
 pub(super) fn adopt_rebuilt(
     replica: &MetadataReplica,
     voters: &Membership,

@@ -1,4 +1,5 @@
-//! Carries out the [plan](super::plan) while this node is the active controller, and answers requests for changes.
+//! Carries out the [plan](super::plan) while this node is the active controller, and answers AddRaftVoter and
+//! RemoveRaftVoter requests. One request is pending at a time.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -14,13 +15,14 @@ use super::member::{Ids, Member, entry_bytes};
 use super::network::QuorumClient;
 use super::node::Node;
 use super::plan::{MAX_MEMBERS, Situation, Step, Verdict};
-use super::types::{LogId, Metrics, Raft, is_membership_applied, node_ids, raft_id};
+use super::types::{LogId, Metrics, Raft, is_membership_applied};
+use crate::raft_id::{node_ids, raft_id};
 use crate::voter_set::{VoterChange, VoterChangeError};
 
-/// After so many leases of silence a learner is dropped, and a voter may be replaced by a learner at another address.
-/// Either announces itself when it is back.
+/// After this many leases of silence a learner is dropped, and a voter may be replaced by a learner at another address.
+/// Either one pings the leader when it is back, and becomes a learner again.
 const EXPIRY_LEASES: u32 = 10;
-/// For so many leases after it completed its predecessor's change, a leader expects the request to be sent again.
+/// For this many leases after it inherited a half-done change, a leader expects the request for it to be sent again.
 const RESEND_LEASES: u32 = 5;
 /// Entries that a member may lack and still count as caught up.
 const MAX_LAG: u64 = 100;
@@ -28,16 +30,18 @@ const MAX_LAG: u64 = 100;
 type Outcome = Result<(), VoterChangeError>;
 type StepError = Box<dyn std::error::Error + Send + Sync>;
 
+/// A request to change the voters, with the channel for its answer.
 pub(super) struct Request {
     pub(super) change: VoterChange,
     pub(super) timeout: Duration,
-    /// Whether success is told only once the new voters are committed, or as soon as they are in this node's log.
+    /// Whether success is reported only once the new voters are committed, or as soon as they are in this node's log.
     pub(super) ack_when_committed: bool,
-    /// `None` once it is answered.
+    /// `None` once the request is answered.
     pub(super) reply: Option<oneshot::Sender<Outcome>>,
 }
 
 impl Request {
+    /// Sends `outcome` to the requester, unless it has been answered already.
     fn answer(&mut self, outcome: Outcome) {
         if let Some(reply) = self.reply.take() {
             // Fails only if the requester has stopped waiting.
@@ -46,18 +50,19 @@ impl Request {
     }
 }
 
+/// The request that the leader is working on.
 struct Pending {
     request: Request,
     deadline: Instant,
-    /// What a timeout is put down to.
+    /// The error message in case the request times out now.
     reason: String,
-    /// The voters that were proposed for it.
+    /// The voters that were proposed for the request.
     proposed: Option<Ids>,
 }
 
 impl Pending {
-    /// Whether the log has the voters that were proposed. A request that waits for no more is answered then, and stays
-    /// pending, so that no other change begins.
+    /// Returns whether the proposed voters are in the log. If so, a request without `ack_when_committed` is answered.
+    /// It stays pending until the commit all the same, so that no other change begins.
     fn on_membership(&mut self, metrics: &Metrics) -> bool {
         let sets = metrics.membership_config.membership().get_joint_config();
         let has_begun = self.proposed.is_some() && self.proposed.as_ref() == sets.last();
@@ -68,13 +73,14 @@ impl Pending {
     }
 }
 
+/// The task that changes the membership.
 pub(super) struct Reconfigurer {
     raft: Raft,
     node: Arc<Node>,
     pending: Option<Pending>,
     /// The last term in which this node was active, and since when.
     active: (u64, Instant),
-    /// Who joined or left by the change that this node found half done, and when.
+    /// The nodes that are added or removed by a change that this leader found half done, and when it found it.
     inherited: Option<(BTreeSet<i32>, Instant)>,
 }
 
@@ -89,7 +95,8 @@ impl Reconfigurer {
         }
     }
 
-    /// Runs until the consensus ends on this node. Every heartbeat changes the metrics, so silence needs no timer.
+    /// Takes requests, and the next step of the plan whenever there is one, until Raft shuts down. Silent members need
+    /// no timer: every heartbeat changes openraft's metrics, which wakes this loop.
     pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         let mut metrics = self.raft.metrics();
         let mut active = self.node.view.active_controller();
@@ -102,8 +109,8 @@ impl Reconfigurer {
                     pending.proposed = requested.or(pending.proposed.take());
                 }
                 let lease = self.node.lease.limit();
-                // A step that takes longer goes on; the next one waits until it is committed.
-                if let Ok(Err(error)) = timeout(lease, self.take(step, &now)).await {
+                // A step that times out here goes on in openraft; the next one waits until it is committed.
+                if let Ok(Err(error)) = timeout(lease, self.take_step(step, &now)).await {
                     tracing::warn!(%error, "the members of the quorum were not changed");
                     sleep(lease).await;
                 }
@@ -121,7 +128,8 @@ impl Reconfigurer {
         }
     }
 
-    /// `None` unless this node may take a step.
+    /// Collects the input of the plan. `None` unless this node is the active controller and the newest membership is
+    /// applied. The first call in a term also records a change that the previous leader left half done.
     fn situation(&mut self, metrics: &Metrics) -> Option<Situation> {
         let Node { roster, lease, .. } = &*self.node;
         let leads = metrics.state == ServerState::Leader && self.node.view.is_active();
@@ -163,11 +171,13 @@ impl Reconfigurer {
         })
     }
 
+    /// Makes `request` the pending one if it passes [`Self::check_request`], and answers it with the error otherwise.
     async fn accept(&mut self, mut request: Request) {
         let deadline = clock::now() + request.timeout;
-        match self.admit(&request.change).await {
+        match self.check_request(&request.change).await {
             Err(error) => request.answer(Err(error)),
             Ok(()) => {
+                debug_assert!(self.pending.is_none(), "one change of the voters at a time");
                 self.pending = Some(Pending {
                     request,
                     deadline,
@@ -178,7 +188,9 @@ impl Reconfigurer {
         }
     }
 
-    async fn admit(&self, change: &VoterChange) -> Outcome {
+    /// The checks of a new request: this node is the active controller, no other change is pending, and a controller
+    /// that is to be added answers a ping at the given address.
+    async fn check_request(&self, change: &VoterChange) -> Outcome {
         if !self.node.view.is_active() {
             return Err(VoterChangeError::NotLeader);
         }
@@ -204,7 +216,8 @@ impl Reconfigurer {
         }
     }
 
-    /// Answers the pending request if its outcome is known. Returns the voters to propose for it, if it is time.
+    /// Answers the pending request if it is complete, refused or timed out. Returns the voters to propose for it if it
+    /// has been granted and has not begun yet.
     fn review(&mut self, metrics: &Metrics, situation: Option<&Situation>) -> Option<Ids> {
         let mut pending = self.pending.take()?;
         let has_begun = pending.on_membership(metrics);
@@ -239,7 +252,8 @@ impl Reconfigurer {
         None
     }
 
-    /// Whether this is the change that the leader before began: a broker forwards an open request to each new leader.
+    /// Whether `change` repeats the one that this leader inherited and has completed, so that it counts as a success
+    /// and not as a duplicate. A broker forwards an unanswered request to each new leader. True at most once.
     fn is_resent(&mut self, change: &VoterChange, sets: &[Ids]) -> bool {
         let (id, is_added) = match change {
             VoterChange::Add { voter, .. } => (voter.id, true),
@@ -254,7 +268,8 @@ impl Reconfigurer {
             .is_some()
     }
 
-    async fn take(&mut self, step: Step, before: &Metrics) -> Result<(), StepError> {
+    /// Carries out `step`, and waits until its entry is applied. `before` are the metrics that the step was chosen on.
+    async fn take_step(&mut self, step: Step, before: &Metrics) -> Result<(), StepError> {
         self.node
             .disk_space
             .reserve(entry_bytes(MAX_MEMBERS), false)?;
@@ -267,12 +282,12 @@ impl Reconfigurer {
             Step::RemoveLearners(ids) => ChangeMembers::RemoveNodes(ids),
             Step::SetVoters(ids) => ChangeMembers::ReplaceAllVoters(ids),
         };
-        // Those who leave are not retained, and become learners in a later step: with the last entry uncommitted they
-        // could no longer stand for election, but would refuse their votes to shorter logs.
+        // Removed voters are not retained as learners, but added again in a later step. As learners with the last entry
+        // uncommitted they could not be candidates, yet would refuse their votes to shorter logs.
         let mut changed = pin!(self.raft.change_membership(change, false));
         let mut metrics = self.raft.metrics();
         let previous = before.membership_config.log_id();
-        // Not polled past its first entry: openraft would end a joint membership by itself.
+        // `changed` is not polled past its first entry, because openraft would then end a joint membership by itself.
         tokio::select! {
             biased;
             appended = metrics.wait_for(|now| now.membership_config.log_id() != previous) => drop(appended?),
@@ -285,6 +300,7 @@ impl Reconfigurer {
         Ok(())
     }
 
+    /// Takes a snapshot if there is none, and purges the log behind it, so that a new learner is sent the snapshot.
     async fn compact(&self, before: &Metrics) -> Result<(), StepError> {
         let mut metrics = self.raft.metrics();
         if !is_past_first(before.snapshot) {
@@ -298,6 +314,7 @@ impl Reconfigurer {
     }
 }
 
+/// Whether `log_id` is an entry after entry 0, the initial membership.
 fn is_past_first(log_id: Option<LogId>) -> bool {
     log_id.is_some_and(|log_id| log_id.index > 0)
 }

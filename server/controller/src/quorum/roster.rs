@@ -1,4 +1,6 @@
-//! The other controllers as this one knows them: the membership, what each said last, and where it is reached.
+//! This controller's knowledge of its peers: the membership, which of them are running, and their addresses.
+//!
+//! The roster also keeps the voters in the [`QuorumView`] current, for DescribeQuorum and the brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,20 +17,21 @@ use uuid::Uuid;
 
 use super::member::{Address, Details, Ids, Membership, Profile, details_of, is_dynamic};
 use super::message::{ANY_NODE, Responder};
-use super::types::{new_raft_id, node_id, node_ids, raft_id};
 use crate::quorum_view::QuorumView;
+use crate::raft_id::{new_raft_id, node_id, node_ids, raft_id};
 use crate::voter_set::VoterSet;
 
-/// Controllers that are remembered: a bound, as anyone may claim an id.
+/// The most peers that are remembered. A bound is needed because a sender may claim any id.
 const MAX_HEARD: usize = 64;
 
 pub(super) struct Roster {
     pub(super) settings: QuorumSettings,
-    /// Signalled when a controller is heard that was silent, or has changed.
+    /// Notified when a peer is heard that was silent, has changed its profile, or is no member yet.
     pub(super) news: Notify,
     /// How long a controller counts as running after it was heard.
     live_for: Duration,
-    /// From the metadata at the start: the last resort, for the log of an earlier release.
+    /// The addresses of the controllers' registrations at the start: the last resort, since the log of an earlier
+    /// release stores no addresses.
     registered: BTreeMap<i32, Address>,
     view: Arc<QuorumView>,
     state: Mutex<State>,
@@ -36,30 +39,33 @@ pub(super) struct Roster {
 
 #[derive(Default)]
 struct State {
-    /// This node in the consensus, or the id that it asks for while it has no seat.
+    /// This node's Raft id or, before it is admitted, the one that it asks to become a learner under.
     id: u64,
-    is_seated: bool,
+    is_admitted: bool,
     membership: Arc<Membership>,
     /// The members by the newest membership that is known to be committed.
     committed: Ids,
+    /// The last message or answer of each peer, by Raft id.
     heard: BTreeMap<u64, Heard>,
-    /// Where each member was, by its own word, when this run first knew of it.
+    /// The address that the membership had for each member when this process first saw one. It shows who has moved
+    /// since.
     first_addresses: BTreeMap<u64, Address>,
-    /// Where each has answered, unless it was dialled again since.
+    /// The address at which each peer last answered. Dialling a peer clears its entry.
     reached: BTreeMap<u64, Address>,
 }
 
 struct Heard {
     at: Instant,
-    /// Earlier releases send none.
+    /// `None` for a peer of an earlier release, which sends no profile.
     profile: Option<Profile>,
     can_write: bool,
 }
 
 impl Roster {
-    /// `seat` is this node's id in the consensus, if it has one.
+    /// Creates a roster with no members. `admitted_id` is this node's Raft id if its log is admitted; otherwise a new
+    /// id is drawn.
     pub(super) fn new(
-        seat: Option<u64>,
+        admitted_id: Option<u64>,
         settings: QuorumSettings,
         live_for: Duration,
         image: &ClusterImage,
@@ -69,10 +75,10 @@ impl Roster {
             let end_point = controller.end_points.first()?;
             Some((*id, (end_point.host.clone(), end_point.port)))
         });
-        view.set_seated_voter(false);
+        view.set_committed_voter(false);
         let state = State {
-            id: seat.unwrap_or_else(|| new_raft_id(settings.node_id)),
-            is_seated: seat.is_some(),
+            id: admitted_id.unwrap_or_else(|| new_raft_id(settings.node_id)),
+            is_admitted: admitted_id.is_some(),
             ..State::default()
         };
         Self {
@@ -85,30 +91,37 @@ impl Roster {
         }
     }
 
-    /// This node's id, and whether it has a seat under it.
+    /// This node's Raft id, and whether it is admitted under that id.
     pub(super) fn own(&self) -> (u64, bool) {
         let state = self.state.lock();
-        (state.id, state.is_seated)
+        (state.id, state.is_admitted)
     }
 
+    /// This node's Raft id.
     pub(super) fn id(&self) -> u64 {
         self.own().0
     }
 
-    pub(super) fn set_seat(&self, id: u64) {
+    /// Records that this node is admitted under the Raft id `id`.
+    pub(super) fn set_admitted(&self, id: u64) {
         let mut state = self.state.lock();
-        (state.id, state.is_seated) = (id, true);
+        debug_assert!(
+            !state.is_admitted,
+            "openraft cannot change its id once it runs"
+        );
+        (state.id, state.is_admitted) = (id, true);
         self.publish(&state);
     }
 
-    /// Notes that `membership` is committed. Returns whether that makes this node a voter.
+    /// Records that `membership` is committed. Returns true if this node has just become a voter by it; a joint
+    /// membership does not count.
     pub(super) fn set_committed(&self, membership: &Membership) -> bool {
         let mut state = self.state.lock();
         state.committed = membership.nodes().map(|(id, _)| *id).collect();
         let votes =
             matches!(&membership.get_joint_config()[..], [voters] if voters.contains(&state.id));
         drop(state);
-        self.view.set_seated_voter(votes) && votes
+        self.view.set_committed_voter(votes) && votes
     }
 
     pub(super) fn is_committed_member(&self, id: u64) -> bool {
@@ -120,6 +133,7 @@ impl Roster {
         Arc::clone(&self.state.lock().membership)
     }
 
+    /// Records the newest membership in the log, committed or not, and publishes it to the [`QuorumView`].
     pub(super) fn set_membership(&self, membership: Membership) {
         let mut state = self.state.lock();
         let first = |(id, stored): (u64, Details)| {
@@ -131,19 +145,20 @@ impl Roster {
         self.publish(&state);
     }
 
-    /// The members and the listed voters that are none, without this node.
+    /// The Raft ids of all peers: the other members, and the nodes of the voter list that are no members.
     pub(super) fn others(&self) -> Ids {
         let mut others = Ids::from_iter(self.membership().nodes().map(|(id, _)| *id));
         let mut known = node_ids(&others);
         known.insert(self.settings.node_id);
         let listed = listed(&self.settings).into_iter();
         others.extend(listed.filter(|id| !known.contains(&node_id(*id))));
-        // Nobody else can be at this node's address.
+        // A member with this `node.id` at this node's own address is a former log of this node, and cannot answer.
         let own = Some(own_address(&self.settings));
         others.retain(|id| node_id(*id) != self.settings.node_id || self.address(*id) != own);
         others
     }
 
+    /// What this node tells its peers about itself.
     pub(super) fn profile(&self) -> Profile {
         Profile {
             address: own_address(&self.settings),
@@ -153,7 +168,8 @@ impl Roster {
         }
     }
 
-    /// Notes a message from `id`, unless another process with that id is running: it must not take that one's place.
+    /// Records a request from the peer `id`. It is ignored while that id is live at another address: a second process
+    /// with the same id must not divert the traffic of the first.
     pub(super) fn on_message(&self, id: u64, profile: Profile) {
         let is_taken = self.state.lock().heard.get(&id).is_some_and(|heard| {
             let known = heard.profile.as_ref();
@@ -164,21 +180,20 @@ impl Roster {
         }
     }
 
-    /// Notes the answer of the controller that was asked as `id` at `address`.
+    /// Records that the peer that was called as `id` at `address` has answered. It counts as live under the Raft id
+    /// that it reports itself, which may differ.
     pub(super) fn on_answer(&self, id: u64, address: &Address, responder: &Responder) {
         let mut state = self.state.lock();
         if self.candidates(&state, id).contains(address) {
             state.reached.insert(id, address.clone());
         }
         drop(state);
-        let standing = responder.standing.as_ref();
-        let (id, can_write) = (
-            standing.map_or(id, |it| it.id),
-            standing.map(|it| it.can_write),
-        );
+        let status = responder.status.as_ref();
+        let (id, can_write) = (status.map_or(id, |it| it.id), status.map(|it| it.can_write));
         self.on_heard(id, responder.profile.clone(), can_write);
     }
 
+    /// Marks the peer `id` as live, stores what it reported, and notifies `news` if the leader may have to act on it.
     fn on_heard(&self, id: u64, profile: Option<Profile>, can_write: Option<bool>) {
         let mut state = self.state.lock();
         if id == state.id || id == ANY_NODE {
@@ -192,9 +207,9 @@ impl Roster {
             profile,
             can_write: can_write.or(known.map(|it| it.can_write)).unwrap_or(true),
         };
-        // The id that it asked for before it got its seat must not become a learner.
-        if let Some(seated) = heard.profile.as_ref().filter(|it| it.may_vote) {
-            let is_asking = |known: &Profile| !known.may_vote && known.address == seated.address;
+        // An admitted peer may have asked under another id before. Forget that id, or it would be made a learner.
+        if let Some(admitted) = heard.profile.as_ref().filter(|it| it.may_vote) {
+            let is_asking = |known: &Profile| !known.may_vote && known.address == admitted.address;
             (state.heard).retain(|_, known| !known.profile.as_ref().is_some_and(is_asking));
         }
         state.heard.insert(id, heard);
@@ -203,11 +218,17 @@ impl Roster {
         {
             state.heard.remove(&oldest);
         }
+        debug_assert!(
+            state.heard.len() <= MAX_HEARD,
+            "one peer was added, so evicting one is enough"
+        );
         if has_changed {
             self.publish(&state);
         }
-        // A leader without company has no heartbeats that make it look again.
-        if has_changed || !was_live || (state.is_seated && state.membership.get_node(&id).is_none())
+        // A sole leader sends no heartbeats, so nothing else would wake its reconfigurer for a peer that is no member.
+        if has_changed
+            || !was_live
+            || (state.is_admitted && state.membership.get_node(&id).is_none())
         {
             self.news.notify_one();
         }
@@ -217,7 +238,7 @@ impl Roster {
         heard.at.elapsed() < self.live_for
     }
 
-    /// The others that are running.
+    /// The peers that were heard within `live_for`, by Raft id, with their profiles.
     pub(super) fn live(&self) -> BTreeMap<u64, Option<Profile>> {
         let state = self.state.lock();
         let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
@@ -236,15 +257,16 @@ impl Roster {
         heard.is_some_and(|heard| self.is_live(heard) && heard.can_write)
     }
 
-    /// Whether a controller with the same `node.id` is running under another id than `id`.
-    pub(super) fn has_double(&self, id: u64) -> bool {
+    /// Whether a controller with the `node.id` of `id` is running under another Raft id. This node counts too.
+    pub(super) fn has_duplicate(&self, id: u64) -> bool {
         let state = self.state.lock();
         let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
         let mut running = live.map(|(other, _)| *other).chain([state.id]);
         running.any(|other| other != id && node_id(other) == node_id(id))
     }
 
-    /// The id in the consensus of the voter with this `node.id`; the newer one while one replaces the other.
+    /// The Raft id of the voter whose `node.id` is `node`: the newer one while one replaces the other, and the plain
+    /// `node.id` if there is no such voter.
     pub(super) fn voter(&self, node: i32) -> u64 {
         let membership = self.membership();
         let mut voters = membership.get_joint_config().iter().rev().flatten();
@@ -252,13 +274,13 @@ impl Roster {
         found.copied().unwrap_or(raft_id(node))
     }
 
-    /// The active controller, for one that looks for it.
+    /// The Raft id and address of the active controller, if this node knows them.
     pub(super) fn leader(&self) -> Option<(u64, Address)> {
         let id = self.voter(self.view.leader_id()?);
         Some((id, self.address(id)?))
     }
 
-    /// Where the voters and the running controllers are.
+    /// The addresses of the voters and of the live peers, by Raft id. An id may appear twice.
     pub(super) fn addresses(&self) -> Vec<(u64, Address)> {
         let state = self.state.lock();
         let voters = state.membership.voter_ids();
@@ -268,11 +290,13 @@ impl Roster {
         voters.chain(live).collect()
     }
 
+    /// The best known address of the controller with the Raft id `id`.
     pub(super) fn address(&self, id: u64) -> Option<Address> {
         self.address_in(&self.state.lock(), id)
     }
 
-    /// Where to connect to `id`. Of two addresses either may be out of date, so both get their turns until one answers.
+    /// The address for a new connection to `id`: the one that answered on the last connection, or else a random
+    /// candidate. Either of two candidates may be out of date, so both are tried until one answers.
     pub(super) fn address_to_dial(&self, id: u64) -> Option<Address> {
         let mut state = self.state.lock();
         let all = self.candidates(&state, id);
@@ -281,12 +305,15 @@ impl Roster {
         reached.filter(|it| all.contains(it)).or(any)
     }
 
+    /// The candidate address at which `id` last answered, or else its first candidate.
     fn address_in(&self, state: &State, id: u64) -> Option<Address> {
         let all = self.candidates(state, id);
         let reached = state.reached.get(&id).filter(|it| all.contains(it));
         reached.or(all.first()).cloned()
     }
 
+    /// The addresses at which `id` may be reached, at most two: the one that it reported itself, then the one in the
+    /// voter list.
     fn candidates(&self, state: &State, id: u64) -> Vec<Address> {
         if id == state.id {
             return vec![own_address(&self.settings)];
@@ -295,8 +322,8 @@ impl Roster {
         let stored = || Some(state.membership.get_node(&id)?.0.as_ref()?.address.clone());
         let listed = listed_address(&self.settings, node_id(id));
         let reported = heard().or_else(stored);
-        // The list may name another route to the same node. It may be out of date if the node has moved since this one
-        // started, and nobody has to maintain that of a dynamic quorum.
+        // The voter list normally wins, as it may name the only route that works from here. But it may be out of date
+        // if the peer has moved since this process started, and nobody has to maintain it in a dynamic quorum.
         let first = state.first_addresses.get(&id);
         let has_moved = first.is_some_and(|first| Some(first) != reported.as_ref());
         let registered = || self.registered.get(&node_id(id)).cloned();
@@ -307,19 +334,20 @@ impl Roster {
         Vec::from_iter(reported.into_iter().chain(listed))
     }
 
+    /// Copies the voters and learners to the [`QuorumView`], by `node.id` and with their addresses and directory ids.
     fn publish(&self, state: &State) {
         let (membership, settings) = (&state.membership, &self.settings);
         let sets = membership.get_joint_config().iter();
         let voters = BTreeMap::from_iter(sets.flatten().map(|id| (node_id(*id), *id)));
         let is_dynamic = is_dynamic(membership);
-        // As in Kafka, the voters of a list have no directories.
+        // As in Kafka, the voters of a static quorum are shown without directory ids.
         let has_directories =
             is_dynamic || (settings.voters.is_empty() && !settings.bootstrap_servers.is_empty());
         let directory_id = |id: u64| match &membership.get_node(&id)?.0 {
             Some(details) => Some(Uuid::from_bytes(details.directory_id)),
             None => (id == state.id).then_some(settings.directory_id),
         };
-        let (doubles, learners): (Vec<_>, Vec<_>) = (membership.nodes().map(|(id, _)| *id))
+        let (duplicates, learners): (Vec<_>, Vec<_>) = (membership.nodes().map(|(id, _)| *id))
             .filter(|id| voters.get(&node_id(*id)) != Some(id))
             .partition(|id| voters.contains_key(&node_id(*id)));
         let shown = voters.values().filter(|_| has_directories).chain(&learners);
@@ -329,8 +357,9 @@ impl Roster {
             let id = node_id(*id);
             QuorumVoter { id, host, port }
         };
-        let double = |id: u64| (id, directory_id(id).unwrap_or_default());
-        self.view.set_doubles(doubles.into_iter().map(double));
+        let duplicate = |id: u64| (id, directory_id(id).unwrap_or_default());
+        self.view
+            .set_duplicates(duplicates.into_iter().map(duplicate));
         self.view.set_observer(learners.contains(&state.id));
         self.view.set_voters(VoterSet {
             voters: voters.values().map(voter).collect(),
@@ -341,17 +370,18 @@ impl Roster {
     }
 }
 
-/// The ids in `controller.quorum.voters`.
+/// The nodes of `controller.quorum.voters`, as plain Raft ids.
 pub(super) fn listed(settings: &QuorumSettings) -> Ids {
     settings.voters.iter().map(|it| raft_id(it.id)).collect()
 }
 
+/// The address that `controller.quorum.voters` gives for the `node.id` `node`.
 fn listed_address(settings: &QuorumSettings, node: i32) -> Option<Address> {
     let voter = settings.voters.iter().find(|voter| voter.id == node)?;
     Some((voter.host.clone(), voter.port))
 }
 
-/// Where the others reach this controller.
+/// The address of this controller for its peers: its entry in the voter list, or else its controller listener.
 pub(super) fn own_address(settings: &QuorumSettings) -> Address {
     let own = &settings.own;
     listed_address(settings, settings.node_id).unwrap_or_else(|| (own.host.clone(), own.port))

@@ -1,4 +1,7 @@
-//! Answers the messages of other controllers.
+//! The server side of the quorum: checks the requests of other controllers and passes them to openraft.
+//!
+//! A request reaches openraft only if it is from this cluster, belongs to the same [history](super::history_check), and
+//! is addressed to the Raft id under which this node is admitted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +18,8 @@ use openraft::{EntryPayload, SnapshotSegmentId};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::QuorumEvent;
 use super::election::would_vote;
+use super::event::QuorumEvent;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::member::entry_bytes;
 use super::message::{
@@ -25,21 +28,23 @@ use super::message::{
 };
 use super::node::Node;
 use super::reconfigure::Request;
-use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, node_id, quorum_vote, records_of};
+use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote, records_of};
+use crate::raft_id::node_id;
 use crate::voter_set::{VoterChange, VoterChangeError};
 
-/// Longest snapshot that is received: more than any cluster's metadata.
+/// The largest snapshot that is accepted: more than any cluster's metadata.
 const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
 
-/// Takes the messages of other controllers.
+/// Answers the requests of other controllers, and takes requests to change the voters.
 pub struct QuorumServer {
-    /// The consensus, from when this node has a seat.
+    /// openraft's handle; `None` until this node is admitted.
     raft: watch::Receiver<Option<Raft>>,
     pub(super) node: Arc<Node>,
     initial_vote: QuorumVote,
     changes: mpsc::Sender<Request>,
-    /// The snapshot that is being received, and how much of it is there.
+    /// The id of the snapshot that is being received, and how many of its bytes have arrived.
     receiving: Mutex<Option<(String, u64)>>,
+    /// Limits how often a full disk is logged.
     no_space: Mutex<Outage>,
 }
 
@@ -65,6 +70,7 @@ impl QuorumServer {
         }
     }
 
+    /// openraft's handle; `None` until this node is admitted.
     pub(super) fn raft(&self) -> Option<Raft> {
         self.raft.borrow().clone()
     }
@@ -81,8 +87,8 @@ impl QuorumServer {
         self.request_voter_change(change, timeout, true).await
     }
 
-    /// As [`change_voters`](Self::change_voters). Without `ack_when_committed` it returns as soon as the new voters are in
-    /// this node's log, from where they can still be lost.
+    /// Adds or removes a voter, like [`change_voters`](Self::change_voters). Without `ack_when_committed` it returns as
+    /// soon as the new voters are in this node's log, from where they can still be lost.
     #[doc(hidden)]
     pub async fn request_voter_change(
         &self,
@@ -103,7 +109,7 @@ impl QuorumServer {
         outcome.await.unwrap_or(Err(VoterChangeError::NotLeader))
     }
 
-    /// The vote that this node had before it took the first message.
+    /// The vote that this node had on disk at its start.
     pub fn initial_vote(&self) -> QuorumVote {
         self.initial_vote
     }
@@ -114,7 +120,7 @@ impl QuorumServer {
         quorum_vote(self.node.vote())
     }
 
-    /// Waits until a vote other than `known` is saved; `None` once the consensus has ended.
+    /// Waits until this node's vote differs from `known`, and returns it; `None` once Raft has shut down.
     pub async fn next_vote(&self, known: QuorumVote) -> Option<QuorumVote> {
         let mut raft = self.raft.clone();
         let raft = raft.wait_for(Option::is_some).await.ok()?.clone()?;
@@ -123,7 +129,7 @@ impl QuorumServer {
         Some(quorum_vote(changed.await.ok()?.vote))
     }
 
-    /// The answer to a message of `principal`, who may not send any.
+    /// The encoded refusal for a quorum request from `principal`, who lacks the permission to send any.
     ///
     /// # Errors
     /// When it cannot be encoded.
@@ -132,7 +138,7 @@ impl QuorumServer {
         postcard::to_stdvec(&Answer::Refused(reason)).map_err(text)
     }
 
-    /// Answers the message in `body`, what follows the header of a request.
+    /// Processes the quorum request in `body`, the bytes after the request header, and returns the encoded answer.
     ///
     /// # Errors
     /// When the message does not parse.
@@ -143,6 +149,7 @@ impl QuorumServer {
         self.respond(body).await.map_err(text)
     }
 
+    /// Decodes the parts of a request, processes it, and encodes the answer together with this node's status.
     async fn respond(&self, body: &[u8]) -> postcard::Result<Vec<u8>> {
         let (envelope, rest) = postcard::take_from_bytes::<Envelope>(body)?;
         let (trailer, rest) = take_optional(rest)?;
@@ -150,17 +157,18 @@ impl QuorumServer {
         let (asker, is_ping) = (envelope.sender, matches!(envelope.message, Message::Ping));
         let answer = self.answer(envelope, trailer, sender).await;
         let Node { roster, view, .. } = &*self.node;
-        let mut standing = self.node.standing(Some(asker));
+        let mut status = self.node.status(Some(asker));
         if is_ping {
-            standing.addresses = roster.addresses();
+            status.addresses = roster.addresses();
         }
         let answer = answer.unwrap_or_else(Answer::Refused);
-        let response = encode_answer(&answer, &roster.profile(), roster.leader(), &standing)?;
+        let response = encode_answer(&answer, &roster.profile(), roster.leader(), &status)?;
         view.counters().on_served(body.len(), response.len());
         Ok(response)
     }
 
-    /// The answer, or why the message is refused.
+    /// Checks the cluster id, target and history of a decoded request, records that its sender is live, and dispatches
+    /// it. An error is the reason for a refusal.
     async fn answer(
         &self,
         mut envelope: Envelope,
@@ -190,7 +198,7 @@ impl QuorumServer {
             envelope.message.restore(sender.details);
             roster.on_message(envelope.sender, sender.profile);
         }
-        // What is meant for another log of this node must not reach the consensus.
+        // A message for a former Raft id of this node must not reach openraft: this log cannot answer for that one.
         let raft = self.raft().filter(|_| envelope.target == roster.id());
         match (envelope.message, raft) {
             (Message::Ping, _) => Ok(Answer::Ping),
@@ -204,7 +212,9 @@ impl QuorumServer {
         }
     }
 
-    /// Refuses a message of another history, and answers a pre-vote that has to be vetoed.
+    /// Checks that the sender's log has the same history as this node's, and fails with the reason if not. Returns
+    /// [`Answer::Veto`] for the pre-vote of a candidate that lacks committed entries, and `None` if the request may
+    /// proceed.
     async fn check_history(
         &self,
         envelope: &Envelope,
@@ -234,7 +244,8 @@ impl QuorumServer {
         }
     }
 
-    /// Why a message of another history is refused. If its sender leads, this node can never follow, and fails.
+    /// Words the refusal of a request whose history differs from `extent` on. If the sender is a leader, this node can
+    /// never follow it, so this also reports the controller as failed.
     fn refuse_history(&self, envelope: &Envelope, extent: &str) -> String {
         let reason = format!(
             "controller {} has another history than controller {} from {extent} on. If new nodes have started a cluster \
@@ -249,10 +260,12 @@ impl QuorumServer {
         reason
     }
 
+    /// Passes a vote request to openraft, unless the candidate's log ends before this node's `min_log_id`. A granted
+    /// vote restarts the election timeout.
     async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Result<Answer, String> {
         let node = &self.node;
-        if request.last_log_id < node.floor() {
-            let refusal = VoteResponse::new(node.vote(), node.floor(), false);
+        if request.last_log_id < node.min_log_id() {
+            let refusal = VoteResponse::new(node.vote(), node.min_log_id(), false);
             return Ok(Answer::Vote(refusal));
         }
         let response = raft.vote(request).await.map_err(text)?;
@@ -263,7 +276,7 @@ impl QuorumServer {
         Ok(Answer::Vote(response))
     }
 
-    /// Does on a thread that may wait for the disk what must not be done on those of the network.
+    /// Runs `work` on a blocking thread, so that no network thread waits for the disk.
     async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Node) -> T + Send + 'static,
@@ -273,6 +286,8 @@ impl QuorumServer {
         done.await.map_err(text)
     }
 
+    /// Passes an AppendEntries request to openraft, after checking that its entries have no gap and reserving disk
+    /// space for them. A request of the current leader restarts the election timeout.
     async fn append(
         &self,
         raft: &Raft,
@@ -283,7 +298,7 @@ impl QuorumServer {
         }
         if !request.entries.is_empty() {
             let bytes = request.entries.iter().map(size_bytes).sum();
-            // What the leader had space for is not refused lightly: what is kept back is for such a day.
+            // The leader has written these entries already, so a follower gives up its reserve rather than refuse them.
             let reserved = self.on_disk(move |node| node.disk_space.reserve(bytes, true));
             if let Err(error) = reserved.await? {
                 let level = self.no_space.lock().on_failure(clock::now());
@@ -296,7 +311,7 @@ impl QuorumServer {
         let fetched = &self.node.view.counters().fetched_records;
         fetched.add(records.map(|entry| entry.records()).sum());
         let response = raft.append_entries(request).await.map_err(text)?;
-        // Its sender leads, unless another does in a later term.
+        // Any answer but a higher vote accepts the sender as the leader.
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.node.on_contact();
             self.node.view.on_leader_heard();
@@ -304,6 +319,8 @@ impl QuorumServer {
         Ok(Answer::AppendEntries(response))
     }
 
+    /// Passes one chunk of a snapshot to openraft. A chunk that leaves a gap or exceeds [`MAX_SNAPSHOT_BYTES`] is
+    /// answered with a mismatch, on which the leader starts over.
     async fn install(
         &self,
         raft: &Raft,
@@ -312,7 +329,7 @@ impl QuorumServer {
         let (id, offset) = (request.meta.snapshot_id.clone(), request.offset);
         let end = offset.saturating_add(request.data.len() as u64);
         let received = self.receiving.lock().clone().filter(|it| it.0 == id);
-        // A part must not begin behind what was received: the place that it claims decides over memory.
+        // openraft grows its buffer to the claimed offset, so a gap would let a peer allocate any amount of memory.
         if offset > received.map_or(0, |it| it.1) || end > MAX_SNAPSHOT_BYTES {
             let [expect, got] = [(id.clone(), 0), (id, offset)].map(SnapshotSegmentId::from);
             return Ok(Answer::SnapshotMismatch(SnapshotMismatch { expect, got }));
@@ -335,7 +352,7 @@ fn text(error: impl ToString) -> String {
     error.to_string()
 }
 
-/// Whether each entry follows the one before.
+/// Whether the indexes of `entries` continue from `prev_log_id` without a gap.
 fn is_continuous(prev_log_id: Option<LogId>, entries: &[Entry]) -> bool {
     let first = prev_log_id.map_or(0, |log_id| log_id.index + 1);
     (first..)
@@ -343,7 +360,7 @@ fn is_continuous(prev_log_id: Option<LogId>, entries: &[Entry]) -> bool {
         .all(|(index, entry)| entry.log_id.index == index)
 }
 
-/// What an entry takes on disk, not less.
+/// An upper bound for the bytes that `entry` takes on disk.
 fn size_bytes(entry: &Entry) -> u64 {
     const OVERHEAD_BYTES: u64 = 1024;
     match &entry.payload {

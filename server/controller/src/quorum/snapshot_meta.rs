@@ -1,5 +1,5 @@
-//! What the consensus knows of the newest snapshot of the metadata: a small file beside it, since the snapshot itself
-//! is Kafka's and has no place for it.
+//! The file `quorum-snapshot`, with Raft's description of the newest metadata snapshot. The snapshot itself is in
+//! Kafka's format, which has no place for a log id or a membership.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -31,7 +31,7 @@ pub(super) struct SnapshotMetaFile {
 }
 
 impl SnapshotMetaFile {
-    /// The snapshot that it is about.
+    /// Kafka's id of the snapshot that this file describes.
     pub(super) fn snapshot_id(&self) -> SnapshotId {
         SnapshotId {
             end_offset: self.end_offset,
@@ -47,7 +47,7 @@ impl SnapshotMetaFile {
         }
     }
 
-    /// As it is sent. The id is what Kafka calls the snapshot, and the entry that it ends with.
+    /// openraft's form of this description, which is sent to followers. Its id is `<end offset>-<epoch>-<last index>`.
     pub(super) fn for_consensus(&self) -> SnapshotMeta<u64, Member> {
         let index = self.last_log_id.map_or(0, |log_id| log_id.index);
         SnapshotMeta {
@@ -57,7 +57,7 @@ impl SnapshotMetaFile {
         }
     }
 
-    /// The inverse of [`Self::for_consensus`].
+    /// The inverse of [`Self::for_consensus`]; `None` if the snapshot id does not parse.
     pub(super) fn received(meta: &SnapshotMeta<u64, Member>) -> Option<Self> {
         let mut parts = meta.snapshot_id.split('-');
         Some(Self {

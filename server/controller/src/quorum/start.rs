@@ -1,9 +1,10 @@
-//! Starting the consensus on this node: what is on disk, then the thread.
+//! Starts the quorum on this node: opens what is on disk, then runs Raft and its helper tasks on a thread.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_client::resolver::prefetch;
+use highwater_config::settings::QuorumSettings;
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataReplica;
 use highwater_storage::StorageError;
@@ -12,10 +13,12 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
-use super::admission::{announce, until_seated};
+use super::admission::{announce, until_admitted};
+use super::copy_detector::CopyDetector;
 use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
 use super::election::stand_for_elections;
+use super::event::{Events, QuorumEvent};
 use super::leading::lead;
 use super::lease::Lease;
 use super::log_file::LOG_FILE;
@@ -23,25 +26,27 @@ use super::log_store::{Durability, LogStore};
 use super::member::is_alone;
 use super::node::Node;
 use super::origin;
-use super::place::Place;
 use super::reachable::Reachable;
 use super::reconfigure::{Reconfigurer, Request};
 use super::roster::Roster;
+use super::rpc::QuorumServer;
+use super::running::Quorum;
 use super::state_machine::StateMachine;
 use super::types::Raft;
 use super::watch::watch_consensus;
-use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings};
+use crate::error::ControllerError;
 use crate::network_threads::NetworkThreads;
+use crate::quorum_view::QuorumView;
 use crate::reserve::Reserve;
-use crate::{ControllerError, QuorumView};
 
-/// Entries that stay in the quorum's log although a snapshot has them: for controllers that are a little behind.
+/// How many entries stay in the quorum log behind a snapshot, so that a follower that lags a little needs no snapshot.
 const ENTRIES_KEPT: u64 = 100;
-/// Entries in one message.
+/// The most entries in one AppendEntries request.
 const MAX_ENTRIES: u64 = 1000;
 
 impl Quorum {
-    /// Takes up the consensus where this node left it, or begins it. Blocks on the disk.
+    /// Opens or creates the quorum log beside `replica` and starts the quorum's thread, which reports to `events`.
+    /// Blocks on the disk.
     ///
     /// # Errors
     /// When what is on disk cannot be read, or does not fit the settings.
@@ -58,17 +63,24 @@ impl Quorum {
             store.reserve(0)?;
             Ok(store)
         })?;
-        let mut place = Place::open(&dir)?;
-        let (membership, seat) = origin::prepare(&store, &replica, settings, &mut place)?;
+        let mut copy_detector = CopyDetector::open(&dir)?;
+        let (membership, admitted_id) =
+            origin::prepare(&store, &replica, settings, &mut copy_detector)?;
         let lease = Duration::from_millis(raft_config(settings).election_timeout_max);
         let image = replica.image();
-        let roster = Roster::new(seat, settings.clone(), lease, image, Arc::clone(view));
+        let roster = Roster::new(
+            admitted_id,
+            settings.clone(),
+            lease,
+            image,
+            Arc::clone(view),
+        );
         roster.set_membership(membership);
-        // If there was a leader before this start, there may be one now.
+        // A cluster that had a leader before may have one now: wait a lease for it before calling an election.
         let knows_a_leader = store.vote().is_some_and(|vote| vote.leader_id().term > 0);
         let node = Arc::new(Node {
             cluster_id: Arc::clone(image.cluster_id()),
-            is_new_seat: seat.is_none(),
+            needed_admission: admitted_id.is_none(),
             has_data: replica.was_lost() || image.offset() >= 0,
             store: store.clone(),
             disk_space: DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone()),
@@ -92,7 +104,15 @@ impl Quorum {
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         let (machine, threads) = (state_machine.clone(), NetworkThreads::current());
-        let consensus = run(node, machine, threads, place, running, changes, stopped);
+        let consensus = run(
+            node,
+            machine,
+            threads,
+            copy_detector,
+            running,
+            changes,
+            stopped,
+        );
         let thread = task::spawn_thread("quorum", move || runtime.block_on(consensus))
             .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
         Ok(Self {
@@ -106,27 +126,27 @@ impl Quorum {
     }
 }
 
-/// The life of the consensus on its thread, until the sender of `stopped` is gone. `running` gets openraft's handle once
-/// this node has a seat.
+/// The body of the quorum's thread: waits until this node is admitted, starts openraft and the helper tasks, and shuts
+/// them down when the sender of `stopped` is dropped. `running` receives openraft's handle once it runs.
 async fn run(
     node: Arc<Node>,
     machine: StateMachine,
     threads: NetworkThreads,
-    mut place: Place,
+    mut copy_detector: CopyDetector,
     running: watch::Sender<Option<Raft>>,
     changes: mpsc::Receiver<Request>,
     mut stopped: oneshot::Receiver<()>,
 ) {
     let Node { roster, store, .. } = &*node;
-    // Now, so that an election does not wait for a name server.
+    // Resolve the peers' names now, so that an election does not wait for a name server.
     for (host, _) in roster.others().iter().filter_map(|id| roster.address(*id)) {
         prefetch(&host);
     }
-    if node.is_new_seat {
+    if node.needed_admission {
         let admitted = tokio::select! {
             biased;
             _ = &mut stopped => return,
-            admitted = until_seated(&node, &mut place) => admitted,
+            admitted = until_admitted(&node, &mut copy_detector) => admitted,
         };
         if let Err(error) = admitted {
             return node.report(QuorumEvent::Failed(error.to_string()));
@@ -139,9 +159,9 @@ async fn run(
         Err(error) => return node.report(QuorumEvent::Failed(error.to_string())),
     };
     running.send_replace(Some(raft.clone()));
-    place.advance(0);
+    copy_detector.advance(0);
     let mut tasks = JoinSet::new();
-    let watcher = watch_consensus(raft.clone(), node.clone(), machine.clone(), place);
+    let watcher = watch_consensus(raft.clone(), node.clone(), machine.clone(), copy_detector);
     tasks.spawn(watcher);
     tasks.spawn(Reconfigurer::new(raft.clone(), node.clone()).run(changes));
     tasks.spawn(lead(raft.clone(), node.clone(), threads));
@@ -156,7 +176,8 @@ async fn run(
     }
 }
 
-/// Looks for a leader, or stands for election, whenever there is none.
+/// Gets the quorum a leader whenever it has none. A sole controller elects itself at once. With peers, this runs the
+/// election timer and pings them until Raft shuts down.
 async fn find_leaders(raft: Raft, node: Arc<Node>) {
     if node.is_alone() {
         if let Err(error) = raft.trigger().elect().await {
@@ -175,17 +196,17 @@ async fn find_leaders(raft: Raft, node: Arc<Node>) {
     tokio::join!(elections, announce(raft, node));
 }
 
-/// openraft's settings. They are not validated, since openraft holds its time limits against timers that are off here.
+/// openraft's settings. They skip openraft's validation, which compares the time limits with timers that are off here.
 fn raft_config(settings: &QuorumSettings) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let lease = millis(settings.election_timeout.min(settings.fetch_timeout / 2)).max(20);
     Config {
         cluster_name: "controllers".to_owned(),
-        // For so long after it has heard from the leader, a follower votes for nobody else.
+        // The lease: for this long after it has heard from the leader, a follower votes for nobody else.
         election_timeout_max: lease,
-        // The limit for a vote to be answered. openraft panics unless it is below the maximum.
+        // openraft uses this as the timeout of a vote request, and panics unless it is below the maximum.
         election_timeout_min: millis(settings.request_timeout).clamp(1, lease - 1),
-        // The limits for entries and snapshots, which `transfer` sets instead.
+        // openraft uses these as the timeouts for entries and snapshots. `transfer` sets its own instead.
         heartbeat_interval: u32::MAX.into(),
         install_snapshot_timeout: u32::MAX.into(),
         max_payload_entries: MAX_ENTRIES,
@@ -194,7 +215,7 @@ fn raft_config(settings: &QuorumSettings) -> Config {
         replication_lag_threshold: u64::MAX,
         max_in_snapshot_log_to_keep: ENTRIES_KEPT,
         snapshot_max_chunk_size: settings.snapshot_max_bytes.max(1),
-        // Elections and heartbeats have timers of our own.
+        // `election` and `leading` have the timers for elections and heartbeats.
         enable_elect: false,
         enable_heartbeat: false,
         enable_tick: false,

@@ -1,8 +1,16 @@
-//! Entries that are agreed on go into the metadata log. Nothing is decided here: every controller comes to the same log.
+//! openraft's state machine: appends the batches of committed entries to the metadata log.
 //!
-//! An entry is appended when the log ends where its requests were decided, and changes nothing otherwise. After a crash
-//! entries are applied again from the last one that is known to be on disk; what the log has already, by its offsets
-//! and epoch, stays as it is.
+//! # Invariants
+//! - Nothing is decided here, so every controller arrives at the same metadata log.
+//! - An entry is appended only in the epoch and at the offset that its requests were decided for. Otherwise it is
+//!   [`Applied::Stale`] and changes nothing.
+//! - Applying an entry twice is harmless. The metadata log is not synced with each entry, so a start applies again all
+//!   entries after the last one that is known to be on disk.
+//!
+//! # Example
+//! Entry 41 of term 5 has two batches, with the offsets 100 to 101 and 102 to 104. A crash leaves the metadata log
+//! ending at 102. When entry 41 is applied again, the log has offset 100 in epoch 5, so only the second batch is
+//! appended. Had entry 41 been decided in epoch 4 and logged in term 5, every controller would skip it.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -18,18 +26,18 @@ use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use parking_lot::Mutex;
 
+use super::event::{Events, QuorumEvent};
 use super::log_record::AppliedState;
 use super::log_store::LogStore;
 use super::member::{Member, StoredMembership};
 use super::snapshot_meta::SnapshotMetaFile;
 use super::types::{Applied, Entry, LogId, MetadataEntry, QuorumTypes, StorageError, epoch_of};
-use super::{Events, QuorumEvent};
 use crate::reserve::Reserve;
 
 /// How long a controller whose disk is full waits before it tries again to apply what the quorum has agreed on.
 const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 
-/// The metadata with the place in the quorum's log that it is at.
+/// The metadata, and how far the quorum log has been applied to it.
 struct State {
     replica: MetadataReplica,
     applied: AppliedState,
@@ -38,7 +46,7 @@ struct State {
     events: Events,
 }
 
-/// The state machine of the consensus.
+/// A shared handle on the state machine.
 #[derive(Clone)]
 pub(super) struct StateMachine {
     state: Arc<Mutex<State>>,
@@ -46,7 +54,8 @@ pub(super) struct StateMachine {
 }
 
 impl StateMachine {
-    /// The state machine that writes to `replica`. Blocks on the disk.
+    /// Creates the state machine that writes to `replica`, and works out from which entry on the log must be applied
+    /// again. Blocks on the disk.
     pub(super) fn open(
         replica: MetadataReplica,
         store: LogStore,
@@ -59,7 +68,7 @@ impl StateMachine {
             applied = AppliedState::default();
         }
         let snapshot = SnapshotMetaFile::read(replica.dir())?;
-        // The snapshot was on disk before it was noted that its entries are applied.
+        // A crash may have come after the snapshot was written and before its entries were recorded as applied.
         if let Some(meta) = &snapshot
             && meta.last_log_id > applied.last_applied
             && next_offset >= meta.end_offset
@@ -79,7 +88,8 @@ impl StateMachine {
         })
     }
 
-    /// Whether a snapshot is due: more than so many bytes were logged since the last one.
+    /// Whether a snapshot is due: at least `max_bytes` were logged since the last one, and no metadata transaction is
+    /// open.
     pub(super) fn is_snapshot_due(&self, max_bytes: u64) -> bool {
         let state = self.state.lock();
         state.replica.bytes_since_snapshot() >= max_bytes && !state.replica.in_transaction()
@@ -97,8 +107,8 @@ impl StateMachine {
         self.store.set_applied(state.applied.clone())
     }
 
-    /// Does `work`; when the disk is full, does it again until there is space. What the quorum has agreed on cannot be
-    /// refused any more.
+    /// Runs `work` on the state, and retries it every second for as long as the disk is full: a committed entry cannot
+    /// be refused.
     async fn when_there_is_space<T>(
         &self,
         mut work: impl FnMut(&mut State) -> Result<T, MetadataError>,
@@ -119,6 +129,7 @@ impl StateMachine {
 }
 
 impl State {
+    /// Applies one committed entry: appends its batches or records its membership, and advances `last_applied`.
     fn apply(&mut self, entry: &Entry) -> Result<Applied, MetadataError> {
         let outcome = match &entry.payload {
             EntryPayload::Normal(metadata) => {
@@ -133,6 +144,8 @@ impl State {
         Ok(outcome)
     }
 
+    /// Appends the batches of `entry`, which was logged in `epoch`, as far as the metadata log lacks them, and
+    /// publishes the new image. An entry that was decided for another epoch or offset is [`Applied::Stale`].
     fn append(&mut self, epoch: i32, entry: &MetadataEntry) -> Result<Applied, MetadataError> {
         let next_offset = self.replica.image().offset() + 1;
         if epoch != entry.epoch || entry.base_offset > next_offset {
@@ -156,14 +169,15 @@ impl State {
         Ok(Applied::Appended)
     }
 
-    /// Whether what the log has at the entry's offset is of this entry: a controller gives each offset of its epoch to
-    /// one entry only.
+    /// Whether the records that the metadata log has at the base offset of `entry` came from that entry. Comparing
+    /// epochs is enough, as a controller gives each offset of its epoch to one entry only.
     fn has_batches_of(&self, entry: &MetadataEntry, epoch: i32) -> bool {
         let log = self.replica.log();
         entry.base_offset < log.log_start_offset()
             || log.epoch_for_offset(entry.base_offset) == Some(LeaderEpoch(epoch))
     }
 
+    /// Writes a snapshot of the metadata and its description to disk, and returns it for openraft.
     fn build_snapshot(&mut self) -> Result<Snapshot<QuorumTypes>, MetadataError> {
         let (end_offset, epoch) = match self.replica.write_snapshot(now_ms())? {
             Some(id) => (id.end_offset, id.epoch),
@@ -182,6 +196,7 @@ impl State {
         snapshot.ok_or_else(|| self.corrupt("the snapshot that was just written is not there"))
     }
 
+    /// Reads the newest snapshot into memory for openraft; `None` if there is none.
     fn current_snapshot(&self) -> Result<Option<Snapshot<QuorumTypes>>, MetadataError> {
         let Some(meta) = &self.snapshot else {
             return Ok(None);
@@ -198,6 +213,7 @@ impl State {
         }))
     }
 
+    /// Stores a snapshot that the leader sent and, if it is ahead of the metadata log, replaces the metadata by it.
     fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta<u64, Member>,
@@ -211,7 +227,8 @@ impl State {
             let delta = self.reserve.lock().write_when_full(install)?;
             self.publish(delta);
         } else if file.end_offset > 0 {
-            // A crash had lost how far the log was. It is kept for others who need one.
+            // The metadata log has these records already; a crash lost only the record of that. Store the snapshot all
+            // the same, as this node may have to send it to others.
             write_durably(&id.path(self.replica.dir()), "part", content)?;
         }
         file.write(self.replica.dir())?;
@@ -219,6 +236,7 @@ impl State {
         Ok(())
     }
 
+    /// Sends the current image and `delta` to the controller's thread.
     fn publish(&self, delta: ClusterDelta) {
         let image = Arc::clone(self.replica.image());
         // Nobody listens once the controller has stopped.

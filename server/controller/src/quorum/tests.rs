@@ -198,7 +198,11 @@ fn vote_and_last_entry_are_reported_while_the_disk_is_written_and_are_those_of_t
         let (update_summary, received) = std::sync::mpsc::channel();
         store.while_it_is_written(|| {
             std::thread::spawn(move || {
-                update_summary.send((asking.vote(), asking.last_log_id(), asking.seat().is_none()))
+                update_summary.send((
+                    asking.vote(),
+                    asking.last_log_id(),
+                    asking.identity().is_none(),
+                ))
             });
             received
                 .recv_timeout(Duration::from_secs(30))
@@ -210,7 +214,7 @@ fn vote_and_last_entry_are_reported_while_the_disk_is_written_and_are_those_of_t
         let vote = Vote::new(1, 2);
         store.begin(blank(0, 0), vote, true).expect("begun");
         assert_eq!(summary_of(&store), (Some(vote), Some(log_id(0, 0)), true));
-        store.take_seat(Default::default(), 0).expect("noted");
+        store.admit(Default::default(), 0).expect("noted");
         assert_eq!(summary_of(&store), (Some(vote), Some(log_id(0, 0)), false));
         let vote = Vote::new(2, 1);
         store.save_vote(&vote).await.expect("saved");

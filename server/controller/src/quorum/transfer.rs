@@ -1,8 +1,17 @@
-//! openraft's way to another controller, over a link of any speed.
+//! openraft's network: sends entries and snapshots to a follower over a link of any speed.
 //!
-//! openraft gives every request the same time, and sends no heartbeat while entries or a snapshot are under way. So its
-//! time limits are off: a transfer gets the time that its link has shown to need, and heartbeats go beside it on a
-//! second connection.
+//! openraft gives every request the same timeout, and sends no heartbeat while entries or a snapshot are under way. On
+//! a slow link a large request would never finish, and the follower would call an election. So openraft's timeouts are
+//! off: a transfer gets the time that its link has shown to need, and heartbeats go beside it on a second connection.
+//!
+//! # Invariants
+//! - Every transfer has a time limit, between those of [`SLOW_BYTE`] and [`SLOWEST_BYTE`].
+//! - The heartbeats beside a transfer carry no entries and no commit index, and stop when this node's vote changes.
+//!
+//! # Example
+//! With a lease of 1 s, leader 1 sends 100,000 bytes to follower 3 at 100 kbit/s, which takes 8 s. The first attempt
+//! gets 1 s + 100,000 × 32 µs = 4.2 s, and times out. The second gets twice that, 8.4 s, and succeeds. All the while 3
+//! gets four heartbeats a second, and 1 keeps its lease.
 
 use std::io;
 use std::sync::Arc;
@@ -24,12 +33,12 @@ use super::network::{QuorumClient, unexpected};
 use super::node::Node;
 use super::types::{QuorumTypes, Vote, records_of};
 
-/// How long a controller waits that could not reach another, at most.
+/// The longest pause before openraft retries an unreachable peer.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
-/// A first attempt gets this for each byte, which is 250 kbit/s. One that is given up too early is not only wasted: its
-/// bytes are still sent, and crowd out the heartbeats.
+/// The least time that a transfer gets for each byte: 250 kbit/s. An attempt that is given up too early is worse than
+/// wasted, since its bytes are still sent and crowd out the heartbeats.
 const SLOW_BYTE: Duration = Duration::from_micros(32);
-/// What a byte takes on a link that just carries the heartbeats. No transfer gets more time than this gives it.
+/// The most time that a transfer gets for each byte: that of a link that barely carries the heartbeats.
 const SLOWEST_BYTE: Duration = Duration::from_millis(1);
 
 type Reply<T, E = RaftError<u64>> = Result<T, RPCError<u64, Member, E>>;
@@ -40,20 +49,22 @@ impl RaftNetworkFactory<QuorumTypes> for Arc<Node> {
     async fn new_client(&mut self, target: u64, _: &Member) -> Link {
         Link {
             client: QuorumClient::new(self, target, None),
-            patience: Duration::ZERO,
+            next_limit: Duration::ZERO,
         }
     }
 }
 
+/// openraft's connection to one peer.
 pub(super) struct Link {
     client: QuorumClient,
-    /// Twice what the last transfer took, whether it was answered or given up. Buffers hide how far a transfer is, so
-    /// only its end tells a slow connection from a dead one.
-    patience: Duration,
+    /// The time limit for the next transfer, before clamping: twice what the last one took, whether it was answered or
+    /// timed out. Socket buffers hide a transfer's progress, so only its end tells a slow link from a dead one.
+    next_limit: Duration,
 }
 
 impl Link {
-    /// Lets `send` transfer so many bytes of metadata for the leader with this `vote`.
+    /// Runs `send`, which carries `bytes` of metadata, under a time limit that adapts to the link. Meanwhile it sends
+    /// heartbeats with the leader's `vote` on a second connection.
     async fn transfer<T>(
         &mut self,
         vote: Vote,
@@ -64,8 +75,8 @@ impl Link {
         let beside = QuorumClient::new(node, self.client.target, None);
         let shortest = node.lease.limit().min(node.roster.settings.request_timeout);
         let at = |byte: Duration| shortest + byte * u32::try_from(bytes).unwrap_or(u32::MAX);
-        let limit = self.patience.clamp(at(SLOW_BYTE), at(SLOWEST_BYTE));
-        // A link that is down must not be taken for a slow one.
+        let limit = self.next_limit.clamp(at(SLOW_BYTE), at(SLOWEST_BYTE));
+        // Ping before a long transfer, so that a link that is down is not taken for a slow one.
         if limit > 2 * shortest {
             timeout(shortest, self.client.call(Message::Ping)).await??;
         }
@@ -77,13 +88,14 @@ impl Link {
         };
         // Neither a heartbeat nor an error, such as a refused connection, says anything about the speed.
         if bytes > 0 && !matches!(result, Ok(Err(_))) {
-            self.patience = 2 * began.elapsed();
+            self.next_limit = 2 * began.elapsed();
         }
         result?
     }
 }
 
-/// Keeps a follower from calling an election, and the leader's lease alive. Returns when `vote` is this node's no more.
+/// Sends empty AppendEntries requests beside a transfer, which keep the follower from calling an election and renew the
+/// leader's lease. Returns when `vote` is no longer this node's vote.
 async fn send_heartbeats(mut client: QuorumClient, vote: Vote) {
     let lease = client.node.lease.limit();
     loop {
@@ -102,7 +114,7 @@ async fn send_heartbeats(mut client: QuorumClient, vote: Vote) {
     }
 }
 
-/// Always `Unreachable`: after any other error openraft retries without a backoff.
+/// Wraps any failure as `Unreachable`, the only error after which openraft backs off before it retries.
 fn unreachable<E: std::error::Error>(error: io::Error) -> RPCError<u64, Member, E> {
     Unreachable::new(&error).into()
 }

@@ -1,19 +1,18 @@
-//! What the consensus agrees on: one entry is the batches of a group of requests, and where they belong.
+//! The types that openraft is instantiated with, above all the payload of an entry, and small functions on them.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::io::Cursor;
 
 use bytes::Bytes;
-use highwater_host::random;
 use serde::{Deserialize, Serialize};
 
 use super::member::{Member, is_leaving};
+use crate::raft_id::node_id;
 
-/// Batches for the metadata log.
+/// The payload of an entry of the quorum log: the record batches of the requests that were decided together.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MetadataEntry {
-    /// The epoch of the controller that decided the requests, which is the term of the consensus.
+    /// The epoch (the Raft term) of the controller that decided the requests.
     pub(crate) epoch: i32,
     /// Offset of the first record: the end of the log that the requests were decided on.
     pub(crate) base_offset: i64,
@@ -24,7 +23,7 @@ pub(crate) struct MetadataEntry {
 }
 
 impl MetadataEntry {
-    /// How many records it has.
+    /// The number of records in the entry.
     pub(crate) fn records(&self) -> u64 {
         self.end_offset.abs_diff(self.base_offset)
     }
@@ -37,17 +36,17 @@ impl fmt::Debug for MetadataEntry {
     }
 }
 
-/// What became of an entry when it was applied.
+/// The state machine's result for one entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Applied {
-    /// Its batches are in the metadata log.
+    /// The entry's batches are in the metadata log.
     Appended,
-    /// It was decided on another end of the log, or by another controller, and changed nothing.
+    /// The entry changed nothing: it has no batches, or was decided in another epoch or at another log end offset.
     Stale,
 }
 
 openraft::declare_raft_types!(
-    /// The types that the consensus is built of.
+    /// The type configuration of openraft.
     pub(crate) QuorumTypes:
         D = MetadataEntry,
         R = Applied,
@@ -66,16 +65,17 @@ pub(super) type Metrics = openraft::RaftMetrics<u64, Member>;
 pub(super) type StorageError = openraft::StorageError<u64>;
 pub(crate) type Raft = openraft::Raft<QuorumTypes>;
 
-/// Whom a controller supports in its newest epoch.
+/// The vote of a controller in the newest epoch that it knows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct QuorumVote {
     pub epoch: i32,
-    /// The candidate that it voted for, or the leader that it follows.
+    /// The candidate that the controller voted for, or the leader that it follows.
     pub voted_id: Option<i32>,
-    /// Whether that one is known to have won.
+    /// Whether `voted_id` is known to have won the election.
     pub is_elected: bool,
 }
 
+/// Converts openraft's vote to Kafka's terms: an epoch and a `node.id`.
 pub(super) fn quorum_vote(vote: Vote) -> QuorumVote {
     QuorumVote {
         epoch: epoch_of(vote.leader_id.term),
@@ -84,31 +84,14 @@ pub(super) fn quorum_vote(vote: Vote) -> QuorumVote {
     }
 }
 
-/// The id that a founder of a cluster has in the consensus; those of Kafka are not negative.
-pub(crate) fn raft_id(node_id: i32) -> u64 {
-    u64::from(node_id.unsigned_abs())
-}
-
-/// An id in the consensus that no log has had: the `node.id` in the lower half, and a random number above it.
-pub(super) fn new_raft_id(node_id: i32) -> u64 {
-    u64::from(random::u32().max(1)) << 32 | raft_id(node_id)
-}
-
-/// The `node.id` in an id of the consensus.
-pub(crate) fn node_id(raft_id: u64) -> i32 {
-    i32::try_from(raft_id & u64::from(u32::MAX)).unwrap_or(i32::MAX)
-}
-
-pub(super) fn node_ids<'a>(raft_ids: impl IntoIterator<Item = &'a u64>) -> BTreeSet<i32> {
-    raft_ids.into_iter().map(|id| node_id(*id)).collect()
-}
-
-/// A term as an epoch of the metadata log. Terms begin at the epochs of the log and rise by one with each election.
+/// Converts a Raft term to an epoch of the metadata log. They are the same number: a new quorum log starts at the
+/// metadata log's last epoch.
 pub(crate) fn epoch_of(term: u64) -> i32 {
     i32::try_from(term).unwrap_or(i32::MAX)
 }
 
-/// The batches of an entry, unless it has none or was proposed for another epoch and changes nothing.
+/// The record batches of `entry`. `None` for a blank or membership entry, and for one that was decided in another epoch
+/// than the term that logged it, which the state machine skips.
 pub(super) fn records_of(entry: &Entry) -> Option<&MetadataEntry> {
     let epoch = epoch_of(entry.log_id.leader_id.term);
     match &entry.payload {
@@ -122,14 +105,15 @@ pub(super) fn is_membership_applied(metrics: &Metrics) -> bool {
     metrics.last_applied >= *metrics.membership_config.log_id()
 }
 
-/// Takes its holder to `term`, where it is still free to vote.
+/// A vote that moves a node to `term` and leaves it free to vote for any candidate in that term.
 pub(super) fn vote_for_nobody(term: u64) -> Vote {
     let mut vote = Vote::default();
     vote.leader_id.term = term;
     vote
 }
 
-/// Whether this node, if it leads, has to let another take over and complete its removal.
+/// Whether an applied membership removes this node from the voters. A leader must then step down, so that its successor
+/// completes the change.
 pub(super) fn is_handing_over(metrics: &Metrics) -> bool {
     is_leaving(metrics.membership_config.membership(), metrics.id) && is_membership_applied(metrics)
 }

@@ -1,26 +1,26 @@
-//! Follows what the consensus says of itself, and tells the controller what changes for it.
+//! Turns changes of openraft's metrics into events for the controller's thread, and does the upkeep that they call for.
 
 use std::sync::Arc;
 
 use openraft::ServerState;
 use tokio::time::sleep;
 
+use super::copy_detector::CopyDetector;
+use super::event::{QuorumEvent, Role};
 use super::member::{Ids, Membership, StoredMembership, is_alone};
 use super::node::Node;
 use super::origin::mark_joined;
-use super::place::Place;
 use super::state_machine::StateMachine;
-use super::types::{
-    Metrics, Raft, epoch_of, is_handing_over, is_membership_applied, node_id, node_ids,
-};
-use super::{QuorumEvent, Role};
+use super::types::{Metrics, Raft, epoch_of, is_handing_over, is_membership_applied};
+use crate::raft_id::{node_id, node_ids};
 
-/// Runs until the consensus ends on this node.
+/// Follows openraft's metrics: reports each change of this node's [`Role`], keeps the roster and the copy marker
+/// current, and triggers a snapshot when one is due. Ends with a [`QuorumEvent::Failed`] when Raft fails or shuts down.
 pub(super) async fn watch_consensus(
     raft: Raft,
     node: Arc<Node>,
     state_machine: StateMachine,
-    mut place: Place,
+    mut copy_detector: CopyDetector,
 ) {
     let mut metrics = raft.metrics();
     let (mut known, mut snapshot_asked_at) = (Role::default(), None);
@@ -31,17 +31,19 @@ pub(super) async fn watch_consensus(
             membership = Arc::clone(&now.membership_config);
             on_membership(&node, &membership);
         }
-        let has_caught_up = is_membership_applied(&now) && now.last_applied >= node.floor();
+        let has_caught_up = is_membership_applied(&now) && now.last_applied >= node.min_log_id();
         if membership != committed && has_caught_up {
             committed = Arc::clone(&membership);
-            // With an old seat, an old membership could pass for the present one.
-            if node.roster.set_committed(committed.membership()) && node.is_new_seat {
+            // Logged only after an admission in this run: a restarted node replays old memberships, which could pass
+            // for the present one.
+            if node.roster.set_committed(committed.membership()) && node.needed_admission {
                 tracing::info!("this controller is a voter");
             }
         }
-        // A node that is alone does not sync every entry, and nobody relies on its votes.
+        // A sole controller does not sync every entry, so a marker could get ahead of its log. Nobody relies on its
+        // votes.
         if !is_alone(membership.membership(), now.id) {
-            place.advance(now.last_applied.map_or(0, |it| it.index));
+            copy_detector.advance(now.last_applied.map_or(0, |it| it.index));
         }
         node.lease.on_term(now.current_term);
         if let Err(failure) = &now.running_state {
@@ -53,13 +55,13 @@ pub(super) async fn watch_consensus(
         }
         let progress = (now.last_applied, now.snapshot);
         if state_machine.is_snapshot_due(node.roster.settings.max_bytes_between_snapshots)
-            // Asking wakes this loop again, so it would spin while a snapshot waits for space.
+            // A trigger wakes this loop again, so repeating it would spin while a snapshot waits for disk space.
             && snapshot_asked_at.replace(progress) != Some(progress)
             && let Err(error) = raft.trigger().snapshot().await
         {
             tracing::debug!(%error, "no snapshot, the consensus has ended");
         }
-        // A leader is to know at once when its lease ends. That of the only voter never does.
+        // Wake up when the lease ends, so that the leader stops deciding at once. A sole voter's lease never ends.
         let lease = node.lease_left();
         tokio::select! {
             biased;
@@ -70,6 +72,8 @@ pub(super) async fn watch_consensus(
     node.report(QuorumEvent::Failed(failure));
 }
 
+/// Handles a new membership in the log: logs a change of the nodes and updates the roster. Without a voter list, it
+/// also records on disk that this node has joined other voters.
 fn on_membership(node: &Node, stored: &StoredMembership) {
     let (roster, membership) = (&node.roster, stored.membership());
     let nodes = |of: &Membership| {
@@ -91,6 +95,7 @@ fn on_membership(node: &Node, stored: &StoredMembership) {
     }
 }
 
+/// This node's role according to openraft's `metrics` and the lease.
 fn role(node: &Node, metrics: &Metrics) -> Role {
     let leads = metrics.state == ServerState::Leader && !is_handing_over(metrics);
     let applied_term = metrics.last_applied.map(|applied| applied.leader_id.term);

@@ -137,7 +137,7 @@ impl Probe {
                 .borrow()
                 .as_ref()
                 .map(|node| (node.id, node.epoch)),
-            is_voter: broker.controller.quorum().is_seated_voter(),
+            is_voter: broker.controller.quorum().is_committed_voter(),
             offline_replicas: broker.replicas.offline_count(),
             is_stopping: broker.is_stopping(),
         };

@@ -1,7 +1,7 @@
 //! Controllers with new addresses, and behind slow links.
 
 use super::NODES;
-use super::seats::{assert_nobody_leads, three_with_a};
+use super::identities::{assert_nobody_leads, three_with_a};
 use super::support::{Cluster, wait_until};
 use crate::ControllerSettings;
 

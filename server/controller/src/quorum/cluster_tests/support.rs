@@ -410,7 +410,7 @@ impl Cluster {
     pub(super) fn until_all_vote(&self) {
         wait_until("all vote", || {
             let mut running = self.running().into_iter();
-            running.all(|id| self.handle(id).quorum().is_seated_voter())
+            running.all(|id| self.handle(id).quorum().is_committed_voter())
         });
     }
 

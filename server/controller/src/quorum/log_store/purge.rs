@@ -1,12 +1,16 @@
 //! Purging: entries leave the file only when a snapshot on disk covers them.
 //!
 //! openraft purges as soon as it has handed a received snapshot to the state machine. Such a purge takes effect in
-//! memory at once and is written when the snapshot is durable, so a crash in between leaves the log as it was.
+//! memory at once, but is written only when the snapshot is durable or further entries are appended.
+//!
+//! For example, a follower with the entries 1 to 10 receives a snapshot up to entry 500. If it crashes before the
+//! snapshot is on disk, it restarts with the entries 1 to 10. If it crashes after that but before the purge is written,
+//! [`LogStore::recover`] completes the purge.
 
 use openraft::LogIdOptionExt as _;
 
 use super::{
-    Contents, Durability, Entry, Inner, LogId, LogStore, MetadataError, Record, Seat, encode,
+    Contents, Durability, Entry, Identity, Inner, LogId, LogStore, MetadataError, Record, encode,
 };
 
 /// The file is rewritten when purged entries take more than this and more than half of it.
@@ -53,6 +57,7 @@ impl LogStore {
 }
 
 impl Inner {
+    /// Drops the entries up to `upto` from memory, and writes that to the file if a snapshot on disk covers them.
     pub(super) fn purge(&mut self, upto: LogId) -> Result<(), MetadataError> {
         self.contents.purge(upto);
         self.pending_purge = Some(upto);
@@ -60,6 +65,7 @@ impl Inner {
         self.write_purge_if_covered()
     }
 
+    /// Writes the purge that is waiting, if any, whether or not its snapshot is on disk.
     pub(super) fn write_pending_purge(&mut self) -> Result<(), MetadataError> {
         if let Some(upto) = self.pending_purge {
             self.write(vec![Record::Purge(upto)])?;
@@ -68,6 +74,7 @@ impl Inner {
         Ok(())
     }
 
+    /// Writes the waiting purge if the snapshot on disk covers it, and then rewrites the file if most of it is garbage.
     fn write_purge_if_covered(&mut self) -> Result<(), MetadataError> {
         let is_covered = |upto: LogId| self.snapshot_end.is_none_or(|end| upto.index < end);
         if !self.pending_purge.is_some_and(is_covered) {
@@ -88,8 +95,9 @@ impl Inner {
         }
     }
 
-    /// Repairs a log that was purged for a snapshot that never reached the disk, as earlier releases left it: it ends at
-    /// the snapshot that exists. The vote is kept. Acknowledged entries are gone, so the log loses its seat.
+    /// Repairs a log that an earlier release purged for a snapshot that never reached the disk. It backs the file up,
+    /// and restarts the log at `snapshot`, the one that exists, or with `first`. The vote is kept. Acknowledged entries
+    /// are gone, so the log needs admission again.
     fn reset(&mut self, snapshot: Option<LogId>, first: Entry) -> Result<(), MetadataError> {
         let backup = self.file.back_up()?;
         tracing::warn!(
@@ -99,19 +107,26 @@ impl Inner {
         self.contents = Contents {
             vote: self.contents.vote,
             purged: snapshot,
-            is_unseated: true,
-            seat: self.contents.seat,
+            needs_admission: true,
+            identity: self.contents.identity,
             ..Contents::default()
         };
         self.rewrite(snapshot.is_none().then_some(first))
     }
 
-    /// Writes the file anew without what is gone. `first` begins a log that has no entries.
+    /// Replaces the file by one with only the current state and the retained entries. `first` is entry 0 for a log that
+    /// has no entries.
     fn rewrite(&mut self, first: Option<Entry>) -> Result<(), MetadataError> {
         let old = &self.contents;
+        debug_assert!(
+            first.is_none() || old.last_log_id().is_none(),
+            "entry 0 begins only an empty log"
+        );
         let mut records = Vec::from_iter(old.vote.map(Record::Vote));
-        records.extend((old.seat != Seat::default()).then_some(Record::Seat(old.seat)));
-        records.push(Record::Unseated(old.is_unseated));
+        records.extend(
+            (old.identity != Identity::default()).then_some(Record::Identity(old.identity)),
+        );
+        records.push(Record::NeedsAdmission(old.needs_admission));
         records.push(Record::Applied(old.applied.clone()));
         records.extend(old.purged.map(Record::Purge));
         for slot in &old.slots {

@@ -32,7 +32,7 @@ impl QuorumServer {
         roster.set_membership(Membership::default());
         let outcome = act.await;
         roster.set_membership(Membership::clone(&membership));
-        let raft = self.raft().expect("a seat");
+        let raft = self.raft().expect("admitted");
         raft.trigger().heartbeat().await.expect("it runs");
         outcome
     }

@@ -37,7 +37,7 @@ async fn a_purge_reaches_the_disk_only_after_its_snapshot() {
     let killed = start(&dir, None);
     assert_eq!(killed.first_index(), Some(0));
     assert_eq!(killed.last_log_id(), Some(log_id(3, 2)));
-    assert!(killed.seat().is_some());
+    assert!(killed.identity().is_some());
 
     store.on_snapshot_durable(Some(last)).expect("written");
     assert_eq!(open(&dir).last_log_id(), Some(last));
@@ -67,7 +67,7 @@ async fn a_purge_without_its_snapshot_resets_the_log_and_keeps_the_vote() {
         for store in [start(&dir, snapshot), start(&dir, snapshot)] {
             assert_eq!(store.last_log_id(), snapshot.or(Some(log_id(0, 0))));
             assert_eq!(store.vote(), Some(Vote::new(5, 2)));
-            assert_eq!(store.seat(), None);
+            assert_eq!(store.identity(), None);
         }
         assert!(dir.path().join("quorum-log.backup").exists());
     }

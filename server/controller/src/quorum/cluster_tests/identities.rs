@@ -168,7 +168,7 @@ fn a_copy_that_runs_beside_its_original_only_observes() {
         let status = cluster.handle(cluster.leader()).quorum_status(0);
         status.observers.iter().map(|it| it.id).eq([original])
     });
-    assert!(!cluster.handle(4).quorum().is_seated_voter());
+    assert!(!cluster.handle(4).quorum().is_committed_voter());
     let voters = cluster.handle(leader).quorum().voters();
     let voter = voters.iter().find(|voter| voter.id == original);
     assert_eq!(voter.expect("a voter").port, cluster.port(original));
@@ -219,7 +219,7 @@ fn a_leader_without_a_majority_steps_down() {
         .quorum_server()
         .expect("a controller");
     cluster.isolate(leader);
-    let raft = server.raft().expect("a seat");
+    let raft = server.raft().expect("admitted");
     wait_until("it leaves its epoch", || {
         let now = raft.metrics().borrow().clone();
         now.current_leader.is_none() && now.current_term > epoch as u64

@@ -8,28 +8,28 @@ fn entry(index: u64) -> Option<LogId> {
     Some(LogId::new(CommittedLeaderId::new(index.min(1), 0), index))
 }
 
-/// Controllers 1, 2 and so on, all of them voters. `-` is down; `s5` is seated with entries up to 5, and `s0/5` has 5 as
-/// its floor; `c5` is a copy; `e` is empty; `r` has records but no metadata.
-fn nodes(text: &str) -> Vec<Standing> {
+/// Controllers 1, 2 and so on, all of them voters. `-` is down; `s5` is admitted with entries up to 5, and `s0/5` has 5 as
+/// its `min_log_id`; `c5` is a copy; `e` is empty; `r` has records but no metadata.
+fn nodes(text: &str) -> Vec<LogStatus> {
     let voters = vec![Ids::from_iter(1..=text.split(' ').count() as u64)];
     let running = (1..).zip(text.split(' ')).filter(|(_, word)| *word != "-");
-    let standing = |(id, word): (u64, &str)| {
+    let status = |(id, word): (u64, &str)| {
         let (kind, numbers) = word.split_at(1);
         let mut numbers = numbers.split('/').map(|number| number.parse().unwrap_or(0));
         let last = numbers.next().unwrap_or(0);
-        Standing {
+        LogStatus {
             id: if kind == "s" { id } else { NEW | id },
-            is_seated: kind == "s",
+            is_admitted: kind == "s",
             last_log_id: entry(last),
-            floor: numbers.next().and_then(entry),
+            min_log_id: numbers.next().and_then(entry),
             unused_term: last,
             voters: voters.clone(),
             has_data: kind == "r" || last > 0,
-            stored_seat: ["s", "c"].contains(&kind).then_some(id),
-            ..Standing::default()
+            stored_id: ["s", "c"].contains(&kind).then_some(id),
+            ..LogStatus::default()
         }
     };
-    running.map(standing).collect()
+    running.map(status).collect()
 }
 
 /// What controller 1 decides, with a list of all.
@@ -45,16 +45,16 @@ fn decided(text: &str, change: impl FnOnce(&mut Round)) -> Admission {
     decide(&own, &round)
 }
 
-fn votes(floor: u64) -> Admission {
+fn votes(min_log_id: u64) -> Admission {
     Admission::Vote {
         id: 1,
-        floor: entry(floor).filter(|_| floor > 0),
-        term: floor,
+        min_log_id: entry(min_log_id).filter(|_| min_log_id > 0),
+        term: min_log_id,
     }
 }
 
 #[test]
-fn who_gets_a_seat() {
+fn who_is_admitted() {
     use Admission::Wait;
     use Awaited::*;
     let cases = [
@@ -111,12 +111,12 @@ fn a_copy_of_the_only_voter_hears_all_that_its_settings_name() {
 }
 
 #[test]
-fn a_copy_resumes_only_the_seat_that_it_has_stored() {
+fn a_copy_resumes_only_the_id_that_it_has_stored() {
     for listed in [vec![], vec![1, 2, 3]] {
-        let decided = |stored_seat| {
+        let decided = |stored_id| {
             let mut answers = nodes("c6 c6 s5");
             let mut own = answers.remove(0);
-            own.stored_seat = Some(stored_seat);
+            own.stored_id = Some(stored_id);
             let listed = BTreeSet::from_iter(listed.clone());
             let has_silent_server = false;
             decide(
@@ -151,16 +151,16 @@ fn a_node_without_a_voters_log_answers_for_it_only_where_a_list_names_it() {
                 round.listed.retain(|_| has_list);
             })
         };
-        let Admission::Vote { floor, .. } = decided(true) else {
-            panic!("no seat beside {other}");
+        let Admission::Vote { min_log_id, .. } = decided(true) else {
+            panic!("not admitted beside {other}");
         };
-        assert_eq!(floor, entry(5));
+        assert_eq!(min_log_id, entry(5));
         assert_eq!(decided(false), Admission::Wait(Awaited::Voters([3].into())));
     }
 }
 
 #[test]
-fn a_seat_that_a_running_node_holds_is_not_taken() {
+fn an_id_that_a_running_node_holds_is_not_taken() {
     for (text, original) in [("c4", "s4"), ("e s4", "s4 -"), ("e e e", "s0 - -")] {
         let beside = decided(text, |round| round.answers.extend(nodes(original)));
         assert_eq!(beside, Admission::Wait(Awaited::Leader), "{text}");
@@ -168,12 +168,12 @@ fn a_seat_that_a_running_node_holds_is_not_taken() {
 }
 
 #[test]
-fn an_observer_does_not_raise_the_floor() {
+fn an_observer_does_not_raise_the_min_log_id() {
     let mut observer = nodes("e s7").remove(1);
     observer.id = 3;
-    let Admission::Vote { floor, .. } = decided("e s5", |round| round.answers.push(observer))
+    let Admission::Vote { min_log_id, .. } = decided("e s5", |round| round.answers.push(observer))
     else {
-        panic!("no seat");
+        panic!("not admitted");
     };
-    assert_eq!(floor, entry(5));
+    assert_eq!(min_log_id, entry(5));
 }

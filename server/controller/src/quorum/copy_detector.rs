@@ -1,11 +1,16 @@
-//! Tells a controller's own files from a copy of them, which may be old or run beside the original.
+//! Tells a controller's own directory from a copy of it, which may be old or run beside the original.
 //!
-//! An empty file has in its name its own creation time, which no copy of it has, and the index of the last applied
-//! entry. It is made anew whenever that moves on. A backup that is laid over the directory leaves it there, with an
-//! index that is ahead of the log. A name, unlike contents, survives a power cut whole without a sync.
+//! The directory holds an empty *marker* file, `quorum-place.<index>.<birth>`. `birth` is a checksum of the file's own
+//! creation time, which a copy of the file does not share. `index` is the last applied entry, and the marker is
+//! replaced whenever that advances. Both are in the name because a name, unlike contents, survives a power cut whole
+//! without a sync.
 //!
-//! Without such a file the directory counts as the original: that is how earlier releases left it, and how an operator
-//! vouches for a copy.
+//! For example, a backup that is taken at entry 40 has the marker `quorum-place.40.9f3c`. Restored to an empty disk,
+//! the file gets a new creation time, which does not match `9f3c`. Restored over the directory at entry 55, it leaves
+//! the marker of entry 55 in place, which is ahead of the restored log.
+//!
+//! A directory without a marker counts as the original. Earlier releases wrote none, and an operator vouches for a copy
+//! by deleting it.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -16,14 +21,15 @@ use highwater_storage::StorageError;
 
 const PREFIX: &str = "quorum-place.";
 
-/// One of the files, with what its name says. Earlier releases added a third part, which is ignored.
-struct Note {
+/// A marker file, and the two parts of its name. Earlier releases added a third part, which is ignored.
+struct Marker {
     path: PathBuf,
     index: u64,
     birth: u32,
 }
 
-impl Note {
+impl Marker {
+    /// Reads the name of `path`; `None` if it is not that of a marker.
     fn parse(path: PathBuf) -> Option<Self> {
         let mut parts = path.file_name()?.to_str()?.strip_prefix(PREFIX)?.split('.');
         let index = parts.next()?.parse().ok()?;
@@ -32,55 +38,58 @@ impl Note {
     }
 }
 
-/// Where a controller's log is.
-pub(super) struct Place {
+/// The markers in the directory of a quorum log.
+pub(super) struct CopyDetector {
     dir: PathBuf,
-    /// The files that are there. A crash or a backup leaves more than one.
-    files: Vec<Note>,
-    /// Whether this run has put one of them on disk for sure.
+    /// Usually one. A crash or a restored backup leaves more.
+    markers: Vec<Marker>,
+    /// Whether this process has synced the directory with a marker in it.
     is_synced: bool,
 }
 
-impl Place {
+impl CopyDetector {
+    /// Finds the markers in `metadata_dir`. Blocks on the disk.
     pub(super) fn open(metadata_dir: &Path) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("list", metadata_dir, error);
-        let mut files = Vec::new();
+        let mut markers = Vec::new();
         for entry in fs::read_dir(metadata_dir).map_err(failed)? {
-            files.extend(Note::parse(entry.map_err(failed)?.path()));
+            markers.extend(Marker::parse(entry.map_err(failed)?.path()));
         }
         Ok(Self {
             dir: metadata_dir.to_owned(),
-            files,
+            markers,
             is_synced: false,
         })
     }
 
-    /// The files as a shell names them.
+    /// A shell pattern that matches the markers, for messages to the operator.
     pub(super) fn pattern(&self) -> PathBuf {
         self.dir.join(format!("{PREFIX}*"))
     }
 
-    /// Whether the log, whose last entry is `last_index`, is known to be a copy. Doubt alone takes no voter's seat.
+    /// Whether a marker proves that the log, whose last entry is `last_index`, is a copy. Without proof, as on a file
+    /// system without creation times, the log counts as the original.
     pub(super) fn is_copy(&self, last_index: u64) -> Result<bool, MetadataError> {
-        for note @ Note { path, .. } in &self.files {
+        for marker @ Marker { path, .. } in &self.markers {
             let birth = birth(path).map_err(|error| StorageError::io("read", path, error))?;
-            if note.index > last_index || birth.is_some_and(|birth| birth != note.birth) {
+            if marker.index > last_index || birth.is_some_and(|birth| birth != marker.birth) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Notes that the log is used here, and has every entry up to `index` on disk for good. If that fails, as on a full
-    /// disk, the note before it stays.
+    /// Replaces the marker by one for `index`, unless a marker is that far already. The log must be on disk up to
+    /// `index`. A failure, as on a full disk, is only logged: the old marker stays.
     pub(super) fn advance(&mut self, index: u64) {
-        if self.files.iter().all(|note| note.index < index)
+        if self.markers.iter().all(|marker| marker.index < index)
             && let Err(error) = self.replace(index)
         {
-            tracing::debug!(dir = %self.dir.display(), %error, "the place of the quorum's log is not noted");
+            tracing::debug!(dir = %self.dir.display(), %error, "the marker of the quorum's log is not written");
         }
     }
 
+    /// Creates the marker for `index`, then removes all others.
     fn replace(&mut self, index: u64) -> io::Result<()> {
         let temporary = self.dir.join(format!("{PREFIX}tmp"));
         drop(fs::create_private(&temporary)?);
@@ -88,9 +97,10 @@ impl Place {
         let path = self.dir.join(format!("{PREFIX}{index}.{birth:x}"));
         fs::rename(&temporary, &path)?;
         let removed = self.remove_all();
-        self.files.push(Note { path, index, birth });
+        self.markers.push(Marker { path, index, birth });
         removed?;
-        // A later power cut brings an older file back, but not none. The start of a single node does not wait for this.
+        // After one sync, a power cut may bring back an older marker, but leaves at least one. Index 0 is not synced,
+        // so that a single node starts without that wait.
         if index > 0 && !self.is_synced {
             fs::sync_dir(&self.dir)?;
             self.is_synced = true;
@@ -98,9 +108,9 @@ impl Place {
         Ok(())
     }
 
-    /// Makes a copy the original, for good.
+    /// Removes the markers durably, so that a copy counts as the original from now on.
     pub(super) fn adopt(&mut self) -> Result<(), MetadataError> {
-        if self.files.is_empty() {
+        if self.markers.is_empty() {
             return Ok(());
         }
         let removed = self.remove_all().and_then(|()| fs::sync_dir(&self.dir));
@@ -108,17 +118,17 @@ impl Place {
     }
 
     fn remove_all(&mut self) -> io::Result<()> {
-        while let Some(note) = self.files.last() {
-            match fs::remove_file(&note.path) {
+        while let Some(marker) = self.markers.last() {
+            match fs::remove_file(&marker.path) {
                 Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-                _ => drop(self.files.pop()),
+                _ => drop(self.markers.pop()),
             }
         }
         Ok(())
     }
 }
 
-/// A checksum of the file's creation time, if its file system has one.
+/// A checksum of the file's creation time; `None` if its file system keeps none.
 fn birth(path: &Path) -> io::Result<Option<u32>> {
     match fs::birth(path) {
         Err(error) if error.kind() == ErrorKind::Unsupported => Ok(None),
@@ -132,12 +142,12 @@ mod tests {
 
     use super::*;
 
-    fn place(dir: &Path) -> Place {
-        Place::open(dir).expect("listed")
+    fn detector(dir: &Path) -> CopyDetector {
+        CopyDetector::open(dir).expect("listed")
     }
 
     fn is_copy(dir: &Path, last_index: u64) -> bool {
-        place(dir).is_copy(last_index).expect("read")
+        detector(dir).is_copy(last_index).expect("read")
     }
 
     #[test]
@@ -146,8 +156,8 @@ mod tests {
         let [first, renamed, copy] = ["first", "renamed", "copy"].map(|it| root.path().join(it));
         std::fs::create_dir(&first).expect("made");
         assert!(!is_copy(&first, 0), "as an earlier release leaves it");
-        place(&first).advance(3);
-        place(&first).advance(5);
+        detector(&first).advance(3);
+        detector(&first).advance(5);
         assert_eq!(std::fs::read_dir(&first).expect("listed").count(), 1);
         std::fs::rename(&first, &renamed).expect("renamed");
         assert!(!is_copy(&renamed, 5));
@@ -156,18 +166,18 @@ mod tests {
         // File times move in ticks of the kernel's clock.
         std::thread::sleep(Duration::from_millis(25));
         std::fs::create_dir(&copy).expect("made");
-        let file = place(&renamed).files.remove(0).path;
+        let file = detector(&renamed).markers.remove(0).path;
         std::fs::copy(&file, copy.join(file.file_name().expect("a name"))).expect("copied");
         assert_eq!(is_copy(&copy, 5), fs::birth(&file).is_ok());
-        place(&copy).adopt().expect("adopted");
+        detector(&copy).adopt().expect("adopted");
         assert!(!is_copy(&copy, 5));
     }
 
     #[test]
     fn the_address_in_the_file_of_an_earlier_release_is_ignored() {
         let dir = tempfile::tempdir().expect("a directory");
-        place(dir.path()).advance(5);
-        let file = place(dir.path()).files.remove(0).path;
+        detector(dir.path()).advance(5);
+        let file = detector(dir.path()).markers.remove(0).path;
         std::fs::rename(&file, format!("{}.5ad0", file.display())).expect("renamed");
         assert!(!is_copy(dir.path(), 5) && is_copy(dir.path(), 4));
     }
@@ -175,9 +185,9 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn a_file_without_a_creation_time_is_no_copy() {
-        let mut place = place(Path::new("/proc/self"));
+        let mut detector = detector(Path::new("/proc/self"));
         let (path, index, birth) = ("/proc/self/stat".into(), 5, 1);
-        place.files.push(Note { path, index, birth });
-        assert!(!place.is_copy(5).expect("read") && place.is_copy(4).expect("read"));
+        detector.markers.push(Marker { path, index, birth });
+        assert!(!detector.is_copy(5).expect("read") && detector.is_copy(4).expect("read"));
     }
 }

@@ -20,14 +20,15 @@ pub struct Node {
     pub is_fenced: bool,
 }
 
-/// Where a client of `ctx`'s listener reaches a broker; `None` when it cannot.
+/// The address of the broker in `registration` on the listener that the request `ctx` came in on; `None` if that broker
+/// has no such listener.
 pub fn node(
     controller: &ControllerHandle,
     ctx: &RequestContext,
     registration: &BrokerRegistration,
 ) -> Option<Node> {
     let (host, port) = if registration.id == controller.broker_id() {
-        // What this listener advertises; known before the registration is, also with port 0.
+        // For this broker, use what the listener advertises: that is known before the registration, even for port 0.
         (
             ctx.listener.advertised_host.clone(),
             ctx.listener.advertised_port,

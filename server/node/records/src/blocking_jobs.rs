@@ -1,4 +1,5 @@
-//! Work whose length a client chooses, away from the threads that serve connections and on no more than a few others.
+//! Runs work whose cost a client controls, such as decompression, off the network threads and on a bounded number of
+//! blocking threads.
 
 use std::sync::Arc;
 
@@ -7,18 +8,21 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::task::JoinError;
 
-/// A job that compresses again may hold 20 MB. What its decoder holds counts at the decoders' own gate.
+/// The process's memory for each job that may run at once. A job that recompresses may hold 20 MB; the memory of its
+/// decoder is limited separately.
 const MEMORY_PER_JOB: usize = 128 * 1024 * 1024;
-/// Of the 32 threads for blocking work, some always stay for flushes and for fetches from disk.
+/// The most validations at once. With [`MAX_LOOKUPS`], it leaves some of the 32 blocking threads for flushes and for
+/// fetches from disk.
 const MAX_INFLATING: usize = 12;
 const MAX_LOOKUPS: usize = 8;
 
-/// Runs a few jobs at a time, in the order in which they come.
+/// A queue that runs a bounded number of blocking jobs at a time, first come first served.
 #[derive(Debug)]
 pub struct BlockingJobs(Arc<Semaphore>);
 
 impl BlockingJobs {
-    /// For produced batches in a process that may use `memory_bytes`: at most one for each worker of the current runtime.
+    /// The queue for validating compressed batches: one job for each worker of the current runtime, and fewer if the
+    /// process's `memory_bytes` are scarce.
     #[must_use]
     pub fn for_inflating(memory_bytes: usize) -> Self {
         let workers = Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
@@ -26,19 +30,20 @@ impl BlockingJobs {
         BlockingJobs(Arc::new(Semaphore::new(jobs.clamp(1, MAX_INFLATING))))
     }
 
-    /// For the produced batches that may take seconds each.
+    /// The queue for batches that may take seconds each to decompress: one job at a time.
     #[must_use]
     pub fn for_extreme_inflating() -> Self {
         BlockingJobs(Arc::new(Semaphore::new(1)))
     }
 
-    /// For searches by timestamp, which read and inflate stored batches.
+    /// The queue for searches by timestamp, which read and decompress stored batches.
     #[must_use]
     pub fn for_lookups() -> Self {
         BlockingJobs(Arc::new(Semaphore::new(MAX_LOOKUPS)))
     }
 
-    /// Runs `job` on a blocking thread when it is its turn. It does not begin if the future is dropped before.
+    /// Waits for a free slot, runs `job` on a blocking thread and returns its result. Dropping the future cancels a job
+    /// only if it has not begun.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
@@ -52,9 +57,10 @@ impl BlockingJobs {
     }
 }
 
-/// Runs jobs that load records which a consumer will soon ask for, unless too many run already.
+/// Runs `jobs`, which load records that a consumer will soon ask for, on a blocking thread without waiting for them.
+/// They are dropped if too many such threads run already.
 pub(crate) fn read_ahead(jobs: Vec<impl FnOnce() + Send + 'static>) {
-    /// Reading ahead is a guess, so it leaves most threads for blocking work to those who wait for the disk for certain.
+    /// Read-ahead is a guess, so it leaves most blocking threads to the reads that a client is waiting for.
     static TURNS: Semaphore = Semaphore::const_new(4);
     if !jobs.is_empty()
         && let Ok(turn) = TURNS.try_acquire()

@@ -12,7 +12,7 @@ use crate::blocking_jobs::BlockingJobs;
 use crate::fetch_session::FetchSessionCache;
 use crate::refusals::Refusals;
 
-/// For the APIs that write and read records.
+/// The components of the broker that the handlers of this crate use.
 pub struct RecordsPart {
     /// Says what a client may do.
     pub authorizer: Authorizer,
@@ -28,14 +28,14 @@ pub struct RecordsPart {
     pub verifier: Arc<TxnVerifier>,
     /// Ends transactions in the partitions.
     pub marker_writer: MarkerWriter,
-    /// Validates the batches that would hold up other connections.
+    /// Validates produced batches that are too costly to decompress on a network thread.
     pub inflating: BlockingJobs,
-    /// Validates those among them that would hold up the others.
+    /// Validates the batches that take so long that they would hold up `inflating`.
     pub inflating_extreme: BlockingJobs,
     /// Searches logs by timestamp.
     pub lookups: BlockingJobs,
     /// Counts and logs what is refused.
     pub refusals: Refusals,
-    /// Ends the wait of parked replies.
+    /// Set when the broker stops, which ends the waits of parked replies.
     pub stop: StopFlag,
 }

@@ -1,6 +1,7 @@
-//! What this node refuses for the sake of replication, so that each refusal can be seen: a count by reason, and a line
-//! in the log with what the error knows, such as both epochs. Refusals come in floods when a leader moves, so of each
-//! reason at most one a second is logged for the operator; the others are there for those who look closely.
+//! Counts and logs the requests that this node refuses for reasons of replication, such as a stale epoch.
+//!
+//! Each refusal is counted by its reason, and logged with what the error knows, such as both epochs. Refusals come in
+//! floods when a leader moves, so at most one a second for each reason is logged at `info`, and the others at `debug`.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -12,39 +13,39 @@ use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::state::fencing::EpochFence;
 use highwater_storage::AppendError;
 
-/// Between two lines about one reason.
+/// The least time between two `info` lines about one reason.
 const LOG_INTERVAL_MS: i64 = 1000;
 
 /// Why something was refused. The order is that of [`RefusalReason::ALL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RefusalReason {
-    /// The leader epoch of the request is over.
+    /// The request's leader epoch is older than the partition's.
     StaleLeaderEpoch,
-    /// The leader epoch of the request is one that this node has not heard of.
+    /// The request's leader epoch is newer than any that this node knows.
     FutureLeaderEpoch,
-    /// The request comes from a run of a broker that is over.
+    /// The request has the broker epoch of an earlier registration of its sender.
     StaleBrokerEpoch,
-    /// The broker that fetches has no replica.
+    /// The broker that fetches is not a replica of the partition.
     NotAReplica,
     /// Another broker leads, or none, or this broker's session has expired.
     NotLeader,
     /// `acks=all` with too few in-sync replicas: nothing was written.
     NotEnoughReplicas,
-    /// `acks=all` with too few in-sync replicas when it was written.
+    /// `acks=all`, and the ISR became too small after the batch was appended.
     NotEnoughReplicasAfterAppend,
     /// A new leader does not know yet how much is committed.
     OffsetNotAvailable,
     /// The log cannot be used, or the disk is full.
     Storage,
-    /// A change of in-sync replicas that was made from an older state of the partition.
+    /// An ISR change that is based on an older partition epoch.
     StalePartitionEpoch,
-    /// A change of in-sync replicas that names one which cannot be one.
+    /// An ISR change that adds a replica which may not join the ISR.
     IneligibleReplica,
-    /// A request for the controller came to one that does not know that much, or is not active.
+    /// A request for the controller reached one that is not active, or whose metadata is behind the sender's.
     NotController,
     /// A broker's id is in use by another process.
     DuplicateBroker,
-    /// An election in which nobody has all that is committed.
+    /// An election in which no available replica is known to have all committed records.
     NoEligibleLeader,
 }
 
@@ -66,7 +67,7 @@ impl RefusalReason {
         Self::NoEligibleLeader,
     ];
 
-    /// Its name on the metrics page.
+    /// The label of this reason in the metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::StaleLeaderEpoch => "stale_leader_epoch",
@@ -133,12 +134,13 @@ impl RefusalReason {
 #[derive(Debug, Clone, Default)]
 pub struct Refusals {
     counts: Arc<[AtomicU64; RefusalReason::ALL.len()]>,
-    /// When a line about each was logged for the operator last.
+    /// When each reason was last logged at `info`.
     logged_ms: Arc<[AtomicI64; RefusalReason::ALL.len()]>,
 }
 
 impl Refusals {
-    /// Counts and logs what a partition refuses to `who`.
+    /// Counts and logs that `topic_partition` has refused a request of `who` with `error`, if that error is about
+    /// replication.
     pub fn on_partition_error(
         &self,
         error: &PartitionError,
@@ -151,7 +153,8 @@ impl Refusals {
         }
     }
 
-    /// Counts and logs what the controller refuses to `who` about `what`.
+    /// Counts and logs that the controller has refused a request of `who` about `what` with `error`, if that error is
+    /// about replication.
     pub fn on_cluster_error(
         &self,
         error: &ClusterError,
@@ -164,6 +167,7 @@ impl Refusals {
         }
     }
 
+    /// Counts a refusal and logs it: at `info` once a second for each reason, and otherwise at `debug`.
     fn note(
         &self,
         reason: RefusalReason,
@@ -187,7 +191,7 @@ impl Refusals {
         }
     }
 
-    /// How often there was this reason.
+    /// How many refusals there have been for `reason`.
     pub fn count(&self, reason: RefusalReason) -> u64 {
         self.counts[reason as usize].load(Relaxed)
     }

@@ -30,8 +30,9 @@ use turn::Turn;
 use uuid::Uuid;
 pub(super) use voters::Trap;
 
+use super::super::QuorumSettings;
 use super::super::message::{Envelope, QUORUM_API_KEY};
-use super::super::{QuorumSettings, node_id};
+use crate::raft_id::node_id;
 use crate::{
     Controller, ControllerError, ControllerHandle, ControllerSettings, Decision, QuorumServer,
 };

@@ -8,7 +8,7 @@ use highwater_authorizer::{Operation, ResourceType};
 use highwater_controller::{QUORUM_API_KEY, QuorumServer};
 use highwater_network::context::RequestContext;
 use highwater_network::{ListenerKind, RequestHandler};
-use highwater_records::api::produce::Together;
+use highwater_records::api::produce::together::Together;
 use highwater_replication::cluster::acls::CLUSTER_NAME;
 use highwater_wire::reply::{CloseReason, Reply, ResponseWriter};
 use highwater_wire::request_shape::{self, take_client_id};

@@ -1,4 +1,4 @@
-//! Where a client that came to a broker which does not lead finds the leader (KIP-951).
+//! Tells a client that called the wrong broker who leads a partition, and at which address (KIP-951).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,43 +12,47 @@ use uuid::Uuid;
 use crate::advertised::{Node, node};
 use crate::part::RecordsPart;
 
-/// The leader of a partition and its epoch; -1 when there is none.
+/// The leader of a partition and its epoch. The id is -1 if the partition has no leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct CurrentLeader {
     pub(super) leader_id: i32,
     pub(super) leader_epoch: i32,
 }
 
-/// The leaders that a response names, and where the client reaches them.
+/// Looks up the leaders that one response points to, and collects their addresses for it.
 pub(super) struct CurrentLeaders<'a> {
     part: &'a RecordsPart,
     ctx: &'a RequestContext,
-    image: Arc<ClusterImage>,
+    /// Taken at the first look-up, since most responses need none.
+    image: Option<Arc<ClusterImage>>,
     nodes: BTreeMap<i32, Node>,
 }
 
 impl<'a> CurrentLeaders<'a> {
-    /// None yet.
     pub(super) fn new(part: &'a RecordsPart, ctx: &'a RequestContext) -> Self {
         Self {
             part,
             ctx,
-            image: part.controller.image(),
+            image: None,
             nodes: BTreeMap::new(),
         }
     }
 
-    /// The leader of a partition of the topic with this id or, if that is nil, with this name.
+    /// The current leader of a partition, whose topic is given by `topic_id` or, if that is nil, by name. `None` if the
+    /// partition is unknown. The address of an unfenced leader is kept for [`Self::into_nodes`].
     pub(super) fn of(
         &mut self,
         topic_name: &str,
         topic_id: Uuid,
         partition: i32,
     ) -> Option<CurrentLeader> {
+        let image = self
+            .image
+            .get_or_insert_with(|| self.part.controller.image());
         let topic: &TopicImage = if topic_id.is_nil() {
-            self.image.topic(topic_name)?
+            image.topic(topic_name)?
         } else {
-            self.image.topic_by_id(TopicId(topic_id))?
+            image.topic_by_id(TopicId(topic_id))?
         };
         let partition = topic.partition(partition)?;
         let leader_epoch = partition.leader_epoch.0;
@@ -58,7 +62,7 @@ impl<'a> CurrentLeaders<'a> {
                 leader_epoch,
             });
         };
-        let registration = self.image.broker(leader);
+        let registration = image.broker(leader);
         let reachable = registration.filter(|registration| !registration.fenced);
         if let Some(node) = reachable.and_then(|found| node(&self.part.controller, self.ctx, found))
         {
@@ -70,13 +74,13 @@ impl<'a> CurrentLeaders<'a> {
         })
     }
 
-    /// Where the leaders that were named are reached.
+    /// The addresses of the leaders that were looked up, each once.
     pub(super) fn into_nodes(self) -> impl Iterator<Item = Node> {
         self.nodes.into_values()
     }
 }
 
-/// Whether an error says that another broker leads.
+/// Whether `error_code` tells the client that the partition has another leader or a newer leader epoch.
 pub(super) fn means_another_leader(error_code: i16) -> bool {
     error_code == ResponseError::NotLeaderOrFollower.code()
         || error_code == ResponseError::FencedLeaderEpoch.code()

@@ -1,11 +1,10 @@
-//! DeleteRecords: moves the log start offset up, on every live replica.
+//! DeleteRecords: raises the log start offset of partitions, and answers when every live replica has done the same.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use highwater_authorizer::Resource;
 use highwater_error_code::ErrorCode;
-use highwater_host::{clock, task};
+use highwater_host::task;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::low_watermark_wait::LowWatermarkWait;
@@ -20,14 +19,15 @@ use tokio::task::JoinError;
 use tokio::time::Instant;
 
 use super::partitions;
-use super::pending::{EntryIndex, settle_each};
+use super::pending::{EntryIndex, deadline_after, settle_each};
 use crate::part::RecordsPart;
 
-/// Beginning a deletion may sync a file of its partition, and a disk serves many syncs at once.
+/// The most threads that begin the deletions of one request. Each deletion may sync a file, and a disk serves several
+/// syncs at once.
 const MAX_THREADS: usize = 8;
 const MIN_PARTITIONS_PER_THREAD: usize = 8;
 
-/// A partition and the offset before which its records go, or why they stay.
+/// A partition and the offset before which its records are deleted, or the error for that entry.
 type Deletion = Result<(Arc<Partition>, i64), ResponseError>;
 
 /// Handles a DeleteRecords request.
@@ -36,9 +36,8 @@ pub async fn handle(
     ctx: RequestContext,
     request: DeleteRecordsRequest,
 ) -> Reply {
-    let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
-    let deadline = clock::now() + timeout;
-    // The new log start is on disk before it is answered.
+    let deadline = deadline_after(request.timeout_ms);
+    // The new log start offsets are on disk before the response is sent.
     let deleted = async {
         let (begun, ctx) = (begin_all(part, &ctx, &request).await?, ctx.clone());
         task::spawn_blocking(move || finish_all(&ctx, request, begun)).await
@@ -55,7 +54,8 @@ pub async fn handle(
     }
 }
 
-/// Begins the deletions in the order of the request. Since none is finished yet, they share one write of the checkpoint.
+/// Checks each entry and begins its deletion, on a few blocking threads. Returns one result for each partition, in the
+/// order of the request. All are begun before any is finished, so that they share one write of the checkpoint file.
 async fn begin_all(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -93,6 +93,8 @@ async fn begin_all(
     Ok(asked)
 }
 
+/// Finishes the deletions that [`begin_all`] has begun. Returns the response so far, and a wait for each partition
+/// whose followers have yet to delete. Blocks on the disk.
 fn finish_all(
     ctx: &RequestContext,
     request: DeleteRecordsRequest,
@@ -132,6 +134,7 @@ fn finish_all(
     (DeleteRecordsResponse::default().with_topics(topics), waits)
 }
 
+/// Sets `error` on `answer`, and counts it in the metrics.
 fn failed(
     ctx: &RequestContext,
     answer: DeleteRecordsPartitionResult,
@@ -141,6 +144,8 @@ fn failed(
     answer.with_low_watermark(-1).with_error_code(error.code())
 }
 
+/// Waits until `deadline` for the followers of each partition in `waits`, then encodes `response` with the low
+/// watermarks or errors that resulted.
 async fn answer_when_done(
     ctx: RequestContext,
     mut response: DeleteRecordsResponse,

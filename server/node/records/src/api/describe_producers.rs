@@ -46,11 +46,14 @@ pub fn handle(
     Reply::Ready(ctx.encode(&response))
 }
 
+/// The error message for an unknown partition.
 fn no_such_partition(topic: &str, index: i32) -> StrBytes {
-    // No topic has a longer name, and the longest string would not fit into the message.
+    // The name is cut to the longest valid one, because a request's longest string would not fit into the message.
     StrBytes::from_string(format!("topic {topic:.249} has no partition {index}"))
 }
 
+/// The active producers of a partition that this broker hosts, as leader or follower. Fails if they exceed the memory
+/// that `draft` allows the response.
 fn producers(
     part: &RecordsPart,
     draft: &Draft,

@@ -8,7 +8,6 @@ use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
-use highwater_storage::LeaderEpoch;
 use highwater_wire::messages::list_offsets_request::ListOffsetsPartition;
 use highwater_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
@@ -17,7 +16,7 @@ use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 
-use super::partitions;
+use super::partitions::{self, leader_epoch};
 use crate::part::RecordsPart;
 
 const LATEST: i64 = -1;
@@ -28,7 +27,7 @@ const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 const CONSUMER_REPLICA_ID: i32 = -1;
-/// A consumer that may ask followers too.
+/// The replica id of a debugging consumer, which may ask followers too.
 const DEBUGGING_REPLICA_ID: i32 = -2;
 const READ_COMMITTED: i8 = 1;
 
@@ -38,7 +37,7 @@ const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
 /// Handles a ListOffsets request.
 pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffsetsRequest) -> Reply {
     let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
-    // The ends of a log are known; anything else may have to be read from disk.
+    // The ends of a log are in memory; any other look-up may have to read from disk.
     let known = |timestamp| {
         matches!(
             timestamp,
@@ -61,6 +60,8 @@ pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffset
     }))
 }
 
+/// Looks up every partition of `request`, and builds the response. A partition that is named twice gets
+/// `INVALID_REQUEST`. A search by timestamp may block on the disk.
 fn answer(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -104,7 +105,7 @@ fn answer(
     }
 }
 
-/// Timestamp, offset and leader epoch are -1.
+/// The entry for a partition without a matching offset: timestamp, offset and leader epoch are -1.
 fn not_found(partition_index: i32) -> ListOffsetsPartitionResponse {
     ListOffsetsPartitionResponse {
         partition_index,
@@ -112,6 +113,8 @@ fn not_found(partition_index: i32) -> ListOffsetsPartitionResponse {
     }
 }
 
+/// Finds the offset that `asked` wants in one partition of `topic`, within what the requester's isolation level may
+/// see.
 fn look_up(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -121,8 +124,7 @@ fn look_up(
 ) -> Result<ListOffsetsPartitionResponse, ResponseError> {
     let query = query(asked.timestamp, ctx.api_version)?;
     let partition = partitions::by_name(part, topic, asked.partition_index)?;
-    let epoch =
-        (asked.current_leader_epoch >= 0).then_some(LeaderEpoch(asked.current_leader_epoch));
+    let epoch = leader_epoch(asked.current_leader_epoch);
     let isolation = match (request.replica_id, request.isolation_level) {
         (CONSUMER_REPLICA_ID, READ_COMMITTED) => ReadIsolation::LastStable,
         (CONSUMER_REPLICA_ID, _) => ReadIsolation::HighWatermark,
@@ -158,8 +160,8 @@ fn look_up(
     })
 }
 
-/// Reads a timestamp of the wire. `None` asks for an offset of tiered storage, of which there is
-/// none. Each special value came with a version of its own.
+/// Converts the `timestamp` of a request to a query. `None` means an offset of tiered storage, which Highwater does not
+/// have. A special value fails in versions before the one that introduced it.
 fn query(timestamp: i64, version: i16) -> Result<Option<OffsetQuery>, ResponseError> {
     Ok(Some(match timestamp {
         LATEST => OffsetQuery::Latest,

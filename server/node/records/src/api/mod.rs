@@ -1,4 +1,4 @@
-//! One module per API. Their table is in the broker's `api/records`.
+//! One module per API. The table that dispatches to them is in `api/records` of `highwater-broker`.
 
 pub mod delete_records;
 pub mod describe_producers;

@@ -14,10 +14,10 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{
 };
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
-use super::partitions;
+use super::partitions::{self, leader_epoch};
 use crate::part::RecordsPart;
 
-/// What stands for "no such epoch".
+/// The epoch and offset in the answer for an epoch that the log does not have.
 const UNDEFINED: i32 = -1;
 
 /// Handles an OffsetForLeaderEpoch request.
@@ -52,14 +52,15 @@ pub fn handle(
     Reply::Ready(ctx.encode(&response))
 }
 
+/// The largest epoch up to the asked one that the partition's log has, and the offset at which it ends; `None` if there
+/// is none.
 fn look_up(
     part: &RecordsPart,
     topic: &str,
     asked: &OffsetForLeaderPartition,
 ) -> Result<Option<(LeaderEpoch, i64)>, ResponseError> {
     let partition = partitions::by_name(part, topic, asked.partition)?;
-    let current =
-        (asked.current_leader_epoch >= 0).then_some(LeaderEpoch(asked.current_leader_epoch));
+    let current = leader_epoch(asked.current_leader_epoch);
     let found = partition.end_offset_for_epoch(LeaderEpoch(asked.leader_epoch), current);
     found.map_err(|error| {
         let topic_partition = partition.topic_partition();

@@ -1,4 +1,4 @@
-//! From the topic and partition of a request to the partition that this broker hosts.
+//! Resolves the topic and partition of a request to the partition that this broker hosts.
 
 use std::sync::Arc;
 
@@ -7,11 +7,16 @@ use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
-use highwater_storage::types::TopicId;
+use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
 use crate::part::RecordsPart;
+
+/// The leader epoch in a field of a request; `None` for a negative value, by which a client says that it knows none.
+pub(super) fn leader_epoch(wire: i32) -> Option<LeaderEpoch> {
+    (wire >= 0).then_some(LeaderEpoch(wire))
+}
 
 /// Finds a partition by its topic's name.
 ///
@@ -53,7 +58,7 @@ pub(super) fn by_id(
                 .topic_by_id(TopicId(id))
                 .ok_or(ResponseError::UnknownTopicId)?;
             let partition = by_name(part, &topic.name, index)?;
-            // The image follows what is hosted: the name may be another topic's already.
+            // The replicas are updated before the image, so the name may already belong to a new topic.
             let is_the_topic = partition.topic_id() == TopicId(id);
             is_the_topic
                 .then_some(partition)
@@ -61,10 +66,11 @@ pub(super) fn by_id(
         })
 }
 
-/// Asks the authorizer about the topic with this id.
+/// Checks the client's permission for the topic with this `id`.
 ///
 /// # Errors
-/// `UNKNOWN_TOPIC_ID` when the metadata do not have it, even if it is hosted already: it has no name to be judged by.
+/// The authorizer's refusal, or `UNKNOWN_TOPIC_ID` if the metadata lacks the topic. That holds even if it is hosted
+/// already, since ACLs go by name.
 pub(super) fn check_topic_id(
     part: &RecordsPart,
     ctx: &RequestContext,

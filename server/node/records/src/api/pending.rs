@@ -1,20 +1,29 @@
-//! Entries of one request that wait for something, each for itself.
+//! Waiting for the partitions of one request, each on its own, under a common deadline.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use highwater_host::clock;
 use tokio::time::{Instant, timeout_at};
 
-/// Where a partition is in a request and its answer: the topic's entry, and the partition's in it.
+/// The deadline for a request with this timeout field. A negative timeout counts as zero.
+pub(super) fn deadline_after(timeout_ms: i32) -> Instant {
+    clock::now() + Duration::from_millis(timeout_ms.max(0).unsigned_abs().into())
+}
+
+/// The position of a partition in a request and in its response: the index of the topic's entry, and of the partition
+/// within that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct EntryIndex {
     pub(super) topic: usize,
     pub(super) partition: usize,
 }
 
-/// Waits for all, until `deadline`, and settles each when its own wait ends, and not again: what becomes of its leader or
-/// its in-sync replicas while others are waited for is not its matter. Those that still wait then are settled with `None`.
+/// Runs `wait_for` on all `waits` at once, and calls `settle` exactly once for each: with its outcome as soon as it
+/// ends, or with `None` at `deadline`. A settled partition is not looked at again, even if its leader or ISR changes
+/// while the others still wait.
 pub(super) async fn settle_each<W, F: Future>(
     mut waits: Vec<(EntryIndex, W)>,
     deadline: Instant,
@@ -30,6 +39,7 @@ pub(super) async fn settle_each<W, F: Future>(
     }
     let mut waiting: BTreeSet<EntryIndex> =
         waits.iter().map(|(entry_index, _)| *entry_index).collect();
+    debug_assert_eq!(waiting.len(), waits.len(), "an entry has at most one wait");
     let mut settled: FuturesUnordered<_> = (waits.into_iter())
         .map(|(entry_index, wait)| {
             let outcome = wait_for(wait);

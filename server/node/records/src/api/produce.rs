@@ -1,16 +1,31 @@
 //! Produce: appends record batches to partitions that this broker leads.
 //!
-//! Stage 1 appends everything, in the order of arrival; where batches are not committed
-//! or flushed yet as `acks` demands, stage 2 waits for them while the connection goes on. A transaction's first batch in a
-//! partition is verified before stage 1, and holds back the connection's later requests until then. So does a batch
-//! that is expensive to inflate, while it is validated on another thread.
+//! An *entry* is one partition of a request, with its batch. Stage 1 checks and appends all entries (`appending`).
+//! Stage 2 parks the response until the batches are committed or flushed as `acks` demands, while the connection goes
+//! on to its next requests.
+//!
+//! Some requests must wait before or during stage 1, and hold back the connection's later requests meanwhile: for a
+//! topic that this broker has not heard of yet, for the coordinator to verify a transaction's first batch in a
+//! partition, or for another thread to validate a batch that is expensive to decompress.
+//!
+//! # Invariants
+//! - Each partition gets the batches of one connection in the order in which they were sent.
+//! - Entries succeed or fail on their own, and an error in stage 2 does not undo the append.
+//! - A parked response keeps no reference to the request's records.
+//!
+//! # Example
+//! Broker 1 leads `orders-0` with the ISR {1, 2}, and its log ends at offset 50. A request with `acks=all` brings three
+//! records, and stage 1 appends them as 50 to 52. When follower 2 fetches from 53, the high watermark reaches 53, and
+//! stage 2 answers with base offset 50. If the request times out first, the answer is `REQUEST_TIMED_OUT`, but the
+//! records stay in the log and may still be committed.
 
 mod admission;
 mod appending;
 mod authorization;
 mod refusal;
 mod retries;
-mod together;
+#[doc(hidden)]
+pub mod together;
 mod transactional;
 
 use std::sync::Arc;
@@ -33,17 +48,16 @@ use tokio::time::Instant;
 
 use self::appending::{Appending, Expensive, Wait};
 use self::authorization::{denials, names_forbidden_topic};
-#[doc(hidden)]
-pub use self::together::Together;
 use super::current_leader::{CurrentLeaders, means_another_leader};
-use super::pending::{EntryIndex, settle_each};
+use super::pending::{EntryIndex, deadline_after, settle_each};
 use crate::part::RecordsPart;
 
-/// The first version that reports who leads instead (KIP-951).
+/// The first version that names the current leader beside an error (KIP-951).
 const CURRENT_LEADER_FROM: i16 = 10;
 /// The memory of a parked response for each of its topics and partitions, without texts.
 const PARKED_ENTRY_BYTES: usize = 256;
-/// How far this broker's metadata may be behind that of the broker from which the client learned of a new topic.
+/// How long a request waits for an unknown topic. The client may have learned of the topic from a broker whose metadata
+/// is slightly ahead of this one's.
 const METADATA_LAG: Duration = Duration::from_millis(100);
 
 /// Decodes and handles the body of a Produce request.
@@ -67,20 +81,22 @@ fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
     FIXED_HEADER_BYTES + ctx.client_id.as_ref().map_or(0, |id| id.len()) + body.len()
 }
 
-/// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
+/// Handles a Produce request. It is appended on this thread, unless it has to wait for its topics, for its
+/// transaction's coordinator, or for the validation of an expensive batch.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
     let is_known = is_known(part, ctx, &request);
     if !is_known || transactional::is_transactional(&request) {
         return handle_later(part, ctx, request, is_known);
     }
     let mut appending = Appending::new(&request, denials(part, ctx, &request));
-    match appending.go_on(part, ctx, &request) {
+    match appending.append_remaining(part, ctx, &request) {
         None => reply(part, ctx, request.timeout_ms, appending).into(),
         Some(expensive) => finish_later(part, ctx, request, appending, expensive),
     }
 }
 
-/// Handles a request that has to wait for its topics or for its transaction's coordinator before anything is appended.
+/// Returns a future that handles `request` from the start: it waits briefly for the topics unless `is_known`, verifies
+/// any transactional batches, and then appends.
 fn handle_later(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -102,12 +118,13 @@ fn handle_later(
             denials(&part, &ctx, &request)
         };
         let mut appending = Appending::new(&request, checks);
-        let expensive = appending.go_on(&part, &ctx, &request);
+        let expensive = appending.append_remaining(&part, &ctx, &request);
         finish(&part, &ctx, &request, appending, expensive).await
     }))
 }
 
-/// Whether the request has no reason to wait for the metadata.
+/// Whether the request need not wait for newer metadata: this is the only broker, or the request names a known topic or
+/// a forbidden one.
 fn is_known(part: &RecordsPart, ctx: &RequestContext, request: &ProduceRequest) -> bool {
     let image = part.controller.publisher().peek();
     image.brokers().len() == 1
@@ -115,6 +132,7 @@ fn is_known(part: &RecordsPart, ctx: &RequestContext, request: &ProduceRequest) 
         || names_forbidden_topic(part, ctx, request)
 }
 
+/// Returns a future that runs [`finish`] on a request whose stage 1 has stopped at the `expensive` entry.
 fn finish_later(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -128,8 +146,8 @@ fn finish_later(
     }))
 }
 
-/// Appends the rest of a request. Each expensive batch waits for its own turn, so that a request with many keeps no
-/// other producer waiting for long.
+/// Completes stage 1 and returns the reply. `next` and every further expensive batch are validated on a blocking
+/// thread. Each queues for that separately, so that a request with many keeps no other producer waiting for long.
 async fn finish(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -158,18 +176,19 @@ async fn finish(
                 return Reply::Close(CloseReason::Internal);
             }
         }
-        next = appending.go_on(part, ctx, request);
+        next = appending.append_remaining(part, ctx, request);
     }
     reply(part, ctx, request.timeout_ms, appending)
 }
 
-/// The memory of a request and its unfinished response, without the records.
+/// An estimate of the memory of a request and its unfinished response, without the records.
 fn running_bytes(request: &ProduceRequest, record_errors: usize) -> usize {
     let topics = request.topic_data.iter();
     let entries: usize = topics.map(|topic| 1 + topic.partition_data.len()).sum();
     (2 * entries + record_errors) * PARKED_ENTRY_BYTES
 }
 
+/// Whether `image` has at least one of the topics of `request`.
 fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
     request.topic_data.iter().any(|topic| {
         if topic.topic_id.is_nil() {
@@ -180,7 +199,8 @@ fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
     })
 }
 
-/// The reply when every entry is appended or refused.
+/// The reply to a request whose entries are all appended or refused: nothing for `acks=0`, or a closed connection if
+/// that failed; the response if no batch has to wait; and otherwise a parked one for stage 2.
 fn reply(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -211,7 +231,7 @@ fn reply(
             .find(|code| *code != 0)
         {
             None => Reply::Nothing,
-            // There is no answer to carry the error: closing makes the client look again.
+            // There is no response to carry the error. A closed connection makes the client refresh its metadata.
             Some(_) => Reply::Close(CloseReason::FailedWithoutResponse),
         };
     }
@@ -225,8 +245,7 @@ fn reply(
     } else {
         i32::MAX
     };
-    let timeout = Duration::from_millis(timeout_ms.max(0).unsigned_abs().into());
-    let deadline = clock::now() + timeout;
+    let deadline = deadline_after(timeout_ms);
     Reply::Parked(Box::pin(answer_when_committed(
         Arc::clone(part),
         ctx.clone(),
@@ -236,8 +255,8 @@ fn reply(
     )))
 }
 
-/// Copies the names of a response that has to wait, each of which would keep the request's records alive. Returns the
-/// memory of the response.
+/// Copies the topic names of a response that is about to be parked, since as slices they would keep the request's
+/// records alive. Returns an estimate of the response's memory.
 fn detach(response: &mut ProduceResponse) -> usize {
     let mut bytes = 0;
     for topic in &mut response.responses {
@@ -249,6 +268,8 @@ fn detach(response: &mut ProduceResponse) -> usize {
     bytes
 }
 
+/// Stage 2: waits until `deadline` for each batch in `waits` to be committed or flushed, sets the errors of those that
+/// were not, and encodes `response`.
 async fn answer_when_committed(
     part: Arc<RecordsPart>,
     ctx: RequestContext,
@@ -270,7 +291,8 @@ async fn answer_when_committed(
                     &"a producer, after the append",
                     clock::now_ms(),
                 );
-                // The batch may be truncated, and this broker lead again, before the next one is read.
+                // Remember the refusal: this broker may truncate the batch, and lead again, before it reads the
+                // producer's next one.
                 let (topics, error) = (&response.responses, error.error_code());
                 retries::on_refused(&ctx.session, topics, entry_index, sequenced, error);
                 error
@@ -278,7 +300,7 @@ async fn answer_when_committed(
             None => ResponseError::RequestTimedOut,
         };
         ctx.count_error(error);
-        // What was appended stays appended, and the answer reports where.
+        // The batch stays in the log, so the entry keeps its base offset beside the error.
         let entry =
             &mut response.responses[entry_index.topic].partition_responses[entry_index.partition];
         entry.error_code = error.code();
@@ -301,6 +323,8 @@ fn encode(part: &RecordsPart, ctx: &RequestContext, mut response: ProduceRespons
     ctx.encode(&response)
 }
 
+/// Adds the current leader to each partition whose error points to another leader, and those leaders' addresses to
+/// `response`.
 fn name_leaders(part: &RecordsPart, ctx: &RequestContext, response: &mut ProduceResponse) {
     let mut leaders = CurrentLeaders::new(part, ctx);
     for topic in &mut response.responses {

@@ -23,9 +23,9 @@ use crate::part::RecordsPart;
 
 /// How long markers may take to be committed: a little less than senders wait by default.
 const TIMEOUT: Duration = Duration::from_secs(25);
-/// How long the news of a committed marker waits for the others of its request. These are then sent again, so a partition
-/// that is stuck does not hold up other transactions.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// Once one marker of a request has its result, how long the response waits for the next. The rest time out and are
+/// sent again, so that a stuck partition does not hold up other transactions.
+const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Written = Result<(), ResponseError>;
 /// A producer id, a topic and a partition.
@@ -51,12 +51,12 @@ pub fn handle(
         };
         for topic in entry.topics {
             for &index in &topic.partition_indexes {
-                let place = targets.len();
+                let position = targets.len();
                 targets.push((entry.producer_id, topic.name.clone(), index));
                 results.push(match write(part, marker, &topic, index) {
                     Answer::Ready(written) => written,
                     Answer::Parked(commit) => {
-                        commits.push(commit.map(move |written| (place, written)));
+                        commits.push(commit.map(move |written| (position, written)));
                         Err(ResponseError::RequestTimedOut)
                     }
                 });
@@ -75,6 +75,8 @@ pub fn handle(
     }))
 }
 
+/// Appends `marker` to the partition `index` of `topic`, after checking its producer id and epoch. The result is ready,
+/// or arrives when the marker is committed.
 fn write(
     part: &RecordsPart,
     marker: TxnMarker,
@@ -87,26 +89,27 @@ fn write(
     part.marker_writer.write_requested(marker, topic, index)
 }
 
-/// Overwrites the result of each commit that ends in time.
+/// Waits for `commits`, and stores each outcome at its position in `results`. Gives up at `deadline`, or
+/// [`STRAGGLER_TIMEOUT`] after the first result.
 async fn settle(
     mut commits: FuturesUnordered<impl Future<Output = (usize, Written)>>,
     results: &mut [Written],
     mut deadline: Instant,
 ) {
-    let mut has_news = results.iter().any(Result::is_ok);
+    let mut has_result = results.iter().any(Result::is_ok);
     loop {
-        if has_news {
-            deadline = deadline.min(clock::now() + PATIENCE);
+        if has_result {
+            deadline = deadline.min(clock::now() + STRAGGLER_TIMEOUT);
         }
-        let Ok(Some((place, written))) = timeout_at(deadline, commits.next()).await else {
+        let Ok(Some((position, written))) = timeout_at(deadline, commits.next()).await else {
             return;
         };
-        results[place] = written;
-        has_news = true;
+        results[position] = written;
+        has_result = true;
     }
 }
 
-/// The response that says `error` of every partition.
+/// The response that refuses every partition of `request` with `error`.
 pub fn refused(
     request: &WriteTxnMarkersRequest,
     error: ResponseError,
@@ -123,6 +126,7 @@ pub fn refused(
     response(targets, results)
 }
 
+/// Counts the errors in `results`, and encodes the response that pairs them with `targets`.
 fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> ResponseBody {
     for error in results.iter().filter_map(|written| written.err()) {
         ctx.count_error(error);
@@ -130,8 +134,9 @@ fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> 
     ctx.encode(&response(targets, results))
 }
 
-/// One entry for each producer id, as Kafka's clients expect.
+/// Pairs `targets` with `results`, grouped into one entry for each producer id, as Kafka's clients expect.
 fn response(targets: Vec<Target>, results: Vec<Written>) -> WriteTxnMarkersResponse {
+    debug_assert_eq!(targets.len(), results.len(), "every marker has one result");
     let mut grouped: BTreeMap<i64, BTreeMap<StrBytes, Vec<_>>> = BTreeMap::new();
     for ((producer_id, topic, index), written) in targets.into_iter().zip(results) {
         let result = WritableTxnMarkerPartitionResult {
@@ -161,14 +166,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_slow_marker_is_given_up_only_for_the_sake_of_others() {
-        let (late, slow) = (Err(ResponseError::RequestTimedOut), 5 * PATIENCE);
+        let (late, slow) = (Err(ResponseError::RequestTimedOut), 5 * STRAGGLER_TIMEOUT);
         for (delays, expected) in [
             ([Duration::ZERO, slow], [Ok(()), late]),
-            ([slow, slow + PATIENCE / 2], [Ok(()), Ok(())]),
+            ([slow, slow + STRAGGLER_TIMEOUT / 2], [Ok(()), Ok(())]),
             ([2 * TIMEOUT; 2], [late, late]),
         ] {
-            let commits = (delays.into_iter().enumerate())
-                .map(|(place, delay)| tokio::time::sleep(delay).map(move |()| (place, Ok(()))));
+            let commits = (delays.into_iter().enumerate()).map(|(position, delay)| {
+                tokio::time::sleep(delay).map(move |()| (position, Ok(())))
+            });
             let mut results = [late; 2];
             settle(commits.collect(), &mut results, Instant::now() + TIMEOUT).await;
             assert_eq!(results, expected);

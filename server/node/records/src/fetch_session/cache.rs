@@ -17,20 +17,18 @@ const MAX_PARTITIONS: usize = 1_000_000;
 /// A session shared by the requests that use it.
 pub type SharedSession = Arc<Mutex<FetchSession>>;
 
-/// Fetch sessions by id.
+/// The fetch sessions of a broker, by id. Clones share the sessions.
 ///
-/// At most `max.incremental.fetch.session.cache.slots` of them, with a bounded number of
-/// partitions all together. A new session may take the place
-/// of another only when that one was idle for `min.incremental.fetch.session.eviction.ms`, or
-/// holds fewer partitions and has had its time too; a follower's session yields to no consumer's.
-/// With no place left the fetch is answered without a session, which is not an error.
-/// Clones share the sessions.
+/// It holds at most `max.incremental.fetch.session.cache.slots` sessions, with a bounded number of partitions in all. A
+/// new session may evict one that has been unused for `min.incremental.fetch.session.eviction.ms`, or one of its own
+/// kind that is that old and has fewer partitions. A follower's session may also evict any consumer's. If there is no
+/// room, the fetch is answered without a session, which is not an error.
 #[derive(Debug, Clone)]
 pub struct FetchSessionCache {
     max_slots: usize,
     max_partitions: usize,
     eviction_ms: i64,
-    /// A fetch finds its session without a lock.
+    /// Replaced as a whole on each change, so that a fetch finds its session without a lock.
     slots: Arc<ArcSwap<Slots>>,
     /// Held by whoever adds, removes or resizes a session.
     totals: Arc<Mutex<Totals>>,
@@ -47,6 +45,7 @@ struct Totals {
 #[derive(Debug)]
 struct Slot {
     session: SharedSession,
+    /// Whether the session is a follower's.
     privileged: bool,
     partitions: AtomicUsize,
     created_ms: i64,
@@ -54,7 +53,7 @@ struct Slot {
 }
 
 impl FetchSessionCache {
-    /// An empty cache of at most `max_slots` sessions.
+    /// An empty cache of at most `max_slots` sessions, in which a session may be evicted after `eviction_ms`.
     #[must_use]
     pub fn new(max_slots: usize, eviction_ms: i64) -> Self {
         Self {
@@ -82,12 +81,13 @@ impl FetchSessionCache {
         Some(Arc::clone(&slot.session))
     }
 
-    /// Notes how many partitions a session holds after a request changed them.
+    /// Records that the session `id` now holds this many partitions.
     pub fn resized(&self, id: i32, partitions: usize) {
         self.resize_within_limit(id, partitions);
     }
 
-    /// As [`resized`](Self::resized); false if the session has grown and all together are above their limit.
+    /// Records that the session `id` now holds this many partitions. Returns false if it has grown and all sessions
+    /// together are above their limit.
     pub(super) fn resize_within_limit(&self, id: i32, partitions: usize) -> bool {
         let is_resized = |slot: &Slot| slot.partitions.load(Relaxed) != partitions;
         if !self.slots.load().get(&id).is_some_and(is_resized) {
@@ -110,14 +110,13 @@ impl FetchSessionCache {
             totals.partitions -= slot.partitions.load(Relaxed);
             self.slots.store(Arc::new(before.remove(&id)));
         }
-        // The session ends with `before`, which takes as long as it has partitions.
+        // Unlock first: dropping `before` frees the session, which takes time for each of its partitions.
         drop(totals);
     }
 
-    /// Keeps `session` and returns its new id, or 0 where there is no place for it.
+    /// Stores `session`, evicting others if the rules allow it, and returns its new id; 0 if there is no room.
     ///
-    /// `privileged` marks a follower's session. `random_id` proposes ids until one is free and
-    /// positive.
+    /// `privileged` marks a follower's session. `random_id` proposes ids until one is positive and free.
     pub fn insert(
         &self,
         session: FetchSession,
@@ -131,7 +130,7 @@ impl FetchSessionCache {
         }
         let mut totals = self.totals.lock();
         let before = self.slots.load_full();
-        // Changed on a copy, so that nobody gives way in vain.
+        // Evict from a copy, so that no session is lost if the new one does not fit after all.
         let (mut slots, mut all) = (Slots::clone(&before), totals.partitions + partitions);
         while slots.size() >= self.max_slots || all > self.max_partitions {
             let Some(victim) = self.victim(&slots, privileged, partitions, now_ms) else {
@@ -166,12 +165,12 @@ impl FetchSessionCache {
         self.slots.load().size()
     }
 
-    /// Whether there is none.
+    /// Whether there are no sessions.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// How many sessions were evicted to make place for others.
+    /// How many sessions have been evicted to make room for others.
     pub fn evictions(&self) -> u64 {
         self.totals.lock().evictions
     }
@@ -181,6 +180,8 @@ impl FetchSessionCache {
         self.totals.lock().partitions
     }
 
+    /// The id of the session to evict for a new one with this many `partitions`, or `None` if none has to yield. The
+    /// first choice is the session that has been unused for longest, if that exceeds the eviction time.
     fn victim(
         &self,
         slots: &Slots,
@@ -195,8 +196,8 @@ impl FetchSessionCache {
         if let Some((id, _)) = idle {
             return Some(*id);
         }
-        // A privileged session may push out any ordinary one; among equals the one that holds
-        // fewer partitions yields, once it has had its time.
+        // A follower's session may evict any consumer's. Among sessions of one kind, a smaller one yields once it is
+        // older than the eviction time.
         let rank = |slot: &Slot| {
             (
                 slot.privileged,

@@ -1,4 +1,4 @@
-//! What one fetch request means for its session.
+//! The two ends of a fetch request in the session cache: finding and updating its session, and recording its response.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub enum FetchEpoch {
 }
 
 impl FetchEpoch {
-    /// Reads the number of the wire.
+    /// Interprets the `session_epoch` field of a request.
     #[must_use]
     pub fn from_wire(epoch: i32) -> Self {
         match epoch {
@@ -41,9 +41,9 @@ pub struct SessionRequest {
     pub epoch: FetchEpoch,
     /// Whether it names topics by id (v13+).
     pub uses_topic_ids: bool,
-    /// The partitions that it names.
+    /// The partitions that the request adds or changes.
     pub targets: Vec<FetchTarget>,
-    /// The partitions that it drops.
+    /// The partitions that the request removes from the session.
     pub forgotten: Vec<PartitionKey>,
 }
 
@@ -58,25 +58,25 @@ pub enum SessionError {
     TopicIdMix,
 }
 
-/// How a request is to be answered.
+/// The partitions that a fetch reads, and how its response relates to a session.
 #[derive(Debug)]
 pub enum FetchContext {
-    /// All of these, and no session.
+    /// A full fetch of these partitions, without a session.
     Sessionless(Vec<FetchTarget>),
-    /// All of these; the answer may open a session.
+    /// A full fetch of these partitions, whose response may open a session.
     Full(Vec<FetchTarget>),
     /// The partitions of a session; the answer leaves out what did not change.
     Incremental {
         /// The session's id.
         id: i32,
         session: SharedSession,
-        /// Its partitions that may have changed, in this answer's order.
+        /// The session's partitions that may have changed, in the order of this response.
         targets: Vec<FetchTarget>,
     },
 }
 
 impl FetchContext {
-    /// What to fetch.
+    /// The partitions to read.
     #[must_use]
     pub fn targets(&self) -> &[FetchTarget] {
         match self {
@@ -87,7 +87,7 @@ impl FetchContext {
     }
 }
 
-/// What the answer carries besides its entries.
+/// What the session decides about a response.
 #[derive(Debug, PartialEq, Eq)]
 pub struct SessionAnswer {
     /// `session_id` of the response; 0 for none.
@@ -97,10 +97,11 @@ pub struct SessionAnswer {
 }
 
 impl FetchSessionCache {
-    /// Finds out what a request means, and moves its session to the next epoch.
+    /// Begins a fetch: closes the session that a full fetch names, or applies an incremental fetch to its session and
+    /// advances that session's epoch. Returns the partitions to read.
     ///
-    /// `name_of` returns the name of a topic id. A session keeps the first name it learns, which
-    /// tells a topic that was replaced from one that was never known.
+    /// `name_of` returns the name of a topic id. A session keeps the first name that it learns, which tells a topic
+    /// that was replaced from one that was never known.
     ///
     /// # Errors
     /// [`SessionError`] when the request does not fit its session; the session stays as it was, unless it
@@ -165,11 +166,11 @@ impl FetchSessionCache {
         })
     }
 
-    /// Ends a request: opens the session of a full fetch, and says which entries are sent.
+    /// Ends a fetch: opens the session of a full fetch, or records the results in the session of an incremental one.
+    /// Returns the session id and which entries to send.
     ///
-    /// `results` has one entry a target, in the targets' order.
-    /// Requests of one connection are pipelined, so another request of the same session may have
-    /// begun since; each answer stands for itself.
+    /// `results` has one entry for each target, in order. Requests are pipelined, so a later request of the same
+    /// session may have begun since; each response is recorded on its own.
     pub fn finish(
         &self,
         context: FetchContext,

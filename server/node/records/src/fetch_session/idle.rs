@@ -1,57 +1,32 @@
-//! The partitions of a session that its fetches leave out, so that a fetch costs what has changed.
+//! Idle partitions: those of a session that its fetches do not even read, so that the cost of a fetch follows what has
+//! changed and not the size of the session.
 //!
-//! When an answer has nothing to say of a partition, the session begins to watch it. When the next has nothing either,
-//! the partition falls idle: that second look came after the watch began, so no change can have been missed. A change
-//! puts the partition on a list, and the session's next look wakes it.
+//! When a response leaves a partition out, the session starts to watch it. When the next response leaves it out too,
+//! the partition falls idle. A change puts a watched partition on a list, and the session's next pass wakes it.
+//!
+//! # Invariants
+//! - A partition falls idle only after a read that began when its watch was already set, so no change is missed.
+//! - Every idle partition has a watch, and all wake when the [`Conditions`] of the fetches change.
+//!
+//! # Example
+//! A follower's session has 1,000 partitions with no traffic. The fetch of epoch 1 reads all of them and sets their
+//! watches, and that of epoch 2 reads them again and lets them fall idle. Epoch 3 reads none, and is parked. An append
+//! to `orders-7` then wakes the fetch, which reads that partition alone.
 
 use std::sync::Arc;
 
-use highwater_replication::cluster::acls::Acls;
-use highwater_replication::runtime::partition::{FetchClock, Partition};
+use highwater_replication::runtime::partition::Partition;
 use highwater_storage::BrokerId;
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::session::{FetchSession, PartitionKey};
-
-/// What a session keeps for its idle partitions.
-#[derive(Debug, Default)]
-pub(super) struct Watching {
-    changes: Arc<Mutex<Changes>>,
-    clock: FetchClock,
-    /// Under which the partitions have fallen idle.
-    terms: Option<Terms>,
-}
-
-#[derive(Debug, Default)]
-struct Changes {
-    partitions: Vec<PartitionKey>,
-    /// Wakes the session's parked fetch.
-    parked: Option<Arc<Notify>>,
-}
-
-/// All that an answer depends on, besides the partition and its target.
-#[derive(Debug)]
-pub(crate) struct Terms {
-    /// A hash of who asks, and how.
-    pub(crate) reader: u64,
-    /// `None` without an authorizer.
-    pub(crate) acls: Option<Acls>,
-}
-
-impl PartialEq for Terms {
-    fn eq(&self, other: &Self) -> bool {
-        let mut acls = self.acls.iter().zip(&other.acls);
-        self.reader == other.reader && acls.all(|(own, other)| own.is_unchanged_since(other))
-    }
-}
+use super::session::{Conditions, FetchSession, PartitionKey};
 
 impl FetchSession {
-    /// A fetch has begun, at `now_ms` of the replicas' clock. Under other terms than before all partitions wake, and
-    /// the result is true.
-    pub(crate) fn on_fetch(&mut self, terms: Terms, now_ms: i64) -> bool {
-        let before = self.watching.terms.replace(terms);
-        let is_changed = before.is_some() && before != self.watching.terms;
+    /// Records that a fetch has begun, at `now_ms` of the replicas' clock, which keeps a follower's idle partitions in
+    /// sync. If `conditions` differ from the last fetch's, wakes all partitions and returns true.
+    pub(crate) fn on_fetch(&mut self, conditions: Conditions, now_ms: i64) -> bool {
+        let before = self.watching.conditions.replace(conditions);
+        let is_changed = before.is_some() && before != self.watching.conditions;
         if is_changed {
             (0..self.len()).for_each(|index| self.wake(index));
         }
@@ -59,8 +34,8 @@ impl FetchSession {
         is_changed
     }
 
-    /// Wakes the partitions that have changed, and returns whether there were any. From now on `parked` hears of
-    /// changes; the fetch that has heard of them so far is woken if it is another.
+    /// Wakes the idle partitions that have changed, and returns whether there were any. Later changes notify `parked`.
+    /// With `None`, as when a new request begins, the fetch that was parked so far is woken.
     pub(crate) fn wake_changed(&mut self, parked: Option<&Arc<Notify>>) -> bool {
         let changed = {
             let mut changes = self.watching.changes.lock();
@@ -78,7 +53,8 @@ impl FetchSession {
         !changed.is_empty()
     }
 
-    /// The answer to the latest fetch has left out `partition`. `is_idle_at` judges that by the fetch offset.
+    /// Handles a partition that the latest response has left out: starts to watch it or, if it was watched already,
+    /// lets it fall idle. If `is_idle_at` denies that it is idle at the session's fetch offset, it is not watched.
     pub(crate) fn on_left_out(
         &mut self,
         key: &PartitionKey,
@@ -92,7 +68,7 @@ impl FetchSession {
         if !is_idle_at(remembered.target.fetch_offset) {
             remembered.watch = None;
         } else if (remembered.watch.as_ref()).is_some_and(|watch| watch.is_of(partition)) {
-            self.awake.remove(&remembered.place);
+            self.awake.remove(&remembered.rank);
         } else {
             let (changes, key) = (Arc::clone(&self.watching.changes), key.clone());
             let follower = follower.map(|replica| (replica, &self.watching.clock));
@@ -107,12 +83,10 @@ impl FetchSession {
 
     /// Whether any partition is idle.
     pub(crate) fn has_idle(&self) -> bool {
+        debug_assert!(
+            self.awake.len() <= self.len(),
+            "only partitions of the session are awake"
+        );
         self.awake.len() < self.len()
-    }
-
-    pub(super) fn wake(&mut self, index: usize) {
-        let remembered = &mut self.partitions[index];
-        remembered.watch = None;
-        self.awake.insert(remembered.place, index);
     }
 }

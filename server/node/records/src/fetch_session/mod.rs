@@ -1,10 +1,23 @@
-//! Incremental fetch sessions (KIP-227): a consumer or follower names its partitions once and then
-//! sends only what changes; the broker answers only what changed.
+//! Incremental fetch sessions (KIP-227): a consumer or follower names its partitions once and then sends only changes,
+//! and the broker answers only with what has changed.
 //!
-//! * [`session`]: one session: what it holds, what a response updates and leaves out.
-//! * `idle`: which of its partitions a fetch need not even look at.
-//! * [`cache`]: the bounded set of sessions of this broker, with Kafka's rule of eviction.
-//! * [`context`]: what one request means for its session: full, incremental, without, or an error.
+//! - [`session`]: what one session remembers, and which entries a response may leave out.
+//! - `idle`: which of its partitions a fetch need not even read.
+//! - [`cache`]: the bounded set of this broker's sessions, with Kafka's rule of eviction.
+//! - [`context`]: how one request finds, opens, updates or closes its session.
+//!
+//! # Invariants
+//! - A request is accepted only with the session's next epoch, so a client that has missed a response must start over
+//!   with a full fetch.
+//! - A partition is left out of a response only if it has no records and no error, and its high watermark and log start
+//!   offset are those last sent.
+//! - A session is only a cache: it may be evicted at any time, and a fetch works without one.
+//!
+//! # Example
+//! A consumer fetches `orders-0` from offset 50 and `orders-1` from 80 with epoch 0, and gets the session id 42, both
+//! partitions, and the records 50 to 52. Its next request has id 42 and epoch 1, and names only `orders-0`, now
+//! from 53. If `orders-1` gets a record meanwhile, the response has only that partition. A second request with epoch 1
+//! would get `INVALID_FETCH_SESSION_EPOCH`.
 
 pub mod cache;
 pub mod context;
@@ -13,5 +26,5 @@ pub mod session;
 
 pub use cache::FetchSessionCache;
 pub use context::{FetchContext, FetchEpoch, SessionRequest};
-pub(crate) use idle::Terms;
+pub(crate) use session::Conditions;
 pub use session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use highwater_replication::cluster::acls::Acls;
 use highwater_replication::cluster::topic_name::MAX_TOPIC_NAME_LENGTH;
-use highwater_replication::runtime::partition::IdleWatch;
+use highwater_replication::runtime::partition::{FetchClock, IdleWatch};
 use indexmap::IndexMap;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
 use uuid::Uuid;
-
-use super::idle::Watching;
 
 /// How a request names a topic: by name up to Fetch v12, by id from v13.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -20,6 +21,7 @@ pub enum TopicRef {
 }
 
 impl TopicRef {
+    /// Whether this is a name that is longer than any topic's can be.
     pub(super) fn is_overlong(&self) -> bool {
         matches!(self, TopicRef::Name(name) if name.len() > MAX_TOPIC_NAME_LENGTH)
     }
@@ -62,7 +64,7 @@ impl FetchTarget {
     }
 }
 
-/// What a response says of one partition, as far as a session looks at it.
+/// The parts of a partition's response that decide whether it has to be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionResult {
     /// High watermark in the response.
@@ -78,15 +80,52 @@ pub struct PartitionResult {
     pub is_error: bool,
 }
 
+/// What a session remembers of one partition.
 #[derive(Debug)]
 pub(super) struct CachedPartition {
     pub(super) target: FetchTarget,
-    /// Counts up in the order in which the client has added its partitions.
-    pub(super) place: u64,
+    /// The partition's rank in the order in which the client added them. It never changes, unlike its index in the map.
+    pub(super) rank: u64,
+    /// Reports the partition's next change; set while it is idle or about to be.
     pub(super) watch: Option<Box<IdleWatch>>,
     /// As of the last response; -1 before the first and after an error, so that the next differs.
     high_watermark: i64,
     log_start_offset: i64,
+}
+
+/// What a session keeps for its [idle](super::idle) partitions.
+#[derive(Debug, Default)]
+pub(super) struct Watching {
+    pub(super) changes: Arc<Mutex<Changes>>,
+    /// The time of the session's last fetch, which counts as a follower's fetch of each idle partition.
+    pub(super) clock: FetchClock,
+    /// The conditions under which the partitions have fallen idle.
+    pub(super) conditions: Option<Conditions>,
+}
+
+/// What the watches of a session's partitions report to.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    /// The watched partitions that have changed since the last pass.
+    pub(super) partitions: Vec<PartitionKey>,
+    /// Wakes the session's parked fetch.
+    pub(super) parked: Option<Arc<Notify>>,
+}
+
+/// Everything that a partition's response depends on, besides the partition and its target.
+#[derive(Debug)]
+pub(crate) struct Conditions {
+    /// A hash of the fetcher's identity, isolation level and rack.
+    pub(crate) reader: u64,
+    /// `None` without an authorizer.
+    pub(crate) acls: Option<Acls>,
+}
+
+impl PartialEq for Conditions {
+    fn eq(&self, other: &Self) -> bool {
+        let mut acls = self.acls.iter().zip(&other.acls);
+        self.reader == other.reader && acls.all(|(own, other)| own.is_unchanged_since(other))
+    }
 }
 
 /// The state of one session. The first epoch that a request may carry is 1.
@@ -97,12 +136,12 @@ pub struct FetchSession {
     /// The epoch of the request that comes next.
     pub next_epoch: i32,
     pub(super) partitions: IndexMap<PartitionKey, CachedPartition>,
-    /// The indexes of the partitions that are not [idle](super::idle), by their places.
+    /// The partitions that are not [idle](super::idle): their indexes in `partitions`, by rank.
     pub(super) awake: BTreeMap<u64, usize>,
     pub(super) watching: Watching,
-    next_place: u64,
-    /// The place where the next response begins: after the last partition that gave records, so that none
-    /// starves behind the response's byte limit.
+    next_rank: u64,
+    /// The rank at which the next response begins: after the last partition that had records, so that none starves
+    /// behind the response's byte limit.
     start: u64,
 }
 
@@ -122,7 +161,7 @@ impl FetchSession {
             partitions: IndexMap::new(),
             awake: BTreeMap::new(),
             watching: Watching::default(),
-            next_place: 0,
+            next_rank: 0,
             start: 0,
         };
         session.update(targets, &[]);
@@ -135,12 +174,13 @@ impl FetchSession {
         self.partitions.len()
     }
 
-    /// Whether it has a name that no topic can have, and that may be far longer than any.
+    /// Whether the session has a topic name that no topic can have. The cache's memory budget does not cover such
+    /// names.
     pub(super) fn has_overlong_name(&self) -> bool {
         self.partitions.keys().any(|key| key.topic.is_overlong())
     }
 
-    /// Whether it holds none.
+    /// Whether the session has no partitions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()
@@ -166,47 +206,62 @@ impl FetchSession {
                     let key = target.key.clone();
                     let remembered = CachedPartition {
                         target,
-                        place: self.next_place,
+                        rank: self.next_rank,
                         watch: None,
                         high_watermark: -1,
                         log_start_offset: -1,
                     };
-                    self.next_place += 1;
+                    self.next_rank += 1;
                     self.partitions.insert_full(key, remembered).0
                 }
             };
             self.wake(index);
         }
         forgotten.iter().for_each(|key| self.forget(key));
-        // The cache counts partitions, not the space that there once was for them.
+        // Give the memory back, since the cache budgets by the number of partitions and not by capacity.
         if !forgotten.is_empty() && self.partitions.capacity() > 2 * self.partitions.len() + 16 {
             self.partitions.shrink_to_fit();
         }
     }
 
+    /// Makes the partition at `index` one that fetches read again, and drops its watch.
+    pub(super) fn wake(&mut self, index: usize) {
+        let remembered = &mut self.partitions[index];
+        remembered.watch = None;
+        self.awake.insert(remembered.rank, index);
+    }
+
+    /// Removes a partition from the session, if it is there.
     fn forget(&mut self, key: &PartitionKey) {
         let Some((index, _, gone)) = self.partitions.swap_remove_full(key) else {
             return;
         };
-        self.awake.remove(&gone.place);
-        // The last one has taken its index.
+        self.awake.remove(&gone.rank);
+        // `swap_remove` has moved the last partition to this index.
         if let Some((_, moved)) = self.partitions.get_index(index)
-            && let Some(awake) = self.awake.get_mut(&moved.place)
+            && let Some(awake) = self.awake.get_mut(&moved.rank)
         {
             *awake = index;
         }
     }
 
-    /// Everything to fetch, in this response's order. That leaves out partitions which are known not to have changed.
+    /// The partitions that the next pass reads, in the order of the response. Idle partitions are left out.
     #[must_use]
     pub fn targets(&self) -> Vec<FetchTarget> {
         let mut targets = Vec::with_capacity(self.awake.len());
         let awake = (self.awake.range(self.start..)).chain(self.awake.range(..self.start));
-        targets.extend(awake.map(|(_, index)| self.partitions[*index].target.clone()));
+        targets.extend(awake.map(|(rank, index)| {
+            let remembered = &self.partitions[*index];
+            debug_assert_eq!(
+                remembered.rank, *rank,
+                "`awake` follows every move in the map"
+            );
+            remembered.target.clone()
+        }));
         targets
     }
 
-    /// Gives names to topics that were not known yet when the session was made.
+    /// Looks up the names of topic ids that were unknown so far, for the partitions that are not idle.
     pub fn resolve_names(&mut self, name_of: impl Fn(Uuid) -> Option<Arc<str>>) {
         for index in self.awake.values() {
             self.partitions[*index].target.resolve_name(&name_of);
@@ -231,7 +286,7 @@ impl FetchSession {
                 result.high_watermark
             };
             if result.has_records {
-                self.start = remembered.place + 1;
+                self.start = remembered.rank + 1;
             }
             let is_sent = result.has_records || result.must_send || moved;
             if is_sent && remembered.watch.is_some() {

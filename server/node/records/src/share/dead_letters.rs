@@ -1,7 +1,9 @@
-//! The dead letters of one share partition (KIP-1191).
+//! Writes the dead letters of one share partition (KIP-1191): a record in the group's dead-letter topic for each record
+//! that was rejected or has reached its delivery limit.
 //!
-//! A record stays in the window until its letter is committed, and is tried again for as long as that takes. Letters that
-//! the group wants are given up only if they wait for an operator, and the window is full, so that the whole queue would stand still.
+//! Such a record stays in the window until its letter is committed, and the write is retried for as long as that takes.
+//! A letter that the group wants is given up only if the failure needs an operator and the window is full, so that the
+//! whole queue would otherwise stand still.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,20 +14,21 @@ use highwater_share::{GivenUp, SharePartition};
 use highwater_storage::record_batch::{BatchError, Batches, Keep, RecordReader};
 use highwater_storage::{Log, ReadError};
 
-use super::led::{Led, Letters};
-use super::{Settings, SharePart};
+use super::SharePart;
+use super::led::{LedPartition, Letters};
+use super::settings::Settings;
 
-/// Offsets that one attempt takes.
+/// The most letters in one attempt.
 const MAX_LETTERS: usize = 2000;
 /// An attempt takes no more letters once their keys and values have this size.
 const MAX_COPIED_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 256 << 10;
-const PAUSE_AFTER_PASSING_FAILURE: Duration = Duration::from_millis(200);
-/// A failure that should pass is logged after so many attempts.
+const PAUSE_AFTER_TRANSIENT_FAILURE: Duration = Duration::from_millis(200);
+/// A transient failure is logged only after this many attempts.
 const QUIET_ATTEMPTS: u32 = 25;
 const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
 
-/// The size of [`SharePart::copies`] for a budget of `max_bytes`.
+/// The permits of [`SharePart::copies`], in KiB: half of the budget `max_bytes`.
 pub(super) fn copies_kib(max_bytes: usize) -> u32 {
     kib(max_bytes / 2).min(1 << 24)
 }
@@ -34,13 +37,18 @@ fn kib(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX)
 }
 
-/// Runs until no record waits for its letter, or the next load has to take over.
-pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
+/// The task that writes the dead letters of `led` and archives their records, retrying after failures. It ends when no
+/// record waits for a letter, or when it leaves the rest to the next load of the share partition.
+pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<LedPartition>) {
     let (group_id, topic_partition) = (&*led.key.group_id, led.partition.topic_partition());
     let (mut logged, mut failures) = (String::new(), 0u32);
     loop {
         let settings = part.settings(group_id);
         let waiting = led.change(&part, &settings, |guarded| {
+            debug_assert!(
+                guarded.letters == Letters::Running,
+                "one task writes the dead letters"
+            );
             let waiting = guarded.state.as_ref().map_or_else(Vec::new, first_waiting);
             if waiting.is_empty() {
                 guarded.letters = Letters::Idle;
@@ -60,7 +68,7 @@ pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
         let is_full =
             |state: &SharePartition| state.window_len() >= settings.limits.max_record_locks;
         let is_unwanted = topic_for(&led, &settings).is_err();
-        if is_unwanted || (!error.is_transient && led.look(is_full) == Some(true)) {
+        if is_unwanted || (!error.is_transient && led.with_state(is_full) == Some(true)) {
             let left = if error.is_of_one_letter {
                 &left[..1]
             } else {
@@ -87,7 +95,7 @@ pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
             });
         }
         if error.is_transient {
-            tokio::time::sleep(PAUSE_AFTER_PASSING_FAILURE).await
+            tokio::time::sleep(PAUSE_AFTER_TRANSIENT_FAILURE).await
         } else {
             // Either end of the wait leads to the next attempt.
             drop(tokio::time::timeout(PAUSE_FOR_OPERATOR, led.letters_are_urgent.notified()).await)
@@ -95,7 +103,7 @@ pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
     }
 }
 
-/// The letters of the first records that wait, without keys and values.
+/// The letters for the first [`MAX_LETTERS`] records that wait for one, still without keys and values.
 fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
     let letters = state.given_up().flat_map(|given_up: GivenUp| {
         (given_up.first_offset..=given_up.last_offset).map(move |offset| DeadLetter {
@@ -113,8 +121,8 @@ fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
     letters.take(MAX_LETTERS).collect()
 }
 
-/// The topic for the letters, or why there are to be none.
-fn topic_for<'a>(led: &Led, settings: &'a Settings) -> Result<&'a str, &'static str> {
+/// The group's dead-letter topic, or the reason why the records of `led` get no letters.
+fn topic_for<'a>(led: &LedPartition, settings: &'a Settings) -> Result<&'a str, &'static str> {
     match settings.dead_letter_topic.as_deref() {
         None => Err("the group no longer has a dead-letter topic"),
         Some(topic) if *topic == *led.partition.topic_partition().topic => Err(
@@ -124,10 +132,11 @@ fn topic_for<'a>(led: &Led, settings: &'a Settings) -> Result<&'a str, &'static 
     }
 }
 
-/// Returns how many from the front are done with, and the error that has stopped the rest, if any.
+/// Makes one attempt to compose and write the letters in `waiting`. Returns how many from the front are done, and the
+/// error that stopped the rest, if any.
 async fn attempt(
     part: &SharePart,
-    led: &Led,
+    led: &LedPartition,
     settings: &Settings,
     waiting: &[DeadLetter],
 ) -> (usize, Option<DeadLetterError>) {
@@ -190,8 +199,11 @@ async fn attempt(
     (done, failed)
 }
 
-/// Takes letters from the front, and returns their number and those of them that are to be written, with their records
-/// of up to `copies` bytes. A lock may also have ended on the offset of a marker or of a compacted record, which gets no letter.
+/// Prepares `letters` from the front, reading their records from `log`, until [`MAX_COPIED_BYTES`] are copied. Returns
+/// how many it has handled, and those of them that are to be written. Blocks on the disk.
+///
+/// With `copies`, a letter gets its record's key and value if they have at most that many bytes. A lock may also expire
+/// on the offset of a transaction marker or of a compacted record, and that offset gets no letter.
 fn compose(
     log: &Log,
     letters: Vec<DeadLetter>,
@@ -247,7 +259,8 @@ fn compose(
     Ok((all - letters.len(), composed))
 }
 
-/// Gives a letter the key and the value of its record, and returns their size. `at` is the offset that `records` has gone to.
+/// Copies the key and value of the letter's record into `letter`, and returns their size; 0 if the batch lacks the
+/// record or it exceeds `max_bytes`. `at` is the offset that the reader `records` has advanced to.
 fn copy(
     (records, at): &mut (RecordReader<'_>, Option<i64>),
     letter: &mut DeadLetter,
@@ -280,7 +293,14 @@ fn copy(
     Ok(bytes)
 }
 
-fn archive(part: &Arc<SharePart>, led: &Arc<Led>, settings: &Settings, letters: &[DeadLetter]) {
+/// Archives the records of `letters`, whose dead letters are written or given up, so that the window can move past
+/// them.
+fn archive(
+    part: &Arc<SharePart>,
+    led: &Arc<LedPartition>,
+    settings: &Settings,
+    letters: &[DeadLetter],
+) {
     led.change(part, settings, |guarded| {
         let Some(state) = &mut guarded.state else {
             return;

@@ -1,7 +1,10 @@
-//! One share partition in this broker's memory: its lock, and the work that its changes lead to.
+//! One share partition in this broker's memory: the mutex around its state, and the work that follows each change.
 //!
-//! It has no task of its own. Loading, a write, the timer of its locks and its dead letters each have one while they
-//! last, and a write that completes at once needs none.
+//! A share partition has no task of its own. Its load, a write, the timer of its acquisition locks and its dead letters
+//! each have one while they last, and a write that completes at once needs none.
+//!
+//! It is first *loading*, then serves requests, and is at last *retired*: it takes no more requests, but finishes its
+//! writes and dead letters. *Closing* retires it and also discards its state, as when the leadership is lost.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -20,9 +23,10 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::AbortHandle;
 
-use super::{Settings, SharePart, dead_letters};
+use super::settings::Settings;
+use super::{SharePart, dead_letters};
 
-/// Between a write that has failed and the next.
+/// The pause after a failed write, before the next one.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
 /// The outcome of the write that an acknowledgement waits for.
@@ -30,43 +34,49 @@ pub(crate) type Stored = oneshot::Receiver<Result<(), Failure>>;
 type Waiter = oneshot::Sender<Result<(), Failure>>;
 
 /// A share partition that this broker leads.
-pub(crate) struct Led {
+pub(crate) struct LedPartition {
     pub(super) key: SharePartitionKey,
     pub(super) partition: Arc<Partition>,
-    /// The latest epoch up to which this broker is known to have led without a break.
+    /// The latest leader epoch up to which this broker is known to have led without a break.
     leader_epoch: AtomicI32,
-    /// It takes no more requests, and only finishes its writes and dead letters.
+    /// Set when the share partition takes no more requests, and only finishes its writes and dead letters.
     is_retired: AtomicBool,
-    /// Set when a retired one has finished, so that its successor loads all that it has stored.
+    /// Set when a retired share partition has finished. Its successor waits for that, so that it loads all that was
+    /// stored.
     has_ended: watch::Sender<bool>,
     guarded: Mutex<Guarded>,
-    /// Wakes the fetch that has waited longest, which wakes the next if it leaves anything. So a new record costs the
+    /// Wakes the fetch that has waited longest, which wakes the next if it leaves records. So a new record costs the
     /// same however many members wait for it.
     pub(crate) turn: Arc<Notify>,
+    /// Notifies `turn` whenever the high watermark moves.
     _new_records: Registration,
-    /// The fetches that wait for `min_bytes`. They are all woken, since one that goes on waiting would keep the turn.
+    /// The fetches that wait for `min_bytes`. They are all woken, since one that goes on waiting would not pass the
+    /// turn on.
     gathering: Arc<OffsetWatch>,
-    /// Tells the task of the dead letters that they hold up the queue, or that a successor waits.
+    /// Tells the dead-letter task to retry now: its records hold up the queue, or a successor is waiting.
     pub(super) letters_are_urgent: Notify,
-    /// How much the next read begins with.
+    /// How many bytes the next read of the log asks for at first.
     pub(super) read_bytes: AtomicUsize,
-    /// The memory of all windows, of which [`Guarded::window_bytes`] is this one's part.
+    /// The memory of all share partitions' windows, of which [`Guarded::window_bytes`] is this one's part.
     all_windows: Arc<AtomicUsize>,
 }
 
-impl Drop for Led {
+impl Drop for LedPartition {
     fn drop(&mut self) {
         (self.all_windows).fetch_sub(self.guarded.get_mut().window_bytes, Relaxed);
     }
 }
 
+/// The part of a share partition that is behind its mutex.
 #[derive(Default)]
 pub(super) struct Guarded {
-    /// `None` while it loads, and when it is closed.
+    /// `None` while the share partition loads, and once it is closed.
     pub(super) state: Option<SharePartition>,
+    /// The error that requests get once the share partition is closed.
     closed_by: Option<Failure>,
-    /// For the next write.
+    /// The acknowledgements that wait for the next write.
     waiters: Vec<Waiter>,
+    /// When the timer for the next expiring acquisition lock fires, and its task.
     timer: Option<(i64, AbortHandle)>,
     pub(super) is_loading: bool,
     is_writing: bool,
@@ -74,17 +84,18 @@ pub(super) struct Guarded {
     window_bytes: usize,
 }
 
-/// The task that writes dead letters.
+/// The state of the task that writes dead letters.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Letters {
     #[default]
     Idle,
     Running,
-    /// They are stored as waiting, and the next load takes them up.
+    /// The task has given up. The records are stored as waiting for their letters, and the next load takes them up.
     LeftToSuccessor,
 }
 
-impl Led {
+impl LedPartition {
+    /// Creates a share partition in the loading state. The caller starts the load.
     pub(super) fn new(
         key: SharePartitionKey,
         partition: Arc<Partition>,
@@ -118,17 +129,20 @@ impl Led {
         self.is_retired.load(Acquire)
     }
 
+    /// Makes the share partition refuse further requests. Its writes and dead letters go on.
     pub(super) fn retire(&self) {
         self.is_retired.store(true, Release);
     }
 
+    /// Waits until this retired share partition has finished its writes and dead letters, and urges the latter on.
     pub(super) async fn until_ended(&self) {
         self.letters_are_urgent.notify_one();
         // The sender is a field of `self`, and so outlives the wait.
         let _ = self.has_ended.subscribe().wait_for(|ended| *ended).await;
     }
 
-    /// Closes it unless this broker has led all the time. Another leader would have had an epoch in between.
+    /// Closes the share partition unless this broker has led the partition without a break. A jump of more than one
+    /// leader epoch means that another broker may have led in between, and changed the state.
     pub(super) fn follow_leadership(&self, part: &SharePart) {
         let view = self.partition.view();
         let known = self.leader_epoch.fetch_max(view.leader_epoch.0, Relaxed);
@@ -141,7 +155,8 @@ impl Led {
         }
     }
 
-    /// Forgets the state and all locks. Waiting requests get `failure`, but for those of a write that is under way.
+    /// Retires the share partition and discards its state with all acquisition locks. Waiting and later requests get
+    /// `failure`, except those whose write is already under way.
     pub(super) fn close(&self, part: &SharePart, failure: &Failure) {
         self.retire();
         let mut guarded = self.guarded.lock();
@@ -155,15 +170,16 @@ impl Led {
         self.wake();
     }
 
-    /// Reads the state, if it is loaded.
-    pub(super) fn look<T>(&self, look: impl FnOnce(&SharePartition) -> T) -> Option<T> {
-        self.guarded.lock().state.as_ref().map(look)
+    /// Calls `read` on the state under the mutex; `None` while the share partition loads or once it is closed.
+    pub(super) fn with_state<T>(&self, read: impl FnOnce(&SharePartition) -> T) -> Option<T> {
+        self.guarded.lock().state.as_ref().map(read)
     }
 
-    /// Changes the state for a request. `None` while it loads.
+    /// Calls `serve` on the state for a client's request, and then starts the work that has become due. A write is
+    /// polled once on this thread before it gets a task. Returns `None` while the share partition loads.
     ///
     /// # Errors
-    /// When it is closed or retired.
+    /// If the share partition is closed or retired.
     pub(super) fn serve<T>(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -187,7 +203,8 @@ impl Led {
         Ok(served)
     }
 
-    /// Changes anything for the broker's own sake, and wakes a fetch if that has given it something to do.
+    /// Calls `change` under the mutex for the broker's own work, even while loading or retired. Then starts the work
+    /// that has become due, and wakes a waiting fetch if there is something for it.
     pub(super) fn change<T>(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -203,7 +220,8 @@ impl Led {
         changed
     }
 
-    /// Begins a member's acknowledgements. With `Some`, their outcome is that of a write.
+    /// Applies a member's acknowledgements to the state. Returns the outcome of the write to wait for, or `None` if
+    /// nothing has to be stored.
     pub(crate) fn acknowledge(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -227,6 +245,8 @@ impl Led {
         })
     }
 
+    /// Releases all records that the member `member_id` has acquired, because its session has ended. Their deliveries
+    /// still count.
     pub(super) fn release_all(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -240,7 +260,7 @@ impl Led {
         });
     }
 
-    /// Undoes a delivery that its member was never sent.
+    /// Undoes a delivery that was never sent to its member, so that it does not count.
     pub(crate) fn take_back(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -254,41 +274,45 @@ impl Led {
         });
     }
 
-    /// Has the share coordinator confirm that the state is still the group's. The session of a member that hangs keeps it
-    /// in memory, although the group is empty and an operator may have altered its offsets.
+    /// Forces a write, by which the share coordinator confirms that this state is still the group's. The session of a
+    /// hung member can keep it in memory while the group is empty and an operator alters its offsets.
     pub(crate) fn verify(self: &Arc<Self>, part: &Arc<SharePart>, settings: &Settings) {
-        // One that is retired is loaded anew anyway.
+        // A retired share partition is loaded anew anyway.
         let _ = self.serve(part, settings, |state, _| state.ask_for_write());
     }
 
     /// Whether the log has records that a fetch could acquire.
     pub(crate) fn has_available(&self, settings: &Settings) -> bool {
         let wanted = self
-            .look(|state| state.wanted(1, &settings.limits))
+            .with_state(|state| state.wanted(1, &settings.limits))
             .flatten();
         wanted
             .is_some_and(|wanted| *wanted.start() < self.partition.upper_bound(settings.isolation))
     }
 
-    /// Wakes the next fetch if there are records or an error for it.
+    /// Wakes the next waiting fetch if there are records for it, or the error of a retired share partition.
     pub(crate) fn pass_turn(&self, settings: &Settings) {
         if self.is_retired() || self.has_available(settings) {
             self.wake();
         }
     }
 
-    /// Has `notify` woken by all that may bring more records.
+    /// Has `notify` woken by everything that may make more records available, for a fetch with `min_bytes`. Dropping
+    /// the result cancels that.
     pub(crate) fn gather(&self, notify: &Arc<Notify>) -> [Registration; 2] {
         [self.partition.high_watermark_watch(), &self.gathering]
             .map(|watch| watch.register(i64::MIN, Arc::clone(notify)))
     }
 
+    /// Wakes the fetch that has waited longest, and all fetches that wait for `min_bytes`.
     fn wake(&self) {
         self.turn.notify_one();
         self.gathering.wake_all();
     }
 
-    /// Starts what a change has made due, but for the write, which is returned.
+    /// Does what is due after any change, and releases `guard`: expires acquisition locks, sets their timer, starts the
+    /// dead-letter task, and updates the memory and record counts. A write that is due is returned with its waiters,
+    /// for the caller to run outside the mutex.
     fn follow_up(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -324,7 +348,7 @@ impl Led {
                 task::spawn(dead_letters::write_all(Arc::clone(part), Arc::clone(self)).boxed());
             }
         }
-        // In steps, so that most changes touch nothing that all share partitions share.
+        // Counted in steps of 1 KiB, so that most changes do not touch the counter that all share partitions share.
         let bytes = guarded
             .state
             .as_ref()
@@ -342,6 +366,8 @@ impl Led {
         write
     }
 
+    /// If the share partition is retired and has no load, write or dead letters under way, removes it from the registry
+    /// and lets its successor load.
     fn end_if_finished(&self, part: &SharePart, mut guarded: MutexGuard<'_, Guarded>) {
         let is_busy =
             guarded.is_loading || guarded.is_writing || guarded.letters == Letters::Running;
@@ -359,6 +385,7 @@ impl Led {
         self.has_ended.send_replace(true);
     }
 
+    /// Spawns a task that expires the acquisition locks at `at_ms`, on the clock of [`SharePart::now_ms`].
     fn set_timer(self: &Arc<Self>, part: &Arc<SharePart>, at_ms: i64) -> AbortHandle {
         let deadline = part.began + Duration::from_millis(at_ms.max(0).unsigned_abs());
         let (led, part) = (Arc::clone(self), Arc::clone(part));
@@ -375,6 +402,8 @@ impl Led {
         clippy::manual_async_fn,
         reason = "it starts itself, so Send cannot be inferred"
     )]
+    /// Stores `change` with the share coordinator, sends the outcome to `waiters`, and starts the next write if one is
+    /// due. After a failure that one waits for [`PAUSE_AFTER_FAILURE`].
     fn write(
         self: Arc<Self>,
         part: Arc<SharePart>,
@@ -385,6 +414,7 @@ impl Led {
             let written = written.map_err(|failure| self.on_write_failed(&part, failure));
             let settings = part.settings(&self.key.group_id);
             self.change(&part, &settings, |guarded| {
+                debug_assert!(guarded.is_writing, "one write is under way at a time");
                 if let Some(state) = &mut guarded.state {
                     state.on_written(written.is_ok());
                 }
@@ -401,22 +431,24 @@ impl Led {
         }
     }
 
-    /// Closes it unless a later write may succeed, and returns what the members are told.
+    /// Handles a failed write: logs it, and closes the share partition unless a later write may succeed. Returns the
+    /// failure that the waiting members get.
     fn on_write_failed(&self, part: &SharePart, failure: Failure) -> Failure {
-        let is_passing = failure.error == ResponseError::CoordinatorNotAvailable;
+        let is_transient = failure.error == ResponseError::CoordinatorNotAvailable;
         self.log_failure(part, "stored", &failure);
-        let failure = if is_passing {
+        let failure = if is_transient {
             failure
         } else {
             for_members(failure)
         };
-        if !is_passing || self.is_retired() {
+        if !is_transient || self.is_retired() {
             self.close(part, &for_members(failure.clone()));
         }
         failure
     }
 
-    /// What follows from a change of leader or from an operator's command is no warning.
+    /// Logs that the state could not be `done` ("loaded" or "stored"). It is a warning unless a change of leader, an
+    /// operator's command or a stop explains it.
     pub(super) fn log_failure(&self, part: &SharePart, done: &str, failure: &Failure) {
         let (group_id, topic_partition) = (&*self.key.group_id, self.partition.topic_partition());
         let is_expected = for_members(failure.clone()).error != ResponseError::UnknownServerError
@@ -429,7 +461,7 @@ impl Led {
     }
 }
 
-/// A refusal of the share coordinator as one of the errors that Java's consumer survives in a fetch.
+/// Maps a failure of the share coordinator to one of the errors that Java's share consumer survives in a fetch.
 pub(super) fn for_members(mut failure: Failure) -> Failure {
     use ResponseError::*;
     failure.error = match failure.error {

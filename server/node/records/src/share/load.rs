@@ -11,14 +11,18 @@ use highwater_share::{Failure, SharePartition};
 use kafka_protocol::ResponseError;
 
 use super::SharePart;
-use super::led::{Led, for_members};
+use super::led::{LedPartition, for_members};
 
 const PAUSE_BETWEEN_ATTEMPTS: Duration = Duration::from_millis(100);
 
-/// Loads `led` once its predecessor has stored all that it had. Fetches wait meanwhile, however long the share
-/// coordinator is away: Java's consumer would not survive that error.
-pub(super) fn start(part: Arc<SharePart>, led: Arc<Led>, predecessor: Option<Arc<Led>>) {
-    // What is produced while the load lasts is not skipped.
+/// Spawns the task that loads `led`, once its `predecessor` has stored all that it had. It retries for as long as the
+/// share coordinator is unavailable, and fetches wait meanwhile, because Java's consumer would not survive that error.
+pub(super) fn start(
+    part: Arc<SharePart>,
+    led: Arc<LedPartition>,
+    predecessor: Option<Arc<LedPartition>>,
+) {
+    // Take the end offset now, so that a group that starts at `latest` does not skip what is produced during the load.
     let mut end_offset = look_up(&led.partition, OffsetQuery::Latest).ok().flatten();
     task::spawn(async move {
         if let Some(predecessor) = predecessor {
@@ -46,14 +50,21 @@ pub(super) fn start(part: Arc<SharePart>, led: Arc<Led>, predecessor: Option<Arc
             led.follow_leadership(&part);
         }
         led.change(&part, &part.settings(&led.key.group_id), |guarded| {
+            debug_assert!(
+                guarded.is_loading && guarded.state.is_none(),
+                "a share partition is loaded once"
+            );
             (guarded.state, guarded.is_loading) = (state, false);
         });
     });
 }
 
+/// Reads the state of `led` from the share coordinator. A share partition without a start offset gets one by the
+/// group's `share.auto.offset.reset`, which is stored at once. `end_offset` keeps the offset for `latest` across
+/// attempts.
 async fn attempt(
     part: &SharePart,
-    led: &Led,
+    led: &LedPartition,
     end_offset: &mut Option<i64>,
 ) -> Result<SharePartition, Failure> {
     let leader_epoch = led.leader_epoch();
@@ -78,7 +89,8 @@ async fn attempt(
             .or(*end_offset)
             .ok_or_else(|| not_available("no end offset"))?;
         (stored.leader_epoch, stored.delivery_complete_count) = (leader_epoch, 0);
-        // Before anything is delivered: the next leader would decide anew, and skip what was produced in between.
+        // Store the start before any delivery, or the next leader would choose anew and skip what was produced in
+        // between.
         part.persister.write(&led.key, stored.clone()).await?;
     }
     let state = SharePartition::load(&stored, leader_epoch, &settings.limits);
@@ -93,12 +105,14 @@ async fn attempt(
     Ok(state)
 }
 
-/// Fails for a moment after an election, and until the end of the leadership or a failed log is noticed.
+/// Looks up an offset below the high watermark of `partition`. Any failure becomes `OFFSET_NOT_AVAILABLE`, which the
+/// load retries: it passes soon after an election, or the share partition is closed.
 fn look_up(partition: &Partition, query: OffsetQuery) -> Result<Option<i64>, Failure> {
     let found = partition.list_offset(query, ReadIsolation::HighWatermark, None, true);
     Ok(found.map_err(not_available)?.map(|found| found.offset))
 }
 
+/// Logs `cause`, and returns the failure that makes the load try again.
 fn not_available(cause: impl std::fmt::Display) -> Failure {
     tracing::debug!(%cause, "the start of a share partition cannot be looked up");
     Failure::new(ResponseError::OffsetNotAvailable, cause.to_string())

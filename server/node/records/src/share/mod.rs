@@ -1,27 +1,39 @@
-//! The share partitions that this broker leads and the share sessions that fetch from them (KIP-932).
+//! The share partitions that this broker leads, and the share sessions that fetch from them (KIP-932).
 //!
-//! The rules are in `highwater_share`. A share partition is loaded at its first fetch. It leaves memory with its group's
-//! last session on this broker, or with the leadership.
+//! A *share partition* is the delivery state of one share group in one partition. Its *window* is the range of offsets
+//! from the first unfinished record to the last delivered one. The rules are in `highwater_share`; this module adds the
+//! log reads, the timers and the writes to the share coordinator. A share partition is loaded at its first fetch, and
+//! leaves memory with its group's last session on this broker, or with the leadership.
+//!
+//! # Invariants
+//! - At most one share partition for each key serves requests. Its successor loads only after it has finished writing.
+//! - A share partition has at most one write under way, and an acknowledgement is answered only when it is stored.
+//! - Acquisitions are not stored, so a new leader delivers unacknowledged records again.
+//!
+//! # Example
+//! Broker 1 leads `jobs-0` in epoch 3, and the group `workers` starts at offset 100. Member A acquires 100 to 109, and
+//! B acquires 110 to 119. A accepts its records, and is answered when the share coordinator has stored the start
+//! offset 110. Then broker 2 becomes the leader in epoch 4. Broker 1 closes its share partition, and broker 2 loads the
+//! start offset 110 and delivers 110 to 119 again.
 
 mod dead_letters;
 mod led;
 mod load;
 mod read;
+mod settings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_config::share::OffsetReset;
 use highwater_config::{Budget, DynamicConfig};
 use highwater_host::{clock, process_memory};
 use highwater_peer::share::DeadLetterWriter;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::partition::Partition;
-use highwater_replication::runtime::read::ReadIsolation;
 use highwater_share::{
-    Failure, Limits, Member, Persister, Sessions, SharePartitionKey, Tally, TopicIdPartition,
+    Failure, Member, Persister, Sessions, SharePartitionKey, Tally, TopicIdPartition,
 };
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
@@ -29,40 +41,42 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-pub(crate) use self::led::{Led, Stored};
+pub(crate) use self::led::{LedPartition, Stored};
 pub(crate) use self::read::{Delivery, Reading};
+pub(crate) use self::settings::Settings;
 use crate::part::RecordsPart;
 
 /// The memory of a share partition without its window.
 const PARTITION_BYTES: usize = 2048;
 
-/// For ShareFetch and ShareAcknowledge.
+/// The share sessions and share partitions of this broker, and the components that ShareFetch and ShareAcknowledge use.
 pub struct SharePart {
     pub(crate) records: Arc<RecordsPart>,
     config: Arc<DynamicConfig>,
     persister: Arc<dyn Persister>,
     dead_letters: DeadLetterWriter,
-    /// The zero of the locks' clock.
+    /// The zero of the clock that acquisition locks are timed by.
     began: Instant,
     /// Never held while the lock of a share partition is taken.
     pub(crate) registry: Mutex<Registry>,
     counts: Mutex<ShareStats>,
     /// `share.sessions.max.bytes`. The sessions may have half of it.
     pub(crate) max_bytes: usize,
-    /// Of all share partitions.
+    /// The memory of the windows of all share partitions.
     window_bytes: Arc<AtomicUsize>,
-    /// For the records that are copied into dead letters, in KiB.
+    /// Bounds the memory of records that are copied into dead letters; one permit is 1 KiB.
     copies: Semaphore,
 }
 
+/// The share sessions and the share partitions in memory.
 #[derive(Default)]
 pub(crate) struct Registry {
     pub(crate) sessions: Sessions,
-    /// One that is retired stays until it has ended or has a successor.
-    partitions: BTreeMap<SharePartitionKey, Arc<Led>>,
+    /// A retired share partition stays here until it has ended or has a successor.
+    partitions: BTreeMap<SharePartitionKey, Arc<LedPartition>>,
 }
 
-/// For the metrics. The counts of records only grow.
+/// The metrics of share groups on this broker: counters of records, and gauges of the current state.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct ShareStats {
@@ -82,18 +96,8 @@ pub struct ShareStats {
     pub records_in_window: u64,
 }
 
-/// The settings of one group, as of now.
-#[derive(Clone, Debug)]
-pub(crate) struct Settings {
-    pub(crate) limits: Limits,
-    isolation: ReadIsolation,
-    offset_reset: OffsetReset,
-    dead_letter_topic: Option<String>,
-    copies_dead_letters: bool,
-}
-
 impl SharePart {
-    /// Without sessions, and so without tasks.
+    /// Creates the state with no sessions and no share partitions. It spawns no task.
     pub fn new(
         records: Arc<RecordsPart>,
         config: Arc<DynamicConfig>,
@@ -115,12 +119,12 @@ impl SharePart {
         }
     }
 
-    /// The counts, and the state as of now.
+    /// The current values of the metrics.
     pub fn stats(&self) -> ShareStats {
         let mut stats = *self.counts.lock();
         stats.sessions = self.registry.lock().sessions.count() as u64;
         for led in self.all() {
-            led.look(|partition| {
+            led.with_state(|partition| {
                 stats.share_partitions += 1;
                 let window = partition.window_len().unsigned_abs();
                 stats.records_in_window = stats.records_in_window.saturating_add(window);
@@ -146,8 +150,8 @@ impl SharePart {
         }
     }
 
-    /// Drops the share partitions that this broker no longer leads, and all when share groups are turned off. The
-    /// replicas have their new roles already.
+    /// Closes the share partitions that this broker no longer leads, and all of them when share groups are turned off.
+    /// The replicas must have their new roles already.
     pub fn on_metadata(&self, image: &ClusterImage, delta: &ClusterDelta) {
         if delta.features_changed && image.share_version() == 0 {
             self.registry.lock().sessions = Sessions::default();
@@ -161,24 +165,28 @@ impl SharePart {
         }
     }
 
-    /// Ends a member's session, and releases what it holds.
+    /// Ends the session of `member`, and releases the records that it has acquired.
     pub(crate) fn close_session(self: &Arc<Self>, member: &Member) {
         let partitions = self.registry.lock().close(member);
         self.release(member, &partitions);
     }
 
-    fn release(self: &Arc<Self>, member: &Member, partitions: &[Arc<Led>]) {
+    /// Releases the records that `member` has acquired in each of `partitions`.
+    fn release(self: &Arc<Self>, member: &Member, partitions: &[Arc<LedPartition>]) {
         let settings = self.settings(&member.group_id);
         for led in partitions {
             led.release_all(self, &member.member_id, &settings);
         }
     }
 
+    /// Whether sessions, share partitions and their windows together exceed `share.sessions.max.bytes`.
     pub(crate) fn is_full(&self, registry: &Registry) -> bool {
         let partitions = registry.partitions.len() * PARTITION_BYTES;
         registry.sessions.bytes() + partitions + self.window_bytes.load(Relaxed) > self.max_bytes
     }
 
+    /// The error message for a ShareFetch that is refused for lack of memory, with the setting to raise and the
+    /// `cause`.
     pub(crate) fn refusal(&self, cause: &str) -> String {
         let (key, limit) = (Budget::SHARE_SESSIONS.key, self.max_bytes);
         format!("ShareFetch is refused by {key}={limit}: {cause}.")
@@ -188,43 +196,27 @@ impl SharePart {
         self.config.share().partitions.max_sessions
     }
 
+    /// The current settings of the group `group_id`: its own configuration over the broker's defaults.
     pub(crate) fn settings(&self, group_id: &str) -> Settings {
         let image = self.records.controller.publisher().peek();
-        let group = (self.config.share().partitions).of_group(image.group_settings(group_id));
-        let dead_letter_topic = (group.dead_letter_topic).filter(|_| image.share_version() >= 2);
-        Settings {
-            limits: Limits {
-                lock_duration_ms: group.lock_duration_ms.into(),
-                delivery_count_limit: group.delivery_count_limit,
-                max_record_locks: group.max_record_locks.into(),
-                is_renew_enabled: group.is_renew_enabled,
-                has_dead_letters: dead_letter_topic.is_some(),
-            },
-            isolation: if group.is_read_committed {
-                ReadIsolation::LastStable
-            } else {
-                ReadIsolation::HighWatermark
-            },
-            offset_reset: group.offset_reset,
-            dead_letter_topic,
-            copies_dead_letters: group.copies_dead_letters,
-        }
+        Settings::of_group(&self.config, &image, group_id)
     }
 
-    /// The member's share partition, if it is in memory.
-    pub(crate) fn find(&self, member: &Member, id: TopicIdPartition) -> Option<Arc<Led>> {
+    /// The share partition of the member's group for the partition `id`, if it is in memory and not retired.
+    pub(crate) fn find(&self, member: &Member, id: TopicIdPartition) -> Option<Arc<LedPartition>> {
         let registry = self.registry.lock();
         let found = registry.partitions.get(&key(member, id));
         found.filter(|led| !led.is_retired()).cloned()
     }
 
-    /// The member's share partition of `partition`, which this broker leads. One that is not in memory begins to load.
+    /// The share partition of the member's group for `partition`, which this broker leads. If it is not in memory, it
+    /// is created and starts to load. That fails if the group has no session here any more, or memory is short.
     pub(crate) fn find_or_load(
         self: &Arc<Self>,
         member: &Member,
         id: TopicIdPartition,
         partition: Arc<Partition>,
-    ) -> Result<Arc<Led>, Failure> {
+    ) -> Result<Arc<LedPartition>, Failure> {
         let key = key(member, id);
         let mut registry = self.registry.lock();
         if let Some(led) = registry
@@ -234,7 +226,7 @@ impl SharePart {
         {
             return Ok(Arc::clone(led));
         }
-        // Nothing would retire it.
+        // Without a session of the group, nothing would ever retire the share partition.
         if !registry.sessions.has_group(&member.group_id) {
             let cause = "The share session has ended.";
             return Err(Failure::new(ResponseError::NotLeaderOrFollower, cause));
@@ -243,31 +235,38 @@ impl SharePart {
             let cause = self.refusal("the broker has no memory for another share partition");
             return Err(Failure::new(ResponseError::UnknownServerError, cause));
         }
-        let led = Arc::new(Led::new(key.clone(), partition, &self.window_bytes));
+        let led = Arc::new(LedPartition::new(
+            key.clone(),
+            partition,
+            &self.window_bytes,
+        ));
         let predecessor = registry.partitions.insert(key, Arc::clone(&led));
         drop(registry);
         load::start(Arc::clone(self), Arc::clone(&led), predecessor);
         Ok(led)
     }
 
-    fn all(&self) -> Vec<Arc<Led>> {
+    /// A copy of the list of share partitions, so that they can be locked without holding the registry.
+    fn all(&self) -> Vec<Arc<LedPartition>> {
         self.registry.lock().partitions.values().cloned().collect()
     }
 
-    /// Whether `led` is the latest share partition of its key.
-    fn is_latest(&self, led: &Led) -> bool {
+    /// Whether `led` is still the registry's share partition for its key, and so has no successor.
+    fn is_latest(&self, led: &LedPartition) -> bool {
         self.registry.lock().is_latest(led)
     }
 
+    /// The clock of the acquisition locks: monotonic milliseconds since this value was created.
     fn now_ms(&self) -> i64 {
         i64::try_from((clock::now() - self.began).as_millis()).unwrap_or(i64::MAX)
     }
 }
 
 impl Registry {
-    /// Ends a session, and returns the share partitions in which its member may hold records. They are retired if it
-    /// was the group's last: an operator may then alter the group's offsets, which only a new load would see.
-    fn close(&mut self, member: &Member) -> Vec<Arc<Led>> {
+    /// Ends the session of `member`, and returns its group's share partitions, in which it may hold records. They are
+    /// retired if that was the group's last session: an operator may then alter the group's offsets, which only a new
+    /// load would see.
+    fn close(&mut self, member: &Member) -> Vec<Arc<LedPartition>> {
         self.sessions.close(member);
         let from = self
             .partitions
@@ -280,12 +279,14 @@ impl Registry {
         partitions
     }
 
-    fn is_latest(&self, led: &Led) -> bool {
+    /// Whether `led` is the share partition that is stored under its key.
+    fn is_latest(&self, led: &LedPartition) -> bool {
         let latest = self.partitions.get(&led.key);
         latest.is_some_and(|latest| std::ptr::eq(&**latest, led))
     }
 }
 
+/// The key of the share partition that the group of `member` has in a partition.
 fn key(member: &Member, (topic_id, partition): TopicIdPartition) -> SharePartitionKey {
     SharePartitionKey {
         group_id: Arc::clone(&member.group_id),

@@ -15,12 +15,14 @@ use highwater_storage::record_batch::Batches;
 use highwater_storage::{AbortedTxn, LogRead};
 use kafka_protocol::ResponseError;
 
-use super::{Led, Settings, SharePart};
+use super::SharePart;
+use super::led::LedPartition;
+use super::settings::Settings;
 use crate::blocking_jobs::read_ahead;
 
 const MIN_READ_BYTES: usize = 16 << 10;
 
-/// How one partition is read.
+/// The limits for reading one partition.
 #[derive(Clone, Copy)]
 pub(crate) struct Reading {
     pub(crate) max_bytes: usize,
@@ -30,7 +32,7 @@ pub(crate) struct Reading {
     pub(crate) may_wait: bool,
 }
 
-/// What a fetch gets of one partition.
+/// What a fetch gets from one share partition.
 pub(crate) enum Delivery {
     /// The whole batches from the first acquired offset to the last.
     Records(Bytes, Vec<Acquired>),
@@ -42,24 +44,26 @@ pub(crate) enum Delivery {
     Cold,
 }
 
-/// The first batches of a read.
+/// A read of the log, and the batches at its start that a fetch may acquire from.
 struct Read {
     log: LogRead,
     batches: Vec<LogBatch>,
-    /// Where each of them ends in the records.
+    /// The position in the read's bytes at which each batch ends.
     ends: Vec<usize>,
-    /// Whether they have all that was wanted.
+    /// Whether the batches cover all wanted offsets that the log has.
     is_enough: bool,
 }
 
+/// The outcome of reading the log for a share fetch.
 enum Found {
     Batches(Read),
     Nothing,
     Cold,
 }
 
-impl Led {
-    /// Acquires records for a member.
+impl LedPartition {
+    /// Reads the next available records from the log, and acquires as many as `demand` allows for the member
+    /// `member_id`. The log is read outside the mutex, so another fetch may take the records first.
     pub(crate) fn deliver(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -79,8 +83,8 @@ impl Led {
             Found::Nothing => return Ok(Delivery::Nothing),
             Found::Cold => return Ok(Delivery::Cold),
         };
-        // A leader that is paused or cut off stops here before the controller elects another, which would deliver the
-        // same records: this look-up fails once the broker's session may have expired.
+        // This look-up fails once the broker's session may have expired. So a leader that was paused or cut off stops
+        // here before the controller elects another, which would deliver the same records.
         (self.partition)
             .list_offset(OffsetQuery::Latest, ReadIsolation::LogEnd, None, true)
             .map_err(refusal)?;
@@ -109,7 +113,8 @@ impl Led {
         Ok(Delivery::Records(records, acquired))
     }
 
-    /// The bytes from the first available record on, or `min_bytes` if they are more or waiting would be in vain.
+    /// Estimates the bytes from the first available record to the end of what the group may read. Returns `min_bytes`,
+    /// so that the fetch stops waiting, after an error or if the records span segments or are not in the page cache.
     pub(crate) fn available_bytes(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -137,6 +142,8 @@ impl Led {
         }
     }
 
+    /// The range of offsets to read for up to `max_records` records; `None` while the share partition loads, or if its
+    /// window is full and nothing is available. It first catches up with the leadership and the log start offset.
     fn wanted(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
@@ -156,8 +163,10 @@ impl Led {
         Ok(wanted?.flatten())
     }
 
-    /// The log is read by bytes, and asking whether they are in memory costs by their number. So a read begins with what
-    /// the last one needed, and is repeated with more until it has the wanted offsets.
+    /// Reads the batches that cover the `wanted` offsets, within the limits of `reading`.
+    ///
+    /// The log is read by bytes, and checking that they are in the page cache costs more the more there are. So a read
+    /// starts with about what the last one needed, and is repeated with four times as much until it has the offsets.
     fn read(
         &self,
         settings: &Settings,
@@ -194,7 +203,8 @@ impl Led {
             let aborted = read.aborted_transactions.unwrap_or_default();
             let read = walk(log, aborted, wanted, end_offset);
             if read.is_enough || bytes >= reading.max_bytes {
-                // Headers that the disk has failed to give would archive records that exist.
+                // After a failed disk read, garbled headers would look like a gap, and existing records would be
+                // archived.
                 let is_loaded =
                     !reading.may_wait || read.log.is_resident() || read.log.prefault().is_ok();
                 if !is_loaded || check_intact(&read.log.records).is_err() {
@@ -213,10 +223,11 @@ impl Led {
     }
 }
 
-/// Takes the batches up to the last wanted offset, and as many offsets more as are aborted or missing in front.
+/// Lists the batches of `log` up to the last `wanted` offset, and marks those of `aborted` transactions. The range
+/// grows by the offsets that are aborted or missing at its start, since those yield no records.
 ///
-/// A client finds the end of an aborted transaction by decoding its marker. The leader has the last offset from its index,
-/// and so reads only headers.
+/// A client finds the end of an aborted transaction by decoding its marker. The leader has that offset from its index,
+/// and so reads only batch headers.
 fn walk(
     log: LogRead,
     mut aborted: Vec<AbortedTxn>,
@@ -260,6 +271,7 @@ fn walk(
     }
 }
 
+/// Converts an error of the partition to the failure that the member gets.
 fn refusal(error: PartitionError) -> Failure {
     Failure::new(error.error_code(), error.to_string())
 }

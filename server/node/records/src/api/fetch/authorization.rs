@@ -1,4 +1,4 @@
-//! Which partitions of a fetch its client may not read. A session's are judged anew at every fetch.
+//! Which partitions of a fetch the client may not read. The partitions of a session are checked again in every fetch.
 
 use highwater_authorizer::{Purpose, Resource};
 use highwater_network::RequestContext;
@@ -8,12 +8,13 @@ use crate::api::partitions::check_topic_id;
 use crate::fetch_session::{FetchTarget, TopicRef};
 use crate::part::RecordsPart;
 
-/// The errors of refused targets, by their places.
+/// The errors of the denied targets, by their positions in the fetch. Empty if nothing is denied.
 #[derive(Debug, Default)]
 pub(super) struct Denials(Vec<Option<ResponseError>>);
 
 impl Denials {
-    /// A replica needs one right for all targets, a consumer one for each topic.
+    /// Checks the client's permission for each of `targets`. A replica needs one permission on the cluster for all of
+    /// them, and a consumer one for each topic.
     pub(super) fn of(
         part: &RecordsPart,
         ctx: &RequestContext,
@@ -31,7 +32,7 @@ impl Denials {
             }
             return Self(denials);
         }
-        let mut place = 0;
+        let mut position = 0;
         let is_same = |a: &FetchTarget, b: &FetchTarget| {
             a.key.topic == b.key.topic && a.topic_name == b.topic_name
         };
@@ -43,10 +44,10 @@ impl Denials {
                 (TopicRef::Id(id), None) => check_topic_id(part, ctx, *id),
             };
             if let Err(error) = checked {
-                denials.resize(place, None);
-                denials.resize(place + of_topic.len(), Some(error));
+                denials.resize(position, None);
+                denials.resize(position + of_topic.len(), Some(error));
             }
-            place += of_topic.len();
+            position += of_topic.len();
         }
         Self(denials)
     }
@@ -55,7 +56,8 @@ impl Denials {
         self.0.is_empty()
     }
 
-    pub(super) fn get(&self, place: usize) -> Option<ResponseError> {
-        self.0.get(place).copied().flatten()
+    /// The error of the target at `position`, if it is denied.
+    pub(super) fn get(&self, position: usize) -> Option<ResponseError> {
+        self.0.get(position).copied().flatten()
     }
 }

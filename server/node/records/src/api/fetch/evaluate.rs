@@ -1,4 +1,4 @@
-//! Reading everything that a fetch asks for, and judging whether that is enough to answer.
+//! One pass over the partitions of a fetch: reads each, and decides whether that is enough to answer.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,29 +9,29 @@ use highwater_host::system::MIN_SENDFILE_BYTES;
 use highwater_replication::runtime::partition::{FollowerRead, Partition};
 use highwater_replication::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use highwater_replication::state::replica_progress::FollowerFetch;
-use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch};
+use highwater_storage::{BrokerEpoch, BrokerId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::Denials;
 use crate::api::current_leader::means_another_leader;
-use crate::api::partitions;
+use crate::api::partitions::{self, leader_epoch};
 use crate::blocking_jobs::read_ahead;
 use crate::fetch_session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};
 use crate::part::RecordsPart;
 
-/// A larger answer is followed by no read-ahead. It keeps the disk busy for long by itself, and its consumer may have
-/// more partitions than the page cache could hold a few fetches of.
+/// A response above this size triggers no read-ahead. It keeps the disk busy by itself, and its consumer may have so
+/// many partitions that the page cache could not hold a few such fetches.
 const MAX_BYTES_FOR_READ_AHEAD: usize = 16 << 20;
 
-/// Who reads.
+/// The consumer or follower that sent a fetch.
 #[derive(Debug, Clone)]
 pub(super) struct Reader {
-    /// The broker that follows and the epoch of its run; `None` for a consumer.
+    /// The follower's broker id and broker epoch; `None` for a consumer.
     pub follower: Option<(BrokerId, BrokerEpoch)>,
-    /// Up to where it may see.
+    /// The offset up to which the reader may see records.
     pub isolation: ReadIsolation,
-    /// Whether only leaders may serve it.
+    /// Whether only a leader may serve the reader: fetching from followers needs v11.
     pub leader_only: bool,
     /// The consumer's rack; empty when it names none.
     pub rack: StrBytes,
@@ -46,17 +46,18 @@ impl fmt::Display for Reader {
     }
 }
 
-/// Which pass over a fetch it is. Only the first one of a follower's fetch acknowledges anything.
+/// Which pass over a fetch this is. Only the first pass of a follower's fetch updates the leader's record of that
+/// follower's progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pass {
     First,
-    /// After it was parked, or on a thread that may wait for the disk.
+    /// A later pass: after the fetch was parked or, with `may_wait`, on a thread that may wait for the disk.
     Again {
         may_wait: bool,
     },
 }
 
-/// How much is wanted, in bytes.
+/// The size limits of a whole fetch.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
     /// Answer when there is at least this much.
@@ -65,29 +66,31 @@ pub(super) struct Limits {
     pub max_bytes: usize,
 }
 
-/// What one target gave.
+/// The result of reading one target.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub key: PartitionKey,
-    /// Where it was read, if it was found here.
+    /// The partition, if this broker hosts it and the reader may see it.
     pub partition: Option<Arc<Partition>>,
     pub outcome: Result<PartitionRead, ReadFailure>,
 }
 
-/// Why a target gave nothing.
+/// Why a target could not be read.
 #[derive(Debug)]
 pub(super) struct ReadFailure {
     pub error: ResponseError,
-    /// Whether it ends the wait of the whole fetch. What this broker does not know at all, or may not
-    /// show, does not: the entries beside it may still get data.
+    /// Whether the whole fetch is answered at once. An unknown or forbidden partition does not cause that, since the
+    /// other partitions may still get data.
     pub ends_wait: bool,
 }
 
-/// What all targets gave, in their order.
+/// The results of one pass, in the order of the targets.
 #[derive(Debug, Default)]
 pub(super) struct Evaluation {
     pub entries: Vec<Entry>,
+    /// The bytes of records in all entries.
     bytes: usize,
+    /// Whether some entry calls for an answer at once, however few bytes there are.
     ends_wait: bool,
     /// Whether any partition is hosted here: with none there is nothing to wait for.
     any_known: bool,
@@ -95,22 +98,23 @@ pub(super) struct Evaluation {
 }
 
 impl Evaluation {
-    /// Bytes of records.
+    /// The bytes of records in all entries.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Whether the fetch is answered now rather than parked.
+    /// Whether the fetch should stop waiting: it has `min_bytes`, an entry calls for an answer at once, records must be
+    /// read from disk, or no partition is hosted here.
     pub(super) fn is_due(&self, limits: &Limits) -> bool {
         self.ends_wait || self.is_cold || !self.any_known || self.bytes >= limits.min_bytes
     }
 
-    /// The fetch has further partitions, which are hosted here and idle.
+    /// Records that the fetch also has idle partitions, which were not read but are hosted here and worth waiting for.
     pub(super) fn count_idle(&mut self) {
         self.any_known = true;
     }
 
-    /// Whether there are records that could not be had without waiting for the disk.
+    /// Whether records were left out because they are not in the page cache.
     pub(super) fn is_cold(&self) -> bool {
         self.is_cold
     }
@@ -134,7 +138,8 @@ impl Evaluation {
         }
     }
 
-    /// Has the records behind these loaded from disk while the answer is on its way.
+    /// Starts loading the records that follow those of this fetch into the page cache, in the background, so that the
+    /// next fetch finds them there.
     pub(super) fn start_read_ahead(&self) {
         if !(MIN_SENDFILE_BYTES..=MAX_BYTES_FOR_READ_AHEAD).contains(&self.bytes) {
             return;
@@ -146,7 +151,7 @@ impl Evaluation {
         read_ahead(jobs.collect());
     }
 
-    /// Counts what was read as sent to a follower, or else to a consumer.
+    /// Adds the entries to their partitions' traffic metrics, as sent to a follower or else to a consumer.
     pub(super) fn count_as_sent(&self, to_follower: bool) {
         for entry in &self.entries {
             let Some(partition) = &entry.partition else {
@@ -156,7 +161,7 @@ impl Evaluation {
             match &entry.outcome {
                 Ok(read) if to_follower => partition.on_sent_to_follower(read),
                 Ok(read) => traffic.bytes_out.add(read.records_bytes() as u64),
-                // The two sides differ for a moment at each change of the leader.
+                // No failure: client and broker disagree for a moment at each change of the leader.
                 Err(ReadFailure { error, .. })
                     if means_another_leader(error.code())
                         || *error == ResponseError::UnknownLeaderEpoch =>
@@ -169,7 +174,7 @@ impl Evaluation {
         }
     }
 
-    /// What the session wants to know, in the targets' order.
+    /// What the fetch session needs to know of each entry, in the order of the targets.
     pub(super) fn results(&self) -> Vec<(PartitionKey, PartitionResult)> {
         self.entries
             .iter()
@@ -177,6 +182,7 @@ impl Evaluation {
             .collect()
     }
 
+    /// Appends `entry`, and updates the totals that decide whether the fetch is due.
     fn add(&mut self, entry: Entry) {
         match &entry.outcome {
             Ok(read) => {
@@ -195,6 +201,7 @@ impl Evaluation {
 }
 
 impl Entry {
+    /// What the fetch session needs to know of this entry.
     fn result(&self) -> PartitionResult {
         match &self.outcome {
             Ok(read) => PartitionResult {
@@ -215,8 +222,9 @@ impl Entry {
     }
 }
 
-/// Reads all targets, in order, until the byte limit is reached; those after it are only looked at.
-/// Unless it may wait for the disk it leaves out what is not in memory.
+/// Reads all `targets` in order, within the byte limits. Once the limit is reached, the remaining targets report only
+/// their offsets and errors. Unless `pass` may wait for the disk, records that are not in the page cache are left out,
+/// and the evaluation is marked as cold.
 pub(super) fn evaluate(
     part: &RecordsPart,
     reader: &Reader,
@@ -228,21 +236,20 @@ pub(super) fn evaluate(
     let mut evaluation = Evaluation::default();
     evaluation.entries.reserve_exact(targets.len());
     let mut left = limits.max_bytes;
-    for (place, target) in targets.iter().enumerate() {
+    for (position, target) in targets.iter().enumerate() {
         let max_bytes = usize::try_from(target.max_bytes).unwrap_or(0).min(left);
         let request = PartitionReadRequest {
             fetch_offset: target.fetch_offset,
             max_bytes,
-            // The first batch of the whole answer may be larger than every limit, so that a
-            // consumer always gets on.
+            // The first batch of the response may exceed every limit, so that a consumer always makes progress.
             at_least_one_batch: evaluation.bytes == 0,
-            current_leader_epoch: epoch(target.current_leader_epoch),
-            last_fetched_epoch: epoch(target.last_fetched_epoch),
+            current_leader_epoch: leader_epoch(target.current_leader_epoch),
+            last_fetched_epoch: leader_epoch(target.last_fetched_epoch),
             isolation: reader.isolation,
             leader_only: reader.leader_only,
             may_wait: pass == Pass::Again { may_wait: true },
         };
-        let found = match denials.get(place) {
+        let found = match denials.get(position) {
             Some(error) => Err(ReadFailure {
                 error,
                 ends_wait: false,
@@ -270,10 +277,8 @@ pub(super) fn evaluate(
     evaluation
 }
 
-fn epoch(wire: i32) -> Option<LeaderEpoch> {
-    (wire >= 0).then_some(LeaderEpoch(wire))
-}
-
+/// Reads one partition for a consumer or a follower. The first pass of a follower also tells the leader how far that
+/// follower is. A refusal is counted, and ends the wait of the fetch.
 fn read(
     part: &RecordsPart,
     partition: &Arc<Partition>,
@@ -309,7 +314,8 @@ fn read(
     })
 }
 
-/// The partition that a target names.
+/// Looks up the hosted partition that `target` names. Fails with `INCONSISTENT_TOPIC_ID` if the session's topic was
+/// deleted and another created under its name.
 pub(super) fn find(
     part: &RecordsPart,
     target: &FetchTarget,
@@ -320,7 +326,7 @@ pub(super) fn find(
         (TopicRef::Id(id), None) => partitions::by_id(part, *id, index),
         (TopicRef::Id(id), Some(name)) => {
             match partitions::by_name(part, name, index) {
-                // The session knows the topic as an incarnation that is gone.
+                // The session's topic id belongs to a deleted topic of the same name.
                 Ok(partition) if partition.topic_id().0 != *id => {
                     let error = ResponseError::InconsistentTopicId;
                     return Err(ReadFailure {

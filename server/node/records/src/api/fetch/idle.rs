@@ -1,4 +1,4 @@
-//! What a fetch does about the idle partitions of its session; `fetch_session/idle.rs` has the design.
+//! How a fetch skips the idle partitions of its session. `fetch_session/idle.rs` has the design.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
@@ -8,10 +8,11 @@ use tokio::sync::Notify;
 use super::Fetch;
 use super::evaluate::{Evaluation, Reader};
 use crate::fetch_session::session::FetchSession;
-use crate::fetch_session::{FetchContext, Terms};
+use crate::fetch_session::{Conditions, FetchContext};
 
 impl Fetch {
-    /// Adds all partitions to the targets if another reader, or other ACLs, may get other answers of them.
+    /// Tells the session of an incremental fetch that this fetch has begun. If the reader or the ACLs have changed
+    /// since the last one, idle partitions may give other answers, so all become targets again.
     pub(super) fn enter_session(&mut self, context: &mut FetchContext) {
         let FetchContext::Incremental {
             session, targets, ..
@@ -27,19 +28,19 @@ impl Fetch {
         } = &self.reader;
         let client = (self.ctx.session.principal(), self.ctx.peer.ip());
         let reader = (follower, *isolation as u8, leader_only, rack, client);
-        let terms = Terms {
+        let conditions = Conditions {
             reader: BuildHasherDefault::<DefaultHasher>::new().hash_one(reader),
             acls: self.part.authorizer.acls(),
         };
         let mut session = session.lock();
-        if session.on_fetch(terms, self.part.replicas.context().now_ms()) {
+        if session.on_fetch(conditions, self.part.replicas.context().now_ms()) {
             *targets = session.targets();
         }
         self.has_idle = session.has_idle();
     }
 
-    /// Adds the idle partitions that have changed to the targets, and has `notify` hear of further ones. False if a
-    /// later request has taken the session over.
+    /// Adds the idle partitions that have changed to the targets, and has further changes wake `notify`. Returns false
+    /// if a later request has taken the session over.
     pub(super) fn add_changed(&mut self, context: &mut FetchContext, notify: &Arc<Notify>) -> bool {
         let FetchContext::Incremental {
             session, targets, ..
@@ -59,7 +60,8 @@ impl Fetch {
         true
     }
 
-    /// Lets the partitions fall idle of which the answer says nothing.
+    /// After the response is decided: offers each partition that it leaves out to the session, which may let it fall
+    /// idle. `is_sent` has a flag for each entry of `evaluation`.
     pub(super) fn leave_session(
         &self,
         session: &mut FetchSession,

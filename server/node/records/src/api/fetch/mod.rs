@@ -1,9 +1,20 @@
 //! Fetch: reads record batches for consumers and followers.
 //!
-//! A fetch is evaluated at once. It is answered when it has `min_bytes`, when an entry has an
-//! error, or when it need not wait; else it parks on the offset watches of its partitions and is
-//! evaluated again whenever one of them moves. Nothing polls. Of a session's partitions, only those that may have
-//! changed are evaluated at all.
+//! A fetch is *evaluated* at once: each of its partitions, the *targets*, is read. It is answered if that gives
+//! `min_bytes`, if a hosted partition has an error, or if the client does not want to wait. Otherwise it is parked on
+//! the offset watches of its partitions, and evaluated again whenever one of them moves. Nothing polls. Of a session's
+//! partitions, only those that may have changed are evaluated at all.
+//!
+//! # Invariants
+//! - A consumer reads below the high watermark, or below the last stable offset for `read_committed`. Only a follower
+//!   reads up to the log end.
+//! - A network thread reads only from the page cache. A fetch of *cold* records moves to a blocking thread.
+//! - A parked fetch registers on its watches before it evaluates, so it misses no append.
+//!
+//! # Example
+//! `orders-0` has the ISR {1, 2}, and its log end and high watermark are both 50. A consumer and follower 2 both fetch
+//! from offset 50, and are parked. A producer appends the offsets 50 to 52, which wakes only the follower. Its next
+//! fetch, from 53, raises the high watermark to 53. That wakes the consumer, whose second evaluation returns the batch.
 
 mod authorization;
 mod evaluate;
@@ -13,7 +24,6 @@ mod response;
 mod splice;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_host::{clock, task};
@@ -31,6 +41,7 @@ use tokio::time::Instant;
 
 use self::authorization::Denials;
 use self::evaluate::{Evaluation, Limits, Pass, Reader};
+use crate::api::pending::deadline_after;
 use crate::fetch_session::context::SessionError;
 use crate::fetch_session::session::epoch_after;
 use crate::fetch_session::{
@@ -44,10 +55,10 @@ const TOPIC_IDS_FROM: i16 = 13;
 const RACK_ID_FROM: i16 = 11;
 /// The first version with the state of the replica that fetches in a field of its own.
 const REPLICA_STATE_FROM: i16 = 15;
-/// The wire's `read_committed`.
+/// The `isolation_level` that means `read_committed`.
 const READ_COMMITTED: i8 = 1;
-/// The memory of a parked fetch for each of its partitions, without the topic's name: the target, and its place among
-/// those who wait for the partition.
+/// The memory that a parked fetch holds for each partition, without the topic's name: the target, and its registration
+/// on the partition's watch.
 const PARKED_TARGET_BYTES: usize = size_of::<FetchTarget>() + 80;
 
 /// Decodes and handles the body of a Fetch request.
@@ -62,7 +73,8 @@ pub fn decode_and_handle(
     Ok(handle(part, ctx, decode(ctx.api_version, body)?).into())
 }
 
-/// Handles a Fetch request.
+/// Handles a Fetch request: updates its session and evaluates it. Answers at once if that suffices, and otherwise parks
+/// the request to wait for records or to read them from disk.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
     let mut fetch = Fetch {
         part: Arc::clone(part),
@@ -72,8 +84,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         limits: limits(part, &request),
         next_epoch: epoch_after(request.session_epoch),
         has_idle: false,
-        deadline: clock::now()
-            + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into()),
+        deadline: deadline_after(request.max_wait_ms),
     };
     ctx.session
         .fetches_as_follower(fetch.reader.follower.is_some());
@@ -91,7 +102,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         Ok(context) => context,
         Err(error) => return Reply::Ready(refuse_session(ctx, error)),
     };
-    let judged_at = fetch.metadata_offset();
+    let checked_at = fetch.metadata_offset();
     fetch.enter_session(&mut context);
     fetch.authorize(&context);
     fetch.apply_quota();
@@ -100,7 +111,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     if !park && !evaluation.is_cold() {
         return Reply::Ready(fetch.answer(context, evaluation));
     }
-    // A slice would keep the whole frame alive.
+    // Copy the rack, since a slice would keep the whole request frame alive while the fetch is parked.
     fetch.reader.rack = StrBytes::from_string(fetch.reader.rack.as_str().to_owned());
     let topics = (context.targets()).chunk_by(|one, next| one.key.topic == next.key.topic);
     let names = topics.flat_map(|of_topic| of_topic[0].topic_name.as_deref());
@@ -110,8 +121,8 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     Reply::Parked(Box::pin(async move {
         if park {
             let mut evaluation = fetch.wait(&mut context).await;
-            // A right that was taken away meanwhile must not bring the records that were written since.
-            if fetch.metadata_offset() != judged_at {
+            // A permission that was revoked during the wait must not yield the records that were written since.
+            if fetch.metadata_offset() != checked_at {
                 fetch.authorize(&context);
                 if !fetch.denials.is_empty() {
                     evaluation = fetch.evaluate(&context, Pass::Again { may_wait: false });
@@ -125,7 +136,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     }))
 }
 
-/// One fetch, as far as it does not depend on its session.
+/// The state of one fetch request, apart from its session and targets.
 struct Fetch {
     part: Arc<RecordsPart>,
     ctx: RequestContext,
@@ -133,30 +144,32 @@ struct Fetch {
     denials: Denials,
     limits: Limits,
     deadline: Instant,
-    /// That of its session, until a later request begins.
+    /// The epoch that the session expects next. If the session has another, a later request has begun.
     next_epoch: i32,
-    /// Whether its session has idle partitions besides the targets.
+    /// Whether the session has idle partitions besides the targets.
     has_idle: bool,
 }
 
 impl Fetch {
+    /// Checks the client's permission for the current targets, and stores the denials.
     fn authorize(&mut self, context: &FetchContext) {
         let is_replica = self.reader.isolation == ReadIsolation::LogEnd;
         self.denials = Denials::of(&self.part, &self.ctx, is_replica, context.targets());
         if !self.denials.is_empty() {
-            // A replica's session could evict those of consumers.
+            // A denied client must not count as a follower, whose session could evict those of consumers.
             self.reader.follower = None;
         }
     }
 
-    /// Changes whenever ACLs may have; `None` without an authorizer.
+    /// The offset of the current metadata, which changes whenever the ACLs may have; `None` without an authorizer.
     #[inline]
     fn metadata_offset(&self) -> Option<i64> {
         let part = &self.part;
         (part.authorizer.is_enabled()).then(|| part.controller.publisher().peek().offset())
     }
 
-    /// Replication has no client quota. A consumer asks for no more than its own could ever let through.
+    /// Caps a consumer's byte limits at what its quota could ever let through, and exempts a follower from client
+    /// quotas.
     fn apply_quota(&mut self) {
         if self.reader.follower.is_some() {
             self.ctx.allowance = None;
@@ -168,6 +181,7 @@ impl Fetch {
         }
     }
 
+    /// Makes one pass over the targets of `context`, and charges its time to the client's request quota.
     fn evaluate(&self, context: &FetchContext, pass: Pass) -> Evaluation {
         let _stopwatch = self.ctx.stopwatch();
         let mut evaluation = evaluate::evaluate(
@@ -184,7 +198,8 @@ impl Fetch {
         evaluation
     }
 
-    /// Reads on a thread that may wait for the disk, so that no other connection waits.
+    /// Evaluates the fetch again and answers it on a blocking thread, so that reading from disk holds up no other
+    /// connection.
     async fn answer_from_disk(self, context: FetchContext) -> ResponseBody {
         let read = task::spawn_blocking(move || {
             let mut evaluation = self.evaluate(&context, Pass::Again { may_wait: true });
@@ -197,8 +212,8 @@ impl Fetch {
         })
     }
 
-    /// Sleeps until the fetch is due, its time is over, its client has gone or has sent the session's next fetch, memory is
-    /// short or the broker stops.
+    /// Waits until the fetch is due, and returns its last evaluation. The wait also ends at the deadline, when the
+    /// client disconnects or sends the session's next fetch, when memory is short, and when the broker stops.
     async fn wait(&mut self, context: &mut FetchContext) -> Evaluation {
         let notify = Arc::new(Notify::new());
         loop {
@@ -213,7 +228,7 @@ impl Fetch {
             let moved = tokio::time::timeout_at(self.deadline, notify.notified());
             let moved = self.part.stop.until_set(self.ctx.session.long_poll(moved));
             let is_over = !matches!(moved.await, Some(Some(Ok(()))));
-            // Nearly every move ends a fetch for any bytes at all, which then need not register again.
+            // With `min_bytes` of 1, nearly every wake-up brings records, so evaluate before registering again.
             if is_over || self.limits.min_bytes <= 1 {
                 self.add_changed(context, &notify);
                 let evaluation = self.evaluate(context, Pass::Again { may_wait: false });
@@ -224,6 +239,8 @@ impl Fetch {
         }
     }
 
+    /// Has `notify` woken when any of the hosted `targets` gets new records for this reader: when the log end moves for
+    /// a follower, and the high watermark for a consumer. Dropping the result cancels that.
     fn register(
         &self,
         targets: &[FetchTarget],
@@ -234,7 +251,8 @@ impl Fetch {
             .filter_map(|target| evaluate::find(&self.part, target).ok());
         partitions
             .map(|partition| {
-                // Read committed waits for the high watermark too: what ends a transaction is above it.
+                // `read_committed` also waits on the high watermark: the last stable offset moves only when that passes
+                // a marker.
                 let (watch, end) = match self.reader.isolation {
                     ReadIsolation::LogEnd => {
                         (partition.log_end_watch(), partition.log().log_end_offset())
@@ -249,6 +267,8 @@ impl Fetch {
             .collect()
     }
 
+    /// Encodes the response, subject to the client's fetch quota. A client that is over its quota gets an empty
+    /// response with a throttle time instead of the records.
     fn answer(&self, context: FetchContext, evaluation: Evaluation) -> ResponseBody {
         let Some(allowance) = &self.ctx.allowance else {
             return self.send(context, evaluation, 0);
@@ -256,7 +276,7 @@ impl Fetch {
         let (_stopwatch, bytes) = (allowance.stopwatch(), evaluation.bytes());
         let verdict = quota::judge(&self.ctx, allowance, bytes);
         if !verdict.is_sent {
-            // The session is as before, but for its epoch.
+            // Record no response in the session, so that the next fetch reports these partitions again.
             let session_id = match context {
                 FetchContext::Incremental { id, .. } => id,
                 _ => 0,
@@ -271,6 +291,8 @@ impl Fetch {
         body
     }
 
+    /// Completes the fetch: counts the traffic, starts the read-ahead, records the results in the session, and encodes
+    /// the entries that the session does not leave out.
     fn send(
         &self,
         context: FetchContext,
@@ -299,8 +321,7 @@ impl Fetch {
     }
 }
 
-/// Who fetches. The replica's id moved into a tagged field with v15, where the epoch of its run is
-/// too (KIP-903).
+/// Who sends `request`. From v15 on, a follower's id is in a tagged field, together with its broker epoch (KIP-903).
 fn reader(request: &FetchRequest, version: i16) -> Reader {
     let state = &request.replica_state;
     let (replica_id, broker_epoch) = if version >= REPLICA_STATE_FROM {
@@ -316,15 +337,17 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
     }
 }
 
+/// How far a fetcher may read, by its `replica_id` and the request's `isolation_level`.
 fn isolation(replica_id: i32, level: i8) -> ReadIsolation {
     match replica_id {
         0.. => ReadIsolation::LogEnd,
-        // Also the debugging consumer (-2): only replicas see what is not committed.
+        // Any negative id is a consumer, the debugging one (-2) too: only replicas see uncommitted records.
         _ if level == READ_COMMITTED => ReadIsolation::LastStable,
         _ => ReadIsolation::HighWatermark,
     }
 }
 
+/// The byte limits of `request`, capped by the broker's `fetch.max.bytes`.
 fn limits(part: &RecordsPart, request: &FetchRequest) -> Limits {
     let bytes = |value: i32| usize::try_from(value).unwrap_or(0);
     let max_bytes = bytes(request.max_bytes).min(bytes(part.fetch_max_bytes));
@@ -334,6 +357,7 @@ fn limits(part: &RecordsPart, request: &FetchRequest) -> Limits {
     }
 }
 
+/// Converts `request` to the form that the session cache takes: flat lists of the fetched and the forgotten partitions.
 fn session_request(request: FetchRequest, version: i16) -> SessionRequest {
     let by_id = version >= TOPIC_IDS_FROM;
     let reference = |name: &str, id| {
@@ -381,6 +405,7 @@ fn session_request(request: FetchRequest, version: i16) -> SessionRequest {
     }
 }
 
+/// The response to a request that does not fit its session: a top-level error and no partitions.
 fn refuse_session(ctx: &RequestContext, error: SessionError) -> ResponseBody {
     let error = match error {
         SessionError::IdNotFound => ResponseError::FetchSessionIdNotFound,

@@ -3,15 +3,16 @@
 use highwater_network::RequestContext;
 use highwater_quotas::{Allowance, QuotaKind};
 
-/// What a response is to say, and whether it has its records.
+/// The throttle time of a response, and whether it may carry its records.
 pub(super) struct Verdict {
     pub(super) throttle_ms: i32,
     pub(super) is_sent: bool,
 }
 
-/// Counts `bytes` of records, and takes them back if the consumer has to wait for them.
+/// Charges `bytes` of records to the consumer's quota. If that throttles the consumer, the records are withheld and the
+/// charge is taken back.
 pub(super) fn judge(ctx: &RequestContext, allowance: &Allowance, bytes: usize) -> Verdict {
-    // One batch that is above the quota by itself would never pass, as in Kafka. Here it is paid for afterwards.
+    // A batch that exceeds the quota by itself would never pass, as in Kafka. Here it is sent, and paid for afterwards.
     let is_on_credit =
         bytes > allowance.max_fetch_bytes() && allowance.throttle_ms(QuotaKind::Fetch) == 0;
     allowance.record(QuotaKind::Fetch, bytes as f64);

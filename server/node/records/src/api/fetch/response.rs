@@ -1,4 +1,4 @@
-//! The answer to a fetch.
+//! Builds the response to a fetch from its evaluation.
 
 use bytes::Bytes;
 use highwater_host::random;
@@ -25,12 +25,12 @@ const LOG_START_OFFSET_FROM: i16 = 5;
 /// The first version with sessions.
 const SESSIONS_FROM: i16 = 7;
 
-/// The first version that reports who leads instead, with its address (KIP-951).
+/// The first version that names the current leader, with its address, beside an error (KIP-951).
 const CURRENT_LEADER_FROM: i16 = 16;
 /// The first version whose clients know KAFKA_STORAGE_ERROR; earlier ones look for the leader again.
 const STORAGE_ERROR_FROM: i16 = 6;
 
-/// Encodes what is sent of an evaluation.
+/// Encodes the response with those entries of `evaluation` that the session's `answer` says to send.
 pub(super) fn encode(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -38,6 +38,11 @@ pub(super) fn encode(
     answer: &SessionAnswer,
     throttle_ms: i32,
 ) -> ResponseBody {
+    debug_assert_eq!(
+        evaluation.entries.len(),
+        answer.send.len(),
+        "the session decides on every entry"
+    );
     let mut response = FetchResponse::default().with_throttle_time_ms(throttle_ms);
     if ctx.api_version >= SESSIONS_FROM {
         response.session_id = answer.session_id;
@@ -62,16 +67,16 @@ pub(super) fn encode(
     writer.finish()
 }
 
-/// Names the leader for a client at the wrong broker (KIP-951).
+/// Adds the current leader to each partition whose error points to another leader, and those leaders' addresses to
+/// `response` (KIP-951).
 fn name_leaders(part: &RecordsPart, ctx: &RequestContext, response: &mut FetchResponse) {
-    let mut leaders = None;
+    let mut leaders = CurrentLeaders::new(part, ctx);
     for topic in &mut response.responses {
         let failed = topic
             .partitions
             .iter_mut()
             .filter(|entry| means_another_leader(entry.error_code));
         for entry in failed {
-            let leaders = leaders.get_or_insert_with(|| CurrentLeaders::new(part, ctx));
             if let Some(leader) = leaders.of(&topic.topic, topic.topic_id, entry.partition_index) {
                 entry.current_leader = LeaderIdAndEpoch::default()
                     .with_leader_id(leader.leader_id.into())
@@ -79,8 +84,7 @@ fn name_leaders(part: &RecordsPart, ctx: &RequestContext, response: &mut FetchRe
             }
         }
     }
-    let nodes = leaders.into_iter().flat_map(CurrentLeaders::into_nodes);
-    let nodes = nodes.map(|node| {
+    let nodes = leaders.into_nodes().map(|node| {
         NodeEndpoint::default()
             .with_node_id(node.id)
             .with_host(node.host)
@@ -90,7 +94,7 @@ fn name_leaders(part: &RecordsPart, ctx: &RequestContext, response: &mut FetchRe
     response.node_endpoints = nodes.collect();
 }
 
-/// The response's last topic if it is this one, else a new one behind it.
+/// The entry of `responses` to add a partition of `topic` to: the last one if it is for that topic, or else a new one.
 fn topic_of<'a>(
     responses: &'a mut Vec<FetchableTopicResponse>,
     topic: &TopicRef,
@@ -110,6 +114,7 @@ fn topic_of<'a>(
     &mut responses[last]
 }
 
+/// Converts `entry` to its part of the response: records and offsets, or an error that the request's version knows.
 fn partition_data(ctx: &RequestContext, entry: Entry) -> PartitionData {
     let data = PartitionData::default().with_partition_index(entry.key.partition);
     match entry.outcome {
@@ -122,7 +127,7 @@ fn partition_data(ctx: &RequestContext, entry: Entry) -> PartitionData {
                 error => error,
             };
             ctx.count_error(error);
-            // As Apache Kafka has it: null when a partition was there and refused to be read.
+            // As in Apache Kafka, the aborted transactions are an empty list for these errors, and null for the others.
             let unknown = matches!(
                 error,
                 ResponseError::UnknownTopicOrPartition
@@ -139,6 +144,7 @@ fn partition_data(ctx: &RequestContext, entry: Entry) -> PartitionData {
     }
 }
 
+/// `data` with the records, offsets and aborted transactions of a successful `read`.
 fn filled(ctx: &RequestContext, data: PartitionData, read: PartitionRead) -> PartitionData {
     let aborted = read.aborted_transactions.map(|aborted| {
         let entry = |aborted: highwater_storage::AbortedTxn| {
@@ -169,7 +175,7 @@ fn filled(ctx: &RequestContext, data: PartitionData, read: PartitionRead) -> Par
     data
 }
 
-/// A random number for a session's id; the cache asks again for one that is not positive or taken.
+/// A random candidate for a session id. The cache asks again if it is zero or taken.
 pub(super) fn random_session_id() -> i32 {
     let [a, b, c, d, ..] = *random::uuid().as_bytes();
     i32::from_be_bytes([a & 0x7f, b, c, d])

@@ -42,11 +42,13 @@ pub(super) fn encode_spliced(
     Ok(())
 }
 
-/// Bytes of throttle time, and from v7 on of the error code and the session id.
+/// The bytes of the response before its array of topics: the throttle time and, from v7 on, the error code and session
+/// id.
 fn fixed_prefix_bytes(version: i16) -> usize {
     if version >= 7 { 4 + 2 + 4 } else { 4 }
 }
 
+/// Writes the parts of a response. Each is encoded with its array or records empty, and then split where they belong.
 struct Splicer<'a> {
     version: i16,
     writer: &'a mut ResponseWriter,
@@ -61,6 +63,7 @@ impl Splicer<'_> {
         self.writer.buffer().extend_from_slice(bytes);
     }
 
+    /// Writes `topic` with its partitions.
     fn topic(&mut self, mut topic: FetchableTopicResponse) -> Result<()> {
         let partitions = std::mem::take(&mut topic.partitions);
         let mut frame = Vec::with_capacity(USUAL_FRAME_BYTES);
@@ -81,6 +84,7 @@ impl Splicer<'_> {
         Ok(())
     }
 
+    /// Writes `partition`, passing its records to the writer by reference.
     fn partition(&mut self, mut partition: PartitionData) -> Result<()> {
         let records = partition.records.take().unwrap_or_default();
         partition.records = Some(Bytes::new());
@@ -120,8 +124,8 @@ fn tagged_bytes(topic: &FetchableTopicResponse) -> Result<usize> {
     Ok(1)
 }
 
-/// How many bytes the tagged fields of a partition take: those of it as it is, less those of it
-/// without any.
+/// How many bytes the tagged fields of `partition` take, their count included. It is found by comparing the encoded
+/// size with and without them.
 fn partition_tagged_bytes(partition: &PartitionData, version: i16) -> Result<usize> {
     let mut plain = partition.clone();
     plain.diverging_epoch = Default::default();

@@ -1,4 +1,4 @@
-//! The checks of a request's entry that come before its batch is looked into.
+//! The checks of a produce entry that come before its batch is validated.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ pub(super) const TOPIC_IDS_FROM: i16 = 13;
 /// The client id with which Kafka's own tools may write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
-/// The entry's partition and records, if this client may write them there.
+/// Looks up the partition of an entry, and returns it with the entry's records. Refuses an unknown partition, an
+/// internal topic, empty records, zstd before v7, and a new producer while the memory for producer state is used up.
 pub(super) fn admit<'a>(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -53,7 +54,7 @@ pub(super) fn admit<'a>(
         && !partition.log().knows_producer(producer_id)
     {
         let key = Budget::PRODUCERS.key;
-        // Every client retries this one, and idle producers are being forgotten meanwhile.
+        // Every client retries this error, and idle producers expire in the meantime.
         return Err(Refusal {
             message: Some(format!(
                 "Produce is refused by {key}: producers may hold {limit} bytes, and there are none for another."

@@ -1,5 +1,6 @@
-//! Stage 1 of a produce: its entries are checked, up to a batch that is too expensive for a network thread, and then
-//! appended. The checked entries of several requests can be appended together.
+//! Stage 1 of a produce: checks and validates the entries of a request, and then appends them. Checking stops at a
+//! batch that is too expensive for a network thread, and resumes when that is validated. The checked entries of several
+//! requests can be appended together.
 
 use std::sync::Arc;
 
@@ -37,10 +38,10 @@ const RECORD_ERRORS_FROM: i16 = 8;
 /// Errors of single records in one response. A compressed batch of a hundred bytes can have a thousand.
 const MAX_RECORD_ERRORS: usize = 5_000;
 
-/// A list that seldom allocates.
+/// A list that allocates only beyond eight items.
 type Few<T> = SmallVec<[T; 8]>;
 
-/// A batch of a request.
+/// The position of an entry in its request, and the producer and sequence of its batch if it has them.
 #[derive(Clone, Copy)]
 struct Entry {
     index: EntryIndex,
@@ -55,14 +56,16 @@ struct Admitted {
     check: TxnCheck,
 }
 
-/// An entry whose batch has to be validated on a blocking thread, or whose partition is held up.
+/// An entry with its records that must not be handled on a network thread: the batch is costly to decompress, or its
+/// partition is locked by someone who waits for the disk.
 pub(super) struct Expensive(Admitted, Bytes);
 
 /// An entry with the outcome of its validation.
 pub(super) struct Validated(Admitted, Result<ValidatedBatch, AppendError>);
 
 impl Expensive {
-    /// Whether it may take seconds, and so must not queue with the batches of ordinary producers.
+    /// Whether decompressing the batch may take seconds, so that it must not queue with the batches of ordinary
+    /// producers.
     pub(super) fn is_extreme(&self) -> bool {
         let Expensive(entry, records) = self;
         inflating_cost(records, &entry.partition.log().config()) > EXTREME_COST
@@ -72,6 +75,7 @@ impl Expensive {
         &self.0.partition
     }
 
+    /// Validates the batch with no limit on the effort. Meant for a blocking thread.
     pub(super) fn validate(self) -> Validated {
         let Expensive(entry, records) = self;
         let (log, mut unbounded) = (entry.partition.log(), usize::MAX);
@@ -91,16 +95,17 @@ impl Expensive {
 /// An appended batch that is not committed or flushed yet.
 pub(super) type Wait = (CommitWait, Option<Sequenced>);
 
-/// How far a request has come.
+/// The progress of one request through stage 1.
 pub(super) struct Appending {
+    /// `None` if the request's `acks` is invalid.
     pub(super) acks: Option<Acks>,
-    /// Of the entries that were checked. Those in `validated` have only their partition's number yet.
+    /// The responses of the entries that were checked. Those in `validated` hold only their partition index so far.
     pub(super) responses: Vec<TopicProduceResponse>,
     pub(super) waits: Vec<(EntryIndex, Wait)>,
     checks: Checks,
     /// The entries that have passed their checks and are still to be appended.
     validated: Vec<Validated>,
-    /// Of single records, in `responses`.
+    /// How many errors of single records `responses` holds.
     pub(super) record_errors: usize,
 }
 
@@ -116,13 +121,14 @@ impl Appending {
         }
     }
 
-    /// Takes the entry at which [`go_on`](Self::go_on) has stopped.
+    /// Takes back, now validated, the entry at which [`Self::append_remaining`] or [`Self::check`] stopped.
     pub(super) fn resume_with(&mut self, validated: Validated) {
         self.validated.push(validated);
     }
 
-    /// Appends or refuses the entries that are left, in order, and stops at one that is expensive.
-    pub(super) fn go_on(
+    /// Appends or refuses the remaining entries in order. Stops at an expensive one and returns it: the caller
+    /// validates it elsewhere, passes it to [`Self::resume_with`], and calls this again.
+    pub(super) fn append_remaining(
         &mut self,
         part: &RecordsPart,
         ctx: &RequestContext,
@@ -136,8 +142,8 @@ impl Appending {
         expensive
     }
 
-    /// Checks the entries that are left, and stops at one that costs more than is left of `effort`. Nothing is appended
-    /// yet.
+    /// Checks and validates the remaining entries without appending any. Decompression is charged to `effort`. Stops at
+    /// an entry that would exceed it, or whose partition is held up, and returns that entry.
     pub(super) fn check(
         &mut self,
         part: &RecordsPart,
@@ -147,22 +153,22 @@ impl Appending {
     ) -> Option<Expensive> {
         let now_ms = clock::now_ms();
         let begun = self.responses.len().saturating_sub(1);
-        for (place, topic) in request.topic_data.iter().enumerate().skip(begun) {
-            if place == self.responses.len() {
+        for (position, topic) in request.topic_data.iter().enumerate().skip(begun) {
+            if position == self.responses.len() {
                 let response = TopicProduceResponse::default()
                     .with_name(topic.name.clone())
                     .with_topic_id(topic.topic_id)
                     .with_partition_responses(Vec::with_capacity(topic.partition_data.len()));
                 self.responses.push(response);
             }
-            let done = self.responses[place].partition_responses.len();
+            let done = self.responses[position].partition_responses.len();
             for (partition, data) in topic.partition_data.iter().enumerate().skip(done) {
                 let index = EntryIndex {
-                    topic: place,
+                    topic: position,
                     partition,
                 };
                 let response = PartitionProduceResponse::default().with_index(data.index);
-                self.responses[place].partition_responses.push(response);
+                self.responses[position].partition_responses.push(response);
                 let sequenced = data.records.as_deref().and_then(Sequenced::of);
                 let entry = Entry { index, sequenced };
                 match self.admit(part, ctx, topic, data, entry) {
@@ -184,6 +190,8 @@ impl Appending {
         None
     }
 
+    /// Decides whether `entry` may go on to validation: it is authorized and verified, `acks` is valid, it passes
+    /// [`admit`], and this broker leads its partition.
     fn admit<'a>(
         &mut self,
         part: &RecordsPart,
@@ -213,8 +221,9 @@ impl Appending {
         ))
     }
 
-    /// Refuses a batch that has to wait for an earlier one, which the connection was told to send again.
-    fn check_turn(
+    /// Refuses the batch if an earlier batch of its producer was refused on this connection and is still missing from
+    /// the log, so that the producer retries both in order. See [`retries`].
+    fn check_order(
         &self,
         ctx: &RequestContext,
         Entry { index, sequenced }: Entry,
@@ -230,7 +239,8 @@ impl Appending {
         Ok(())
     }
 
-    /// Completes the response of an entry.
+    /// Writes the `outcome` of an entry into its response. An append that is not committed yet is added to `waits`, and
+    /// a refusal is remembered for [`retries`].
     fn settle(
         &mut self,
         ctx: &RequestContext,
@@ -265,6 +275,8 @@ impl Appending {
             .with_log_start_offset(if has_log_start { log_start_offset } else { -1 });
     }
 
+    /// Converts `refusal` to an entry of the response, in the form that the request's version has, and counts the
+    /// error.
     fn refused(&mut self, ctx: &RequestContext, mut refusal: Refusal) -> PartitionProduceResponse {
         if refusal.error == ResponseError::KafkaStorageError && ctx.api_version < STORAGE_ERROR_FROM
         {
@@ -277,6 +289,10 @@ impl Appending {
         if ctx.api_version < RECORD_ERRORS_FROM {
             return response;
         }
+        debug_assert!(
+            self.record_errors <= MAX_RECORD_ERRORS,
+            "each refusal adds only what still fits"
+        );
         let named = refusal
             .record_errors
             .len()
@@ -293,17 +309,19 @@ impl Appending {
     }
 }
 
-/// Appends the checked entries of `requests`, which came in this order and all in the version of `ctx`. Each partition
-/// gets its batches in their order, and in as few writes as its log can.
+/// Appends the validated entries of `requests`, and writes their outcomes into the responses. The requests came on one
+/// connection in this order, all in the version of `ctx`. Each partition gets its batches in order, in as few writes as
+/// possible.
 pub(super) fn append_together(
     part: &RecordsPart,
     ctx: &RequestContext,
     requests: &mut [Appending],
 ) {
     let mut entries = Few::new();
-    for (place, request) in requests.iter_mut().enumerate() {
-        entries.extend(request.validated.drain(..).map(|entry| (place, entry)));
+    for (position, request) in requests.iter_mut().enumerate() {
+        entries.extend(request.validated.drain(..).map(|entry| (position, entry)));
     }
+    // The sort is stable, so each partition's batches keep the order of their requests.
     if requests.len() > 1 {
         entries.sort_by_key(|(_, Validated(entry, _))| {
             let partition = &entry.partition;
@@ -311,17 +329,18 @@ pub(super) fn append_together(
         });
     }
     let now_ms = clock::now_ms();
-    let (mut places, mut batches) = (Few::new(), Few::new());
+    let (mut positions, mut batches) = (Few::new(), Few::new());
     let mut entries = entries.into_iter().peekable();
-    while let Some((place, Validated(first, batch))) = entries.next() {
-        let mut append = |places: &[(usize, Entry)], batches: Result<&[_], _>| {
+    while let Some((position, Validated(first, batch))) = entries.next() {
+        // Appends as many of `batches` as the log takes in one write, settles their entries, and returns how many.
+        let mut append = |positions: &[(usize, Entry)], batches: Result<&[_], _>| {
             let (partition, mut taken) = (&first.partition, 0);
-            // Those that the log writes together with the first batch follow it without a gap.
-            let (place, entry) = places[0];
-            let turn = requests[place].check_turn(ctx, entry, partition);
+            // Only the first batch is checked: the log writes others with it only if they follow without a gap.
+            let (position, entry) = positions[0];
+            let turn = requests[position].check_order(ctx, entry, partition);
             let mut settle = |outcome| {
-                let (place, entry) = places[taken];
-                requests[place].settle(ctx, entry, outcome);
+                let (position, entry) = positions[taken];
+                requests[position].settle(ctx, entry, outcome);
                 taken += 1;
             };
             let mut on_appended = |appended| settle(Ok(appended));
@@ -333,30 +352,34 @@ pub(super) fn append_together(
             if let Err(refusal) = appended {
                 settle(Err(refusal));
             }
+            debug_assert!(
+                taken > 0,
+                "each attempt settles a batch, or the loop below would not end"
+            );
             taken
         };
         match batch {
             Ok(batch) => batches.push(batch),
             Err(error) => {
-                append(&[(place, first.entry)], Err(error));
+                append(&[(position, first.entry)], Err(error));
                 continue;
             }
         }
-        places.push((place, first.entry));
+        positions.push((position, first.entry));
         let is_alike = |(_, Validated(next, batch)): &(usize, Validated)| {
             Arc::ptr_eq(&next.partition, &first.partition)
                 && (next.acks, next.check) == (first.acks, first.check)
                 && batch.is_ok()
         };
-        while let Some((place, Validated(next, Ok(batch)))) = entries.next_if(is_alike) {
-            places.push((place, next.entry));
+        while let Some((position, Validated(next, Ok(batch)))) = entries.next_if(is_alike) {
+            positions.push((position, next.entry));
             batches.push(batch);
         }
         let mut done = 0;
         while done < batches.len() {
-            done += append(&places[done..], Ok(&batches[done..]));
+            done += append(&positions[done..], Ok(&batches[done..]));
         }
-        places.clear();
+        positions.clear();
         batches.clear();
     }
 }

@@ -1,4 +1,4 @@
-//! Which entries of a request its client may not write.
+//! Which entries of a produce request the client may not write.
 
 use highwater_authorizer::{Purpose, Resource};
 use highwater_network::RequestContext;
@@ -10,7 +10,7 @@ use crate::api::partitions::check_topic_id;
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
 
-/// A refusal for each of them.
+/// A refusal for each entry of `request` whose topic the client may not write to. Empty without an authorizer.
 pub(super) fn denials(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -36,7 +36,8 @@ pub(super) fn denials(
     denials
 }
 
-/// Such a request must not wait for unknown topics: the time would tell whether the forbidden one exists.
+/// Whether `request` names a topic, by name, that the client may not write to. Such a request must not wait for unknown
+/// topics, because the delay would reveal whether the forbidden topic exists.
 pub(super) fn names_forbidden_topic(
     part: &RecordsPart,
     ctx: &RequestContext,

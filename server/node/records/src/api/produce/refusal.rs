@@ -13,16 +13,17 @@ use crate::api::current_leader::means_another_leader;
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
 
-/// What to append an entry of a request with, or why not to. Entries that are left out need no check.
+/// What authorization and transaction verification found for the entries of a request: the [`TxnCheck`] to append with,
+/// or a refusal. An entry that is not in the map needs no check.
 pub(super) type Checks = BTreeMap<EntryIndex, Result<TxnCheck, Refusal>>;
 
-/// Why one partition's records are refused, with what the client is sent. Of the refusals that Apache Kafka has too,
-/// there is a text only beside single records that are at fault, and after a failed verification.
+/// Why an entry's batch is refused, as the client is told. For the errors that Apache Kafka has too, there is a message
+/// only with errors of single records, and after a failed verification.
 pub(super) struct Refusal {
     pub(super) error: ResponseError,
     pub(super) message: Option<String>,
     pub(super) record_errors: Vec<RecordError>,
-    /// Where the log begins, if it was asked; else -1.
+    /// The partition's log start offset where Apache Kafka reports it with this error; otherwise -1.
     pub(super) log_start_offset: i64,
 }
 
@@ -38,6 +39,7 @@ impl From<ResponseError> for Refusal {
 }
 
 impl Refusal {
+    /// The refusal for an `error` of `partition`. Creating it also logs the error and counts it in the metrics.
     pub(super) fn of_append(
         part: &RecordsPart,
         partition: &Partition,
@@ -75,7 +77,8 @@ impl Refusal {
         }
     }
 
-    /// Of a batch that was in flight behind a refused one.
+    /// The refusal for a batch that was in flight behind a refused batch of the same producer. It is counted as a
+    /// failure.
     pub(super) fn behind(partition: &Partition, error: ResponseError) -> Self {
         count_failure(partition, error);
         let message =
@@ -87,16 +90,16 @@ impl Refusal {
     }
 }
 
+/// Counts a failed produce in the metrics of `partition`, unless `error` only sends the client to another leader.
 fn count_failure(partition: &Partition, error: ResponseError) {
-    // A client that is sent to the next leader has not failed.
     if !means_another_leader(error.code()) {
         partition.traffic().produces.add(1);
         partition.traffic().failed_produces.add(1);
     }
 }
 
-/// Whether Apache Kafka reports where the log begins beside this error: not when it has not come to the log, and not for
-/// what it expects to go wrong.
+/// Whether Apache Kafka reports the log start offset with `error`. It does not if the batch never reached the log, nor
+/// for the failures that it expects, such as a corrupt or oversized batch.
 fn reports_log_start(error: &PartitionError) -> bool {
     match error {
         PartitionError::NotEnoughReplicas { .. } => true,

@@ -1,15 +1,25 @@
-//! The batches that a connection was told to send again, and what that means for those in flight behind them.
+//! Keeps an idempotent producer's batches in order when one of them is refused and others are in flight behind it.
 //!
-//! An idempotent producer has up to five batches in flight. If one is refused for a passing reason, such as a full disk or
-//! a leader that does not yet know that it leads, the next may arrive when the reason has passed. The log alone judges
-//! that one wrongly:
+//! A producer has up to five batches in flight. If one is refused for a transient reason, such as a full disk or a
+//! leader that does not know yet that it leads, the next may arrive when the reason has passed. The log alone would
+//! judge that one wrongly:
 //!
-//! - If it knows the producer, it answers OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then takes a new epoch and numbers all
-//!   unacknowledged batches anew, so that one which was stored without an acknowledgement is stored twice.
-//! - If it does not, it takes any sequence. The refused batch is then out of order for good, and is never stored.
+//! - If it knows the producer, it answers `OUT_OF_ORDER_SEQUENCE_NUMBER`. librdkafka then takes a new epoch and
+//!   renumbers all unacknowledged batches, so that one which was stored without an acknowledgement is stored twice.
+//! - If it does not, it accepts any sequence. The refused batch is then out of order for good, and is never stored.
 //!
-//! So a batch that would leave a gap behind a refused one is sent back too, and the producer retries both in order.
-//! This happens once to each batch: a producer that has given up the refused one hears the log's answer when it retries.
+//! So each connection remembers its last refused batch for each producer and partition. A batch that would leave a gap
+//! behind it is refused too, and the producer retries both in order.
+//!
+//! # Invariants
+//! - A remembered refusal is used up by the next batch, so a producer that has given up the refused batch hears the
+//!   log's own answer in the end.
+//! - The memory is bounded for each connection and for the process. Beyond the bound, old refusals are forgotten.
+//!
+//! # Example
+//! Producer 7 sends its first batches to `orders-0`: A with the sequences 0 to 9, and B with 10 to 19. A gets
+//! `NOT_LEADER_OR_FOLLOWER`, and the broker becomes the leader just before it reads B. The log would accept B from the
+//! unknown producer. Instead B gets the same error, the producer sends A and B again, and both are stored in order.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::LazyLock;
@@ -26,13 +36,13 @@ use crate::api::pending::EntryIndex;
 
 /// How many refusals each connection may remember, whatever the others do.
 const OWN_ROOM: usize = 64;
-/// How many more all connections of the process may remember together: one for each 4 KiB of its memory.
+/// How many further refusals all connections may remember together: one for each 4 KiB of the process's memory.
 static SHARED_ROOM: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(highwater_host::process_memory() / 4096));
-/// How many of those one connection may take.
+/// The most permits of [`SHARED_ROOM`] that one connection may take.
 const MAX_BORROWED: usize = 10_000;
 
-/// Where a batch stands among those of its producer.
+/// The producer id, producer epoch and first sequence number of a batch.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sequenced {
     pub(super) producer_id: i64,
@@ -41,7 +51,7 @@ pub(super) struct Sequenced {
 }
 
 impl Sequenced {
-    /// `None` for records without a header or without a producer.
+    /// Reads the header of the batch in `records`; `None` if it does not parse or has no producer id.
     pub(super) fn of(records: &[u8]) -> Option<Self> {
         let header = BatchHeader::parse(records).ok()?;
         header.has_producer_id().then_some(Self {
@@ -51,13 +61,14 @@ impl Sequenced {
         })
     }
 
-    /// Whether records are missing between the last one that a log has of the producer and this batch, which is not the
-    /// producer's first.
+    /// Whether sequences are missing between `last_in_log`, the producer's last one in the log, and this batch. The
+    /// batch is known not to be the producer's first, so a log without the producer counts as a gap.
     pub(super) fn leaves_gap(self, last_in_log: Option<i32>) -> bool {
         last_in_log.is_none_or(|last| distance(last, self.sequence) > 1)
     }
 
-    /// A hash of the producer id and of an entry's partition. The topic need not exist, and its name may be long.
+    /// The key of this producer and the partition of the entry at `index`. It is a hash, because the topic need not
+    /// exist and its name may be long.
     fn key(self, topics: &[TopicProduceResponse], index: EntryIndex) -> u64 {
         let topic = &topics[index.topic];
         let partition = topic.partition_responses[index.partition].index;
@@ -67,7 +78,8 @@ impl Sequenced {
     }
 }
 
-/// Takes note that the batch of the entry at `index` is answered with `error`.
+/// Remembers on the connection that the `batch` of the entry at `index` is refused with `error`, if it is an idempotent
+/// batch that the client will send again.
 pub(super) fn on_refused(
     session: &Session,
     topics: &[TopicProduceResponse],
@@ -86,8 +98,8 @@ pub(super) fn on_refused(
     }
 }
 
-/// Forgets the refusal that preceded the batch of the entry at `index`. If it was that of an earlier batch, returns the
-/// error that this one gets if it [leaves a gap](Sequenced::leaves_gap).
+/// Removes the connection's remembered refusal for the producer and partition of `batch`. If that refusal was of an
+/// earlier batch, returns the error that `batch` gets in case it [leaves a gap](Sequenced::leaves_gap).
 pub(super) fn take_earlier(
     session: &Session,
     topics: &[TopicProduceResponse],
@@ -99,13 +111,14 @@ pub(super) fn take_earlier(
     retries.lock().take_earlier(key, batch)
 }
 
-/// What sends back a batch behind one that got `error`; `None` if no client sends that one's records again.
+/// The error for a batch behind one that got `error`; `None` if no client sends the refused records again.
 fn error_for_later_batch(error: ResponseError) -> Option<ResponseError> {
     use ResponseError::*;
     match error {
-        // Java splits a batch that is too large. Every client retries NOT_ENOUGH_REPLICAS, but only some these two.
+        // Java splits a batch that is too large and sends the parts. Only some clients retry these two errors, but all
+        // retry `NOT_ENOUGH_REPLICAS`.
         MessageTooLarge | CorruptMessage => Some(NotEnoughReplicas),
-        // Only clients that retry it are told so.
+        // This error is sent only to clients that retry it.
         ConcurrentTransactions => Some(error),
         _ => error.is_retriable().then_some(error),
     }
@@ -116,22 +129,24 @@ fn distance(from: i32, to: i32) -> i32 {
     (to.wrapping_sub(from) << 1) >> 1
 }
 
-/// For each partition and producer, the last batch that a connection was told to send again.
+/// One connection's last refused batch for each producer and partition, with the error for the batch behind it.
 #[derive(Debug, Default)]
 struct Retries {
     refused: IndexMap<u64, (Sequenced, ResponseError)>,
     /// The shared room that `refused` has grown into. It is held until the map is dropped, since a map does not shrink.
     borrowed: Option<SemaphorePermit<'static>>,
-    /// The index of the entry that gives way next. It goes round, so that a new entry outlasts the older ones.
+    /// The index of the entry to evict next. It goes round, so that a new entry outlasts the older ones.
     next_evicted: usize,
 }
 
 impl Retries {
-    /// Those of a connection, if it has ever had any.
+    /// The refusals of the connection `session`; `None` if it has never had any.
     fn of(session: &Session) -> Option<&Mutex<Self>> {
         session.produce_state().get()?.downcast_ref()
     }
 
+    /// Remembers `batch` and `error` under `key`. A full map grows by a permit of `shared` or, failing that, evicts an
+    /// old entry.
     fn insert(
         &mut self,
         key: u64,
@@ -141,13 +156,17 @@ impl Retries {
     ) {
         let borrowed = (self.borrowed.as_ref()).map_or(0, SemaphorePermit::num_permits);
         let room = OWN_ROOM + borrowed;
+        debug_assert!(
+            self.refused.len() <= room,
+            "the map grows only with its room"
+        );
         if self.refused.len() == room && !self.refused.contains_key(&key) {
             let more = shared.try_acquire().ok();
             match (more.filter(|_| borrowed < MAX_BORROWED), &mut self.borrowed) {
                 (Some(more), Some(borrowed)) => borrowed.merge(more),
                 (Some(more), None) => self.borrowed = Some(more),
                 (None, _) => {
-                    // The last entry is the newest, and takes the place of the one that gives way.
+                    // `swap_remove` moves the newest entry into the gap, where the cursor has just passed.
                     self.refused.swap_remove_index(self.next_evicted);
                     self.next_evicted = (self.next_evicted + 1) % (room - 1);
                 }
@@ -156,6 +175,8 @@ impl Retries {
         self.refused.insert(key, (batch, error));
     }
 
+    /// Removes the refusal under `key`. Returns its error if it was of an earlier batch in the same producer epoch as
+    /// `batch`.
     fn take_earlier(&mut self, key: u64, batch: Sequenced) -> Option<ResponseError> {
         let (refused, error) = self.refused.swap_remove(&key)?;
         if self.refused.is_empty() {
@@ -219,11 +240,18 @@ mod tests {
 
     #[test]
     fn a_later_batch_gets_an_error_that_its_client_retries() {
-        let errors = [6, 56, 51, 2, 10, 87, 45].map(|code| {
-            let error = ResponseError::try_from_code(code).unwrap();
-            error_for_later_batch(error).map_or(0, |error| error.code())
-        });
-        assert_eq!(errors, [6, 56, 51, 19, 19, 0, 0]);
+        use ResponseError::*;
+        for (refused, later) in [
+            (NotLeaderOrFollower, Some(NotLeaderOrFollower)),
+            (KafkaStorageError, Some(KafkaStorageError)),
+            (ConcurrentTransactions, Some(ConcurrentTransactions)),
+            (CorruptMessage, Some(NotEnoughReplicas)),
+            (MessageTooLarge, Some(NotEnoughReplicas)),
+            (InvalidRecord, None),
+            (OutOfOrderSequenceNumber, None),
+        ] {
+            assert_eq!(error_for_later_batch(refused), later, "{refused}");
+        }
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Produce requests that one read has brought. All are checked before any is appended, so that a partition gets the
-//! batches of all of them with one write.
+//! Handles the Produce requests that one read from a connection has brought as a group. All are checked before any is
+//! appended, so that a partition gets the batches of all of them in one write.
 
 use std::sync::Arc;
 
@@ -15,19 +15,20 @@ use super::authorization::denials;
 use super::{decode_and_handle, finish_later, handle_later, is_known, reply, transactional};
 use crate::part::RecordsPart;
 
-/// Requests of one connection and one version that are checked, and not yet appended.
+/// Requests of one connection and one API version that are checked, but not appended yet.
 #[derive(Default)]
 pub struct Together {
     appendings: Vec<Appending>,
-    /// The correlation id and the timeout in ms of each.
+    /// The correlation id and the timeout in ms of each of `appendings`.
     requests: Vec<(i32, i32)>,
-    /// What it has cost to inflate their batches.
+    /// The effort that decompressing their batches has taken.
     cost: usize,
 }
 
 impl Together {
-    /// Takes the request in `ctx`, or returns how it is handled alone. A request that is handled alone appends nothing
-    /// before its future is polled, which must be after [`finish`](Self::finish).
+    /// Decodes and checks a request, and adds it to the group. If it cannot join, this returns how it is handled alone.
+    /// Behind other requests, that is a future which appends nothing until it is polled, and it must be polled only
+    /// after [`finish`](Self::finish).
     ///
     /// # Errors
     /// When it does not parse.
@@ -37,13 +38,15 @@ impl Together {
         ctx: &RequestContext,
         body: Bytes,
     ) -> Result<Option<Dispatched>, DecodeError> {
-        // A quota may mute the connection after any request. Quotas that begin now hold from the next read on.
+        // A quota may mute the connection after any request, so a client with quotas is not grouped. A quota that is
+        // set in the middle of a group applies from the next read on.
         if ctx.allowance.is_some() && self.requests.is_empty() {
             return decode_and_handle(part, ctx, body).map(Some);
         }
         let request: ProduceRequest = decode(ctx.api_version, body)?;
         let is_known = is_known(part, ctx, &request);
-        // A failure with `acks=0` closes the connection, and nothing behind it may be stored that would get no answer.
+        // A failure with `acks=0` closes the connection, so a request behind it must not be stored yet: it might get no
+        // response.
         let follows_unanswered = request.acks != 0
             && (self.appendings.last()).is_some_and(|last| last.acks == Some(Acks::None));
         if !is_known || follows_unanswered || transactional::is_transactional(&request) {
@@ -61,18 +64,24 @@ impl Together {
         Ok(None)
     }
 
-    /// Whether the requests have taken so long that other connections should get the thread before any more.
+    /// Whether the group has used up its effort, so that it should be finished and other connections get the thread.
     pub fn is_full(&self) -> bool {
         self.cost >= EXPENSIVE_COST
     }
 
-    /// Appends the requests that were taken, and passes their replies to `on_reply` in order.
+    /// Appends the group's requests, and passes their replies to `on_reply` in order, each with its correlation id set
+    /// in `ctx`.
     pub fn finish(
         mut self,
         part: &Arc<RecordsPart>,
         ctx: &mut RequestContext,
         mut on_reply: impl FnMut(&RequestContext, Reply),
     ) {
+        debug_assert_eq!(
+            self.appendings.len(),
+            self.requests.len(),
+            "every request gets one reply"
+        );
         append_together(part, ctx, &mut self.appendings);
         for (appending, (correlation_id, timeout_ms)) in
             self.appendings.into_iter().zip(self.requests)

@@ -1,4 +1,5 @@
-//! What precedes the appends of a request with transactional batches.
+//! Verifies with the coordinator, before any append, that the partitions of transactional batches are part of their
+//! transaction (KIP-890).
 
 use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
@@ -17,14 +18,16 @@ use crate::part::RecordsPart;
 
 /// The first version whose clients know TRANSACTION_ABORTABLE.
 const TRANSACTION_ABORTABLE_FROM: i16 = 11;
-/// The first version that adds its partitions to the transaction (KIP-890).
+/// The first version in which a produce itself adds its partitions to the transaction.
 const ADDS_PARTITIONS_FROM: i16 = 12;
 
+/// Whether any batch of `request` is marked as transactional.
 pub(super) fn is_transactional(request: &ProduceRequest) -> bool {
     entries(request).any(|(_, _, data)| transactional_header(data).is_some())
 }
 
-/// Verifies all transactional batches of a request with at most one question to their coordinator.
+/// Authorizes `request` and verifies its transactional batches, with at most one request to their coordinator. Returns
+/// the check to append with, or the refusal, for each entry that has one.
 pub(super) async fn verify(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -85,6 +88,7 @@ pub(super) async fn verify(
     checks
 }
 
+/// Every entry of `request` in order, with its position and its topic.
 fn entries(
     request: &ProduceRequest,
 ) -> impl Iterator<Item = (EntryIndex, &TopicProduceData, &PartitionProduceData)> {
@@ -95,12 +99,13 @@ fn entries(
     })
 }
 
+/// The header of the entry's batch, if it parses and is transactional.
 fn transactional_header(data: &PartitionProduceData) -> Option<BatchHeader> {
     let header = BatchHeader::parse(data.records.as_ref()?).ok();
     header.filter(BatchHeader::is_transactional)
 }
 
-/// A failed verification in the terms of this version's clients.
+/// Converts the `error` of a failed verification to one that clients of this Produce `version` understand.
 fn refusal(error: ResponseError, version: i16) -> Refusal {
     use ResponseError::*;
     let (error, message) = match error {
@@ -110,7 +115,7 @@ fn refusal(error: ResponseError, version: i16) -> Refusal {
             InvalidTxnState,
             "the partition is not part of the transaction".to_owned(),
         ),
-        // Every client retries this one, and without asking for metadata.
+        // Every client retries `NOT_ENOUGH_REPLICAS`, and without refreshing its metadata first.
         ConcurrentTransactions
         | NetworkException
         | CoordinatorLoadInProgress
@@ -133,15 +138,27 @@ mod tests {
 
     #[test]
     fn each_version_gets_errors_that_its_clients_know() {
-        for (codes, expected) in [
-            (&[13, 14, 15, 16][..], [19, 19, 19]),
-            (&[51], [19, 19, 51]),
-            (&[120], [48, 120, 120]),
-            (&[47], [47, 47, 47]),
+        use ResponseError::*;
+        let unavailable = [
+            NetworkException,
+            CoordinatorLoadInProgress,
+            CoordinatorNotAvailable,
+            NotCoordinator,
+        ];
+        for (errors, expected) in [
+            (&unavailable[..], [NotEnoughReplicas; 3]),
+            (
+                &[ConcurrentTransactions],
+                [NotEnoughReplicas, NotEnoughReplicas, ConcurrentTransactions],
+            ),
+            (
+                &[TransactionAbortable],
+                [InvalidTxnState, TransactionAbortable, TransactionAbortable],
+            ),
+            (&[InvalidProducerEpoch], [InvalidProducerEpoch; 3]),
         ] {
-            for code in codes {
-                let error = ResponseError::try_from_code(*code).unwrap();
-                let sent = [10, 11, 12].map(|version| refusal(error, version).error.code());
+            for &error in errors {
+                let sent = [10, 11, 12].map(|version| refusal(error, version).error);
                 assert_eq!(sent, expected, "{error}");
             }
         }

@@ -1,4 +1,4 @@
-//! The acknowledgements of one request, from their beginning to their outcomes.
+//! Applies the acknowledgements of one ShareFetch or ShareAcknowledge request, and waits until they are stored.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use highwater_network::RequestContext;
 use highwater_share::{Acknowledgement, Failure, Member, TopicIdPartition};
 use kafka_protocol::ResponseError;
 
-use super::led_partition;
+use super::check_partition;
 use crate::share::{Settings, SharePart, Stored};
 
-/// The acknowledgements of each partition that a request of either API names. They are taken out of it.
+/// Moves the acknowledgements out of a ShareFetch or ShareAcknowledge request, into a map by partition.
 macro_rules! take_acknowledgements {
     ($request:expr) => {{
         let mut all = ::std::collections::BTreeMap::<_, Vec<_>>::new();
@@ -32,10 +32,12 @@ macro_rules! take_acknowledgements {
 }
 pub(super) use take_acknowledgements;
 
-/// Acknowledgements that were refused, have taken effect, or wait for a write.
-pub(super) struct Begun(Vec<(TopicIdPartition, Result<Option<Stored>, Failure>)>);
+/// The acknowledgements of a request by partition: refused, complete, or waiting for a write to the share coordinator.
+pub(super) struct PendingAcks(Vec<(TopicIdPartition, Result<Option<Stored>, Failure>)>);
 
-impl Begun {
+impl PendingAcks {
+    /// Checks the acknowledgements of `member` and applies them to their share partitions, which starts the writes that
+    /// store them. `may_renew` allows the type that renews a lock.
     pub(super) fn begin(
         part: &Arc<SharePart>,
         ctx: &RequestContext,
@@ -44,7 +46,7 @@ impl Begun {
         may_renew: bool,
     ) -> Self {
         let begin = |id, acknowledgements: &[Acknowledgement]| {
-            led_partition(part, ctx, id)?;
+            check_partition(part, ctx, id)?;
             Acknowledgement::check_form(acknowledgements, may_renew)?;
             if acknowledgements.is_empty() {
                 return Ok(None);
@@ -63,7 +65,7 @@ impl Begun {
         )
     }
 
-    /// Waits for the writes, and returns each partition with its error, in ascending order.
+    /// Waits for the writes. Returns every partition in ascending order, with its failure if it has one.
     pub(super) async fn outcomes(
         self,
         part: &SharePart,

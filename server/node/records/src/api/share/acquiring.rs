@@ -1,4 +1,4 @@
-//! A share fetch from its first look at its partitions until it has records or its time is over.
+//! The acquiring part of a share fetch: tries its partitions, and waits, until it has records or its time is over.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -13,50 +13,55 @@ use kafka_protocol::ResponseError;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::{bare, led_partition};
-use crate::share::{Delivery, Led, Reading, Settings, SharePart};
+use super::{bare, check_partition};
+use crate::share::{Delivery, LedPartition, Reading, Settings, SharePart};
 
+/// A ShareFetch request whose session is updated, from its first attempt to acquire until its response is sent.
 pub(super) struct Fetch {
     pub(super) part: Arc<SharePart>,
     pub(super) ctx: RequestContext,
     pub(super) member: Member,
     pub(super) settings: Settings,
-    /// Of all partitions together.
+    /// How many records the member wants, of all partitions together.
     pub(super) demand: Demand,
     pub(super) min_bytes: usize,
     pub(super) max_bytes: usize,
     pub(super) deadline: Instant,
-    /// The offset of the metadata by which the rights were judged.
-    pub(super) judged_at: i64,
-    /// Set if it has share partitions loaded. Apache Kafka answers such a fetch as soon as the first is ready, and
-    /// librdkafka's tests count on that. Here the loads end almost together.
+    /// The offset of the metadata that the permissions and `settings` were taken from.
+    pub(super) checked_at: i64,
+    /// Set if this fetch makes share partitions load; it then returns records of one partition only. Apache Kafka
+    /// answers such a fetch as soon as the first partition is ready, and librdkafka's tests count on that. Here the
+    /// loads end almost together.
     pub(super) takes_one_partition: bool,
     pub(super) targets: Vec<Target>,
 }
 
+/// One partition of a share fetch, and what the fetch has got from it.
 pub(super) struct Target {
     pub(super) in_session: SessionPartition,
-    /// `None` if the request asks for no records.
-    led: Option<Arc<Led>>,
+    /// `None` if the request asks for no records, or the partition has failed its checks.
+    led: Option<Arc<LedPartition>>,
     pub(super) failure: Option<Failure>,
     pub(super) records: Bytes,
     pub(super) acquired: Vec<Acquired>,
 }
 
-/// What is to happen after a look at all partitions. A later one outranks an earlier one.
+/// What a fetch does after an attempt on its partitions. Of several outcomes, the latest variant wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Next {
     Wait,
-    LookAgain,
+    TryAgain,
     ReadFromDisk,
     Answer,
 }
 
 impl Fetch {
+    /// Makes the target for a partition of the session: checks it, and finds its share partition or starts to load it.
+    /// For a partition that is new to the session, a loaded state is verified with the share coordinator.
     pub(super) fn target(&mut self, in_session: SessionPartition) -> Target {
         let id = in_session.id;
         let wants_any = self.demand.max_records > 0 && self.max_bytes > 0;
-        let led = led_partition(&self.part, &self.ctx, id).and_then(|partition| {
+        let led = check_partition(&self.part, &self.ctx, id).and_then(|partition| {
             if !in_session.was_served {
                 match self.part.find(&self.member, id) {
                     Some(led) => led.verify(&self.part, &self.settings),
@@ -71,7 +76,7 @@ impl Fetch {
             Ok(led) => (led, None),
             Err(failure) => (None, Some(failure)),
         };
-        // Kafka's session keeps the name of a deleted topic.
+        // Kafka's session keeps the name of a deleted topic, so it reports this error instead.
         if in_session.was_served && failure == Some(bare(ResponseError::UnknownTopicId)) {
             failure = Some(bare(ResponseError::UnknownTopicOrPartition));
         }
@@ -84,32 +89,34 @@ impl Fetch {
         }
     }
 
-    fn leds(&self) -> impl Iterator<Item = &Arc<Led>> {
+    /// The share partitions that this fetch can acquire from.
+    fn led_partitions(&self) -> impl Iterator<Item = &Arc<LedPartition>> {
         self.targets.iter().filter_map(|target| target.led.as_ref())
     }
 
-    /// Acquires records, and waits until there are any, the time is over, the client has gone or the broker stops.
-    /// `None` after a panic.
+    /// Acquires records into the targets, waiting until there are any, the deadline passes, the client disconnects or
+    /// the broker stops. Returns `None` if the read from disk panicked.
     pub(super) async fn acquire(mut self) -> Option<Self> {
         // A client that has come to the wrong broker is told so at once.
         let is_misdirected = |target: &Target| {
             let failure = target.failure.as_ref();
             failure.is_some_and(|failure| failure.error == ResponseError::NotLeaderOrFollower)
         };
-        let mut is_over = self.leds().next().is_none() || self.targets.iter().any(is_misdirected);
+        let mut is_over =
+            self.led_partitions().next().is_none() || self.targets.iter().any(is_misdirected);
         let gathered = (self.min_bytes > 1).then(|| Arc::new(Notify::new()));
         let notifies = gathered.iter();
         let _registrations: Vec<_> = notifies
-            .flat_map(|notify| self.leds().map(|led| led.gather(notify)))
+            .flat_map(|notify| self.led_partitions().map(|led| led.gather(notify)))
             .collect();
         loop {
             let mut next = if is_over || self.has_min_bytes() {
-                self.look(false)
+                self.try_acquire(false)
             } else {
                 Next::Wait
             };
             if next == Next::ReadFromDisk {
-                let read = task::spawn_blocking(move || (self.look(true), self)).await;
+                let read = task::spawn_blocking(move || (self.try_acquire(true), self)).await;
                 (next, self) = read
                     .inspect_err(|error| tracing::error!(%error, "reading from disk failed"))
                     .ok()?;
@@ -118,7 +125,7 @@ impl Fetch {
                 Next::Answer => return Some(self),
                 _ if is_over => return Some(self),
                 Next::Wait => is_over = !self.wait(gathered.as_deref()).await,
-                Next::LookAgain | Next::ReadFromDisk => {
+                Next::TryAgain | Next::ReadFromDisk => {
                     tokio::task::yield_now().await;
                     is_over = clock::now() >= self.deadline || self.part.records.stop.is_set();
                 }
@@ -126,7 +133,9 @@ impl Fetch {
         }
     }
 
-    /// Returns false when the time is over, the client has gone, memory is short or the broker stops.
+    /// Waits until a partition may have records: on `gathered` for a fetch with `min_bytes`, or else for this fetch's
+    /// turn at any partition. Returns false if the deadline passes, the client disconnects, memory is short or the
+    /// broker stops.
     async fn wait(&self, gathered: Option<&Notify>) -> bool {
         if clock::now() >= self.deadline {
             return false;
@@ -134,10 +143,14 @@ impl Fetch {
         let woken = async {
             match gathered {
                 Some(gathered) => gathered.notified().await,
-                // A turn that is not taken here goes on to the next fetch when its future is dropped.
-                None => {
-                    drop(select_all(self.leds().map(|led| Box::pin(led.turn.notified()))).await)
-                }
+                // A wake-up that is not used here passes to the next waiting fetch when its future is dropped.
+                None => drop(
+                    select_all(
+                        self.led_partitions()
+                            .map(|led| Box::pin(led.turn.notified())),
+                    )
+                    .await,
+                ),
             }
         };
         let waited = (self.ctx.session).long_poll(timeout_at(self.deadline, woken));
@@ -147,19 +160,23 @@ impl Fetch {
         )
     }
 
+    /// Whether the partitions together have at least `min_bytes` of records available.
     fn has_min_bytes(&self) -> bool {
-        let available =
-            |led: &Arc<Led>| led.available_bytes(&self.part, &self.settings, self.min_bytes);
-        self.min_bytes <= 1 || self.leds().map(available).sum::<usize>() >= self.min_bytes
+        let available = |led: &Arc<LedPartition>| {
+            led.available_bytes(&self.part, &self.settings, self.min_bytes)
+        };
+        self.min_bytes <= 1 || self.led_partitions().map(available).sum::<usize>() >= self.min_bytes
     }
 
-    /// Acquires what the partitions have, in their order.
-    fn look(&mut self, may_wait: bool) -> Next {
+    /// Makes one attempt to acquire records from each partition in order, within the fetch's limits, and says what to
+    /// do next. Only with `may_wait` does it read records that are not in the page cache.
+    fn try_acquire(&mut self, may_wait: bool) -> Next {
         self.follow_metadata();
         let (part, member, settings) = (&self.part, &self.member, &self.settings);
-        // Each delivery counts, so the fetches of a few dead clients would use up those of a record.
+        // Acquire nothing for a client that is gone: each delivery counts, so a few dead clients would use up a
+        // record's delivery limit.
         if self.ctx.session.closed().is_set()
-            || self.leds().next().is_none()
+            || self.led_partitions().next().is_none()
             || !part.registry.lock().sessions.is_current(member)
         {
             return Next::Answer;
@@ -173,7 +190,7 @@ impl Fetch {
         let sharing = match self.targets.len() {
             1 => 1,
             _ => self
-                .leds()
+                .led_partitions()
                 .filter(|led| led.has_available(settings))
                 .count(),
         };
@@ -190,8 +207,9 @@ impl Fetch {
             next = next.max(
                 match led.deliver(part, settings, &member.member_id, demand, reading) {
                     Ok(Delivery::Nothing) => Next::Wait,
-                    Ok(Delivery::Missed) => Next::LookAgain,
-                    // At once, or partitions that are in memory would always be served in its place.
+                    Ok(Delivery::Missed) => Next::TryAgain,
+                    // Go to the disk at once, or partitions that are in memory would always be served instead of this
+                    // one.
                     Ok(Delivery::Cold) if next < Next::Answer => return Next::ReadFromDisk,
                     Ok(Delivery::Cold) => Next::Answer,
                     Ok(Delivery::Records(records, acquired)) => {
@@ -215,13 +233,15 @@ impl Fetch {
                 },
             );
         }
-        // The session has ended on another connection meanwhile, and its release may have missed these records.
+        // If the session has ended on another connection meanwhile, its release may have missed these records.
         if next == Next::Answer && !part.registry.lock().sessions.has(member) {
             self.take_back();
         }
         next
     }
 
+    /// Makes the records that this fetch has acquired available again, without counting their delivery, and drops them
+    /// from the response.
     fn take_back(&mut self) {
         for target in self
             .targets
@@ -239,18 +259,21 @@ impl Fetch {
         }
     }
 
-    /// Lets others have their turn, and keeps only what is needed to undo the delivery.
+    /// Once the response is encoded: wakes the next waiting fetches, and drops the targets without acquired records.
+    /// The rest stay so that the delivery can be undone if the response is never sent.
     pub(super) fn keep_only_delivery(&mut self) {
-        self.leds().for_each(|led| led.pass_turn(&self.settings));
+        self.led_partitions()
+            .for_each(|led| led.pass_turn(&self.settings));
         self.targets.retain(|target| !target.acquired.is_empty());
         self.targets.shrink_to_fit();
     }
 
-    /// Takes up the settings and rights that have changed while the fetch has waited.
+    /// If the metadata has changed during the wait, reloads the group's settings, and drops the partitions that the
+    /// client may no longer read.
     fn follow_metadata(&mut self) {
         let records = &self.part.records;
         let offset = records.controller.publisher().peek().offset();
-        if std::mem::replace(&mut self.judged_at, offset) == offset {
+        if std::mem::replace(&mut self.checked_at, offset) == offset {
             return;
         }
         self.settings = self.part.settings(&self.member.group_id);
@@ -261,8 +284,8 @@ impl Fetch {
             .authorizer
             .check(&self.ctx, Resource::Group(&self.member.group_id));
         for target in &mut self.targets {
-            let of_topic = led_partition(&self.part, &self.ctx, target.in_session.id).err();
-            // Without the right on the group it gets nothing more, and the next request is refused.
+            let of_topic = check_partition(&self.part, &self.ctx, target.in_session.id).err();
+            // Without the permission on the group, the client gets no more records, and its next request is refused.
             if (of_group.is_err() || of_topic.is_some())
                 && let Some(led) = target.led.take()
             {
@@ -274,12 +297,13 @@ impl Fetch {
 }
 
 impl Drop for Fetch {
-    /// It is dropped when its response begins to leave, or else with its connection. It may have had the turn of a
-    /// partition whose records it has left, or not looked at.
+    /// Undoes the delivery if the connection has closed before the response began to leave. Also wakes the next waiting
+    /// fetches, since this one may have been woken for records that it did not take.
     fn drop(&mut self) {
         if self.ctx.session.closed().is_set() {
             self.take_back();
         }
-        self.leds().for_each(|led| led.pass_turn(&self.settings));
+        self.led_partitions()
+            .for_each(|led| led.pass_turn(&self.settings));
     }
 }

@@ -1,4 +1,4 @@
-//! ShareFetch and ShareAcknowledge, and what they have in common.
+//! ShareFetch and ShareAcknowledge (KIP-932): the checks and the parts of the response that both have.
 
 mod acknowledgements;
 mod acquiring;
@@ -17,13 +17,14 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
-use super::current_leader::{CurrentLeader, CurrentLeaders, means_another_leader};
+use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::partitions;
 use crate::share::SharePart;
 
 const MAX_MEMBER_ID_CHARS: usize = 36;
 
-/// Checks a request as a whole, and returns the ids of its group and its member.
+/// Checks a request as a whole: share groups are enabled, the client may use the group, and the member id is valid.
+/// Returns the ids of the group and the member.
 fn admit<'a>(
     part: &SharePart,
     ctx: &RequestContext,
@@ -48,7 +49,7 @@ fn admit<'a>(
 }
 
 /// The partition, if the client may read it and this broker leads it.
-fn led_partition(
+fn check_partition(
     part: &SharePart,
     ctx: &RequestContext,
     (topic_id, index): TopicIdPartition,
@@ -64,16 +65,18 @@ fn led_partition(
     Ok(partition)
 }
 
+/// An `INVALID_REQUEST` failure with the message `cause`.
 fn invalid(cause: &str) -> Failure {
     Failure::new(ResponseError::InvalidRequest, cause)
 }
 
-/// An error whose code says all.
+/// A failure without a message.
 fn bare(error: ResponseError) -> Failure {
     Failure::new(error, "")
 }
 
-/// The code and the message of an outcome. An error is counted.
+/// The error code and message that a response carries for `failure`, or for success if it is `None`. An error is
+/// counted in the metrics.
 fn report(ctx: &RequestContext, failure: Option<Failure>) -> (i16, Option<StrBytes>) {
     let Some(Failure { error, message, .. }) = failure else {
         return (0, None);
@@ -87,10 +90,11 @@ fn report(ctx: &RequestContext, failure: Option<Failure>) -> (i16, Option<StrByt
 /// `NodeEndpoint` is the one that the caller has imported.
 macro_rules! put_partitions {
     ($part:expr, $ctx:expr, $partitions:expr => $response:ident, $topic:ident) => {
-        let mut redirections = super::Redirections::new($part, $ctx);
+        let mut leaders = $crate::api::current_leader::CurrentLeaders::new(&$part.records, $ctx);
         for (id @ (topic_id, index), mut data) in $partitions {
             let leader = &mut data.current_leader;
-            (leader.leader_id, leader.leader_epoch) = redirections.of(id, data.error_code);
+            (leader.leader_id, leader.leader_epoch) =
+                super::leader_hint(&mut leaders, id, data.error_code);
             data.partition_index = index;
             match $response.responses.last_mut() {
                 Some(topic) if topic.topic_id == topic_id => topic.partitions.push(data),
@@ -100,7 +104,7 @@ macro_rules! put_partitions {
                 }),
             }
         }
-        let nodes = redirections.into_nodes().map(|node| NodeEndpoint {
+        let nodes = leaders.into_nodes().map(|node| NodeEndpoint {
             node_id: node.id.0,
             host: node.host,
             port: node.port,
@@ -111,43 +115,21 @@ macro_rules! put_partitions {
 }
 use put_partitions;
 
-/// The leaders that a response names; most name none.
-struct Redirections<'a> {
-    part: &'a SharePart,
-    ctx: &'a RequestContext,
-    leaders: Option<CurrentLeaders<'a>>,
+/// The leader id and epoch that a response carries beside `error_code`: the current ones if the error points to another
+/// leader, -1 if the partition is unknown, and zero otherwise.
+fn leader_hint(
+    leaders: &mut CurrentLeaders<'_>,
+    (topic_id, index): TopicIdPartition,
+    error_code: i16,
+) -> (i32, i32) {
+    if !means_another_leader(error_code) {
+        return (0, 0);
+    }
+    let found = leaders.of("", topic_id, index);
+    found.map_or((-1, -1), |leader| (leader.leader_id, leader.leader_epoch))
 }
 
-impl<'a> Redirections<'a> {
-    fn new(part: &'a SharePart, ctx: &'a RequestContext) -> Self {
-        let leaders = None;
-        Self { part, ctx, leaders }
-    }
-
-    /// The leader's id and epoch as they go with `error_code`.
-    fn of(&mut self, (topic_id, index): TopicIdPartition, error_code: i16) -> (i32, i32) {
-        if !means_another_leader(error_code) {
-            return (0, 0);
-        }
-        let new = || CurrentLeaders::new(&self.part.records, self.ctx);
-        let found = self.leaders.get_or_insert_with(new).of("", topic_id, index);
-        found.map_or(
-            (-1, -1),
-            |CurrentLeader {
-                 leader_id,
-                 leader_epoch,
-             }| (leader_id, leader_epoch),
-        )
-    }
-
-    fn into_nodes(self) -> impl Iterator<Item = crate::advertised::Node> {
-        self.leaders
-            .into_iter()
-            .flat_map(CurrentLeaders::into_nodes)
-    }
-}
-
-/// Parks the request only if its answer has to wait.
+/// Polls `answer` once, and parks the request only if it is not ready then.
 fn reply(answer: impl Future<Output = ResponseBody> + Send + 'static) -> Reply {
     let mut answer = answer.boxed();
     match (&mut answer).now_or_never() {

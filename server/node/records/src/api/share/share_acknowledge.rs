@@ -10,7 +10,7 @@ use highwater_wire::messages::share_acknowledge_response::{
 };
 use highwater_wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 
-use super::acknowledgements::{Begun, take_acknowledgements};
+use super::acknowledgements::{PendingAcks, take_acknowledgements};
 use super::{admit, bare, put_partitions, reply, report};
 use crate::share::SharePart;
 
@@ -47,7 +47,7 @@ pub fn handle(
     };
     let settings = part.settings(&member.group_id);
     let all = take_acknowledgements!(request);
-    let begun = Begun::begin(part, ctx, (&member, &settings), all, request.is_renew_ack);
+    let begun = PendingAcks::begin(part, ctx, (&member, &settings), all, request.is_renew_ack);
     if epoch == FINAL_EPOCH {
         part.close_session(&member);
     }
@@ -59,6 +59,7 @@ pub fn handle(
     })
 }
 
+/// Builds the response from the outcome of each partition's acknowledgements.
 fn answer(
     part: &SharePart,
     ctx: &RequestContext,

@@ -1,13 +1,13 @@
-//! ShareFetch: a member acknowledges what it has had, and acquires records of the partitions in its session.
+//! ShareFetch: a member acknowledges records that it has received, and acquires more from the partitions of its
+//! session.
 //!
-//! The acknowledgements are stored first. So the fetch sees the room that they make in the window, no lock runs while
-//! the request waits for that write, and a leader that the write shows to be fenced delivers nothing.
+//! The acknowledgements are stored first. That way the fetch sees the room that they make in the window, no acquisition
+//! lock runs down while the request waits for that write, and a leader that the write shows to be fenced delivers
+//! nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_quotas::QuotaKind;
 use highwater_share::{
@@ -21,9 +21,10 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use tokio::time::Instant;
 
-use super::acknowledgements::{Begun, take_acknowledgements};
+use super::acknowledgements::{PendingAcks, take_acknowledgements};
 use super::acquiring::Fetch;
 use super::{admit, bare, invalid, put_partitions, reply, report};
+use crate::api::pending::deadline_after;
 use crate::share::SharePart;
 
 const BATCH_OPTIMIZED: i8 = 0;
@@ -38,8 +39,7 @@ pub fn handle(
     ctx: &RequestContext,
     mut request: ShareFetchRequest,
 ) -> Reply {
-    let deadline =
-        clock::now() + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into());
+    let deadline = deadline_after(request.max_wait_ms);
     let mut acknowledgements = take_acknowledgements!(request);
     acknowledgements.retain(|_, of_partition| !of_partition.is_empty());
     let (member, partitions) = match enter(part, ctx, &request, !acknowledgements.is_empty()) {
@@ -47,7 +47,7 @@ pub fn handle(
         Err(failure) => return refuse(part, ctx, failure, deadline),
     };
     let settings = part.settings(&member.group_id);
-    let begun = Begun::begin(
+    let begun = PendingAcks::begin(
         part,
         ctx,
         (&member, &settings),
@@ -59,7 +59,7 @@ pub fn handle(
     }
     let bytes = |value: i32| usize::try_from(value).unwrap_or(0);
     let mut max_bytes = bytes(request.max_bytes.min(part.records.fetch_max_bytes));
-    // Decided before anything is acquired, because what is acquired must be sent.
+    // The quota is applied before anything is acquired, because acquired records must be sent.
     if let Some(allowance) = &ctx.allowance {
         max_bytes = if QUOTAS.iter().any(|kind| allowance.throttle_ms(*kind) > 0) {
             0
@@ -80,7 +80,7 @@ pub fn handle(
         min_bytes: bytes(request.min_bytes).min(max_bytes),
         max_bytes,
         deadline,
-        judged_at: part.records.controller.publisher().peek().offset(),
+        checked_at: part.records.controller.publisher().peek().offset(),
         takes_one_partition: false,
         targets: Vec::new(),
     };
@@ -101,7 +101,8 @@ pub fn handle(
     })
 }
 
-/// Checks the request and takes it into its session. Returns the partitions to fetch from.
+/// Validates `request`, and opens or continues its share session with the partitions that it adds and forgets. Returns
+/// the member and the partitions to fetch from. `acknowledges` says whether the request carries acknowledgements.
 fn enter(
     part: &Arc<SharePart>,
     ctx: &RequestContext,
@@ -179,7 +180,8 @@ fn enter(
     }
 }
 
-/// A client that finds no room for its session asks again at once, so that answer waits.
+/// Answers with the top-level error `failure`. If the limit of sessions is reached, the answer is held until
+/// `deadline`, because the client would ask again at once.
 fn refuse(part: &SharePart, ctx: &RequestContext, failure: Failure, deadline: Instant) -> Reply {
     let waits = failure.error == ResponseError::ShareSessionLimitReached;
     let (error_code, error_message) = report(ctx, Some(failure));
@@ -200,6 +202,8 @@ fn refuse(part: &SharePart, ctx: &RequestContext, failure: Failure, deadline: In
 }
 
 impl Fetch {
+    /// Encodes the response: the acquired records, the errors, and the outcomes in `acknowledged`. A partition with
+    /// nothing to report is left out. If there are records, the response keeps this fetch alive until it is sent.
     fn answer(mut self, acknowledged: Vec<(TopicIdPartition, Option<Failure>)>) -> ResponseBody {
         let (part, ctx) = (&self.part, &self.ctx);
         let (mut partitions, mut changed) = (BTreeMap::new(), BTreeMap::new());
@@ -251,7 +255,8 @@ impl Fetch {
     }
 }
 
-/// The records count against the client's quota, and it waits afterwards if they take it above that.
+/// Encodes `response`, and charges `records_bytes` to the client's quota. A client that is above it gets the records,
+/// and is throttled afterwards.
 fn encode(
     ctx: &RequestContext,
     mut response: ShareFetchResponse,

@@ -11,7 +11,7 @@
 //! # Invariants
 //! - Work that is known to be slow leaves the network thread: reads outside the page cache, searches by timestamp and
 //!   costly decompression.
-//! - Record batches are not copied on their way out. A response refers to slices of the log's memory map.
+//! - Fetched records are not copied, unless they are small: a response refers to slices of the log's memory map.
 //! - What a client can make the broker remember is bounded: fetch sessions, share sessions and refused batches.
 //!
 //! # Example

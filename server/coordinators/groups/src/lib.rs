@@ -9,13 +9,14 @@
 //!   and names of new members are arguments; replies to parked requests and records to append are return values;
 //! - [`records`]: the keys and values of `__consumer_offsets` in Kafka's own encoding.
 //!
-//! [`offsets_log`] is the seam to the replicated log, [`replicated_log`] what is behind it, and
-//! `topic` follows the cluster's metadata.
+//! `record_log` is the seam to the log, [`replicated_log`] what is behind it in a broker, and `topic` follows the
+//! cluster's metadata. `compat` has the released items that the coordinator does not use itself, such as [`OffsetsLog`].
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod compat;
 mod ids;
-pub mod offsets_log;
+mod record_log;
 pub mod records;
 pub mod replicated_log;
 pub mod runtime;
@@ -23,13 +24,21 @@ pub mod state;
 mod topic;
 mod topology;
 
+pub use compat::OffsetsLog;
 pub use highwater_config::settings::{ConsumerGroupConfig, GroupConfig};
 pub use highwater_coordinator::partition_for;
 pub use ids::{
     GroupId, GroupType, MemberId, OFFSETS_TOPIC, Partitions, TopicIdPartition, by_topic,
     shared_text,
 };
-pub use offsets_log::OffsetsLog;
 pub use replicated_log::ReplicatedOffsetsLog;
 pub use runtime::GroupCoordinator;
 pub use state::GroupShard;
+
+/// What a program needs to give the coordinator a log of its own.
+pub mod offsets_log {
+    pub use highwater_coordinator::{Appended, coordinator_error};
+
+    pub use crate::compat::{LoadedChunk, OffsetsLog};
+    pub use crate::record_log::transactional_error;
+}

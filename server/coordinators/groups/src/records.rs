@@ -16,13 +16,12 @@ use self::fields::{
     put_bytes, put_compact_string, put_first_tag, put_length, put_nullable_string, put_string,
     read_array_length, read_bytes, read_first_tag, read_nullable_string, read_string, read_uuid,
 };
-#[doc(hidden)]
-pub use self::part::{Part, TypedRecord};
+pub(crate) use self::record::{Part, Record, RecordRef};
 use crate::ids::{GroupId, GroupType};
 
 pub mod consumer;
 pub(crate) mod fields;
-mod part;
+mod record;
 pub(crate) mod share;
 pub(crate) mod streams;
 
@@ -180,8 +179,8 @@ impl GroupRecord {
     }
 }
 
-/// The group and its type, if this is the key of the record that makes a share or a Streams group.
-pub(crate) fn unserved_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
+/// The group and its type, if `key` is that of the epoch of a share or a Streams group: the record that makes it exist.
+pub(crate) fn share_or_streams_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
     let key = &mut Reader::new(key);
     let group_type = match key.int16().ok()? {
         share::GROUP_KEY => GroupType::Share,

@@ -5,59 +5,17 @@ use std::sync::Arc;
 
 use highwater_coordinator::{
     Appended, Charge, Commit, CoordinatorLog, Effects, Footprint, LoadedChunk, Now, ReplyToken,
-    StateMachine, append_batches, cut_into_batches,
+    StateMachine, append_batches, coordinator_error, cut_into_batches,
 };
 use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
-use crate::offsets_log::{OffsetsLog, coordinator_error, transactional_error};
-use crate::records::TypedRecord;
-use crate::state::{
-    self, Action, AfterAppend, Append, GroupReply, GroupShard, LoadedRecord, ReplayedRecord,
-};
+use crate::record_log::{RecordLog, transactional_error};
+use crate::records::RecordRef;
+use crate::state::{self, Action, AfterAppend, Append, GroupReply, GroupShard, LoadedRecord};
 
-impl StateMachine for GroupShard {
-    type Record = ReplayedRecord;
-    type Append = Append;
-    type Reply = GroupReply;
-    type Action = Action;
-
-    const TOPIC: &'static str = OFFSETS_TOPIC;
-    // Members go on consuming while the topic has too few replicas.
-    const LOADS_UNTIL_COMMITTED: bool = false;
-    const HAS_FIXED_PARTITIONS: bool = false;
-
-    fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
-        GroupShard::replay(self, offset, record, now);
-    }
-
-    fn on_loaded(&mut self, now: Now) -> Effects<Self> {
-        GroupShard::on_loaded(self, now).into()
-    }
-
-    fn next_deadline_ms(&self) -> Option<i64> {
-        GroupShard::next_deadline_ms(self)
-    }
-
-    fn on_time(&mut self, now: Now) -> Effects<Self> {
-        GroupShard::on_time(self, now).into()
-    }
-
-    fn on_appended(
-        &mut self,
-        append: Append,
-        result: Result<i64, ResponseError>,
-        now: Now,
-    ) -> Effects<Self> {
-        on_appended(self, append, result, now).into()
-    }
-
-    fn unload(self) -> Vec<(ReplyToken, GroupReply)> {
-        GroupShard::unload(self).replies
-    }
-}
-
-/// The machine that the coordinator runs: a [`GroupShard`] that also loads share and Streams groups.
+/// The state machine that the coordinator runs. Unlike a bare [`GroupShard`], it loads the records of all types of
+/// group, and its memory counts against the budget.
 pub(crate) struct Groups(pub(super) GroupShard);
 
 impl Deref for Groups {
@@ -80,9 +38,10 @@ impl StateMachine for Groups {
     type Reply = GroupReply;
     type Action = Action;
 
-    const TOPIC: &'static str = GroupShard::TOPIC;
-    const LOADS_UNTIL_COMMITTED: bool = GroupShard::LOADS_UNTIL_COMMITTED;
-    const HAS_FIXED_PARTITIONS: bool = GroupShard::HAS_FIXED_PARTITIONS;
+    const TOPIC: &'static str = OFFSETS_TOPIC;
+    // Members go on consuming while the topic has too few replicas.
+    const LOADS_UNTIL_COMMITTED: bool = false;
+    const HAS_FIXED_PARTITIONS: bool = false;
 
     fn replay(&mut self, offset: i64, record: LoadedRecord, now: Now) {
         self.0.load(offset, record, now);
@@ -122,7 +81,8 @@ impl StateMachine for Groups {
     }
 }
 
-fn on_appended(
+/// Translates the error of the log into the one for clients, and hands the result to the groups.
+pub(crate) fn on_appended(
     groups: &mut GroupShard,
     mut append: Append,
     result: Result<i64, ResponseError>,
@@ -150,7 +110,12 @@ where
     }
 }
 
-pub(super) struct GroupLog(pub(super) Arc<dyn OffsetsLog>);
+/// Makes batches of appends: it cuts one that is too large, and joins small offset commits.
+pub(crate) struct GroupLog {
+    pub(crate) log: Arc<dyn RecordLog>,
+    /// Whether offset commits that arrive together may be appended as one batch.
+    pub(crate) shares_batches: bool,
+}
 
 impl CoordinatorLog<Groups> for GroupLog {
     fn append(
@@ -160,34 +125,25 @@ impl CoordinatorLog<Groups> for GroupLog {
         append: &Append,
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let (log, records) = (&self.0, &append.records);
-        if let AfterAppend::Transactional { batch, .. } = append.then {
-            return log.append_transactional(partition, leader_epoch, batch, records, now_ms);
-        }
+        let transaction = match append.then {
+            AfterAppend::Transactional { batch, .. } => Some(batch),
+            _ => None,
+        };
+        let write = |records: &[RecordRef<'_>]| {
+            (self.log).append(partition, leader_epoch, transaction, records, now_ms)
+        };
         if let Some(units) = append.units()? {
-            let batches = cut_into_batches(&units.sizes, log.max_batch_bytes(partition)?)?;
-            if !units.records.iter().all(TypedRecord::is_plain) {
-                // One batch keeps the order in which Apache Kafka writes.
-                let records = match batches.len() {
-                    1 => append.typed_records(),
-                    _ => units.records,
-                };
-                return append_batches(batches, &|batch| {
-                    log.append_typed(partition, leader_epoch, &records[batch], now_ms)
-                });
-            }
+            let batches = cut_into_batches(&units.sizes, self.log.max_batch_bytes(partition)?)?;
             if batches.len() > 1 {
-                let records = Vec::from_iter(units.records.iter().map(|typed| typed.record));
-                return append_batches(batches, &|batch| {
-                    log.append_borrowed(partition, leader_epoch, &records[batch], now_ms)
-                });
+                return append_batches(batches, &|batch| write(&units.records[batch]));
             }
         }
-        log.append(partition, leader_epoch, records, now_ms)
+        // One batch keeps the order in which Apache Kafka writes.
+        write(&append.all_records())
     }
 
     fn shareable_bytes(&self, append: &Append) -> Option<usize> {
-        self.0.shares_batches().then(|| append.shareable_bytes())?
+        self.shares_batches.then(|| append.shareable_bytes())?
     }
 
     fn append_shared(
@@ -197,8 +153,9 @@ impl CoordinatorLog<Groups> for GroupLog {
         appends: &[Append],
         now_ms: i64,
     ) -> Option<Vec<Appended>> {
-        let records = Vec::from_iter(appends.iter().flat_map(|append| &append.records));
-        let batch = (self.0).append_borrowed(partition, leader_epoch, &records, now_ms);
+        let records = appends.iter().flat_map(|append| &append.records);
+        let records = Vec::from_iter(records.map(RecordRef::Group));
+        let batch = (self.log).append(partition, leader_epoch, None, &records, now_ms);
         let mut rest = batch.ok()?;
         // Commits are awaited in the order of the log, so the first one stands for all.
         let each = appends.iter().map(|append| {
@@ -217,11 +174,11 @@ impl CoordinatorLog<Groups> for GroupLog {
         partition: i32,
         from_offset: i64,
     ) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
-        self.0.read_typed(partition, from_offset)
+        self.log.read(partition, from_offset)
     }
 
     fn is_empty(&self, partition: i32) -> bool {
-        self.0.is_empty(partition)
+        self.log.is_empty(partition)
     }
 
     fn commit_of_end(
@@ -229,6 +186,6 @@ impl CoordinatorLog<Groups> for GroupLog {
         partition: i32,
         leader_epoch: i32,
     ) -> Result<Option<Commit>, ResponseError> {
-        self.0.commit_of_end(partition, leader_epoch)
+        self.log.commit_of_end(partition, leader_epoch)
     }
 }

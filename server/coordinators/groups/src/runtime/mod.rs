@@ -15,7 +15,6 @@ use uuid::Uuid;
 use self::actions::Actions;
 use self::machine::{GroupLog, Groups};
 use crate::ids::{GroupId, GroupType};
-use crate::offsets_log::OffsetsLog;
 pub use crate::state::ListedGroup;
 use crate::state::{
     CommitOutcome, CommitRequest, Effects, Group, GroupDescription, GroupReply, GroupShard,
@@ -25,7 +24,7 @@ use crate::state::{
 
 mod actions;
 mod consumer;
-mod machine;
+pub(crate) mod machine;
 mod share;
 mod share_calls;
 mod streams;
@@ -48,9 +47,8 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// A coordinator that leads no partition yet. `partitions` is the number of partitions that `__consumer_offsets`
-    /// has or will be made with. Must be called within a tokio runtime.
-    pub fn new(config: GroupConfig, log: Arc<dyn OffsetsLog>, partitions: i32) -> Arc<Self> {
+    /// See [`new`](Self::new).
+    pub(crate) fn with_log(config: GroupConfig, log: GroupLog, partitions: i32) -> Arc<Self> {
         let config = Arc::new(config);
         let (cluster, actions) = (SharedCluster::default(), Arc::new(Actions::new()));
         let share = Arc::<ShareCommon>::default();
@@ -63,7 +61,7 @@ impl GroupCoordinator {
             streams: streams.clone(),
             persister: OnceLock::new(),
             shards: Coordinator::<Groups>::new(
-                Arc::new(GroupLog(log)),
+                Arc::new(log),
                 partitions,
                 move |_, _| {
                     let groups = GroupShard::in_cluster(config.clone(), cluster.clone());
@@ -138,7 +136,7 @@ impl GroupCoordinator {
         self.shards.shutdown();
     }
 
-    fn shard(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
+    pub(crate) fn shard(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
         if group_id.len() > MAX_ID_BYTES {
             return Err(ResponseError::InvalidGroupId);
         }
@@ -220,19 +218,6 @@ impl GroupCoordinator {
             let (results, effects) = groups.leave_and_reply(group_id, members, Some(token), now);
             (Ok(results), effects)
         })
-    }
-
-    /// As [`leave_and_wait`](Self::leave_and_wait), without waiting: the departures may still be undone.
-    pub fn leave(
-        &self,
-        group_id: &str,
-        members: &[LeavingMember],
-    ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
-        if group_id.is_empty() {
-            return Err(ResponseError::InvalidGroupId);
-        }
-        self.shard(group_id)?
-            .run(|groups, now| groups.leave(group_id, members, now))
     }
 
     /// OffsetCommit, for partitions that exist.
@@ -342,18 +327,9 @@ impl GroupCoordinator {
             .read(|groups| look(groups.group(group_id).map(Group::offsets)))
     }
 
-    /// As [`with_offsets`](Self::with_offsets), with the partitions whose offset a transaction may still change.
+    /// OffsetFetch: looks at a group's committed offsets, and at the partitions whose offset an open transaction may
+    /// still change. The sender may name itself as a member of a consumer group, and must then have that member's epoch.
     /// Fails with COORDINATOR_LOAD_IN_PROGRESS until the records that were loaded are committed.
-    pub fn with_offsets_and_unstable<R>(
-        &self,
-        group_id: &str,
-        look: impl FnOnce(Option<&TopicOffsets>, &BTreeSet<(&str, i32)>) -> R,
-    ) -> Result<R, ResponseError> {
-        self.fetch_offsets(group_id, None, -1, look)
-    }
-
-    /// OffsetFetch: as [`with_offsets_and_unstable`](Self::with_offsets_and_unstable), for a sender that may name itself
-    /// as a member of a consumer group.
     pub fn fetch_offsets<R>(
         &self,
         group_id: &str,

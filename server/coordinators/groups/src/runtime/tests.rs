@@ -23,7 +23,10 @@ fn config() -> GroupConfig {
 }
 
 fn coordinator(log: Arc<MemoryLog>) -> Arc<GroupCoordinator> {
-    let coordinator = GroupCoordinator::new(config(), log, PARTITIONS);
+    elected(GroupCoordinator::new(config(), log, PARTITIONS))
+}
+
+fn elected(coordinator: Arc<GroupCoordinator>) -> Arc<GroupCoordinator> {
     for partition in 0..PARTITIONS {
         coordinator.on_elected(partition, 0);
     }

@@ -18,10 +18,9 @@ use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::{GroupId, GroupType, MemberId};
-use crate::records::streams::StreamsFields;
-use crate::records::{ConsumerRecord, GroupRecord, Part};
+use crate::records::{ConsumerRecord, GroupRecord, Part, Record, RecordRef};
 
-/// What becomes of the log's refusal of a batch or a text that is too long. Unlike the others, it does not pass.
+/// The error for a batch or a text that is too long for the log. Unlike the log's other refusals, a retry meets it again.
 pub(super) const TOO_LARGE: ResponseError = ResponseError::UnknownServerError;
 
 /// The records of one commit, or the protocols of one member, before compression. Either has to fit into one batch, so
@@ -40,7 +39,7 @@ pub(super) struct Change<'a> {
     pub(super) group_type: GroupType,
     /// Out of the shard while it changes; without any record if there is no such group of that type.
     pub(super) group: Box<ConsumerGroup>,
-    records: Vec<(GroupRecord, Option<StreamsFields>)>,
+    records: Vec<Record>,
     undo: Vec<Part>,
     notes: Vec<String>,
     /// Whether the group did not exist before.
@@ -48,7 +47,7 @@ pub(super) struct Change<'a> {
     /// The memory of the values that were put, and of those that they have replaced.
     pub(super) added_bytes: usize,
     pub(super) removed_bytes: usize,
-    /// Whether the budget has room for the difference.
+    /// Whether the budget has already granted the difference.
     pub(super) is_admitted: bool,
     /// Under this key a refusal is [remembered](super::memory::Refused).
     pub(super) heartbeat: Option<u64>,
@@ -73,9 +72,8 @@ impl Change<'_> {
         self.removed_bytes += replaced.value_bytes();
         self.undo.push(replaced);
         self.group.changed_at_ms = Some(self.now.monotonic_ms);
-        let (group, record) = (self.id.clone(), part.record);
-        self.records
-            .push((GroupRecord::Consumer { group, record }, part.streams));
+        let record = Record::of_part(self.group_type, self.id.clone(), part);
+        self.records.push(record);
     }
 
     pub(super) fn has_records(&self) -> bool {
@@ -91,10 +89,10 @@ impl Change<'_> {
         self.notes.push(note);
     }
 
-    /// Offsets are read as far as they are committed, so they go then.
+    /// Adds tombstones of offsets. Unlike parts, they apply only when committed, as all records of offsets do.
     pub(super) fn put_offset_tombstones(&mut self, tombstones: Vec<GroupRecord>) {
         self.records
-            .extend(tombstones.into_iter().map(|record| (record, None)));
+            .extend(tombstones.into_iter().map(Record::Group));
     }
 
     /// Ends the classic group, if there is one; its offsets stay. Whoever waits in it is told to join again.
@@ -102,7 +100,7 @@ impl Change<'_> {
         let error = ResponseError::RebalanceInProgress;
         if let Some(mut group) = self.shard.take_classic_group(&self.id) {
             group.answer_all(self.effects, error);
-            self.records.push((group.tombstone(), None));
+            self.records.push(Record::Group(group.tombstone()));
             let outgoing = self.shard.outgoing.entry(self.id.clone());
             outgoing.or_default().push_back(group);
         }
@@ -111,11 +109,11 @@ impl Change<'_> {
     /// Stores a classic group in the place of a consumer group that this change has deleted.
     pub(super) fn create_classic_group(&mut self, group: Group) {
         let record = group.metadata_record(|member| member.assignment.clone());
-        self.records.push((record, None));
+        self.records.push(Record::Group(record));
         self.shard.put_classic_group(group, self.now, self.effects);
     }
 
-    /// Gives what was done, for a batch with the changes of other groups.
+    /// Ends the change without appending it, so that the caller can append it with the changes of other groups.
     pub(super) fn end(self) -> Changed {
         self.end_with(|_, _, changed| changed)
     }
@@ -168,13 +166,12 @@ impl Effects {
         changes: Vec<Changed>,
         reply: Option<(ReplyToken, GroupReply)>,
     ) {
-        let records = changes.iter().flat_map(|changed| &changed.records);
-        let records = Vec::from_iter(records.map(|(record, _)| record.clone()));
-        if records.is_empty() {
-            self.replies_after_commit.extend(reply);
-        } else {
-            self.append(records, AfterAppend::Changes { changes, reply });
+        if changes.iter().all(|changed| changed.records.is_empty()) {
+            return self.replies_after_commit.extend(reply);
         }
+        let records = changes.iter().flat_map(Changed::records);
+        let records = Vec::from_iter(records.filter_map(RecordRef::group_record).cloned());
+        self.append(records, AfterAppend::Changes { changes, reply });
     }
 }
 
@@ -247,36 +244,38 @@ impl GroupShard {
             tracing::info!(group = &*changed.id, "{note}");
         }
         self.end_sessions_of_absent(&changed.id, &changed.undo);
-        for (record, streams) in changed.records {
+        for record in changed.records {
+            let is_new_epoch = matches!(
+                record.borrowed().part(),
+                Some(ConsumerRecord::Group(Some(_)))
+            );
             match record {
-                GroupRecord::Consumer { record, .. } if changed.group_type == GroupType::Share => {
-                    self.shares.on_committed(&changed.id, record);
-                }
-                GroupRecord::Consumer { record, .. } => {
-                    match (&record, &streams) {
-                        (ConsumerRecord::Group(Some(_)), Some(_)) => {
-                            self.streams.rebalances.fetch_add(1, Ordering::Relaxed);
-                        }
-                        (ConsumerRecord::Group(Some(_)), None) => {
-                            effects.actions.push(Action::CountRebalance);
-                        }
-                        _ => {}
+                Record::Share(id, record) => self.shares.on_committed(&id, record),
+                Record::Streams(id, record, fields) => {
+                    if is_new_epoch {
+                        self.streams.rebalances.fetch_add(1, Ordering::Relaxed);
                     }
-                    self.apply_committed_part(&changed.id, Part { record, streams });
+                    self.apply_committed_part(&id, Part::streams(record, fields));
                 }
-                GroupRecord::OffsetCommit {
+                Record::Group(GroupRecord::Consumer { group, record }) => {
+                    if is_new_epoch {
+                        effects.actions.push(Action::CountRebalance);
+                    }
+                    self.apply_committed_part(&group, record.into());
+                }
+                Record::Group(GroupRecord::OffsetCommit {
                     topic, partition, ..
-                } => self.apply_offset_tombstone(&changed.id, &topic, partition),
-                GroupRecord::GroupMetadata { value: None, .. } => {
+                }) => self.apply_offset_tombstone(&changed.id, &topic, partition),
+                Record::Group(GroupRecord::GroupMetadata { value: None, .. }) => {
                     self.take_outgoing(&changed.id, VecDeque::pop_front);
                     self.drop_if_vacant(&changed.id);
                 }
-                GroupRecord::GroupMetadata { value: Some(_), .. } => {}
+                Record::Group(GroupRecord::GroupMetadata { value: Some(_), .. }) => {}
             }
         }
     }
 
-    /// Whoever waits in a classic group that the change has made gets `error`.
+    /// Takes a change back. Requests that are parked in a classic group that the change has made get `error`.
     pub(super) fn undo(
         &mut self,
         changed: Changed,
@@ -292,18 +291,19 @@ impl GroupShard {
             heartbeat,
             ..
         } = changed;
+        let records = records.iter().filter_map(|it| it.borrowed().group_record());
         self.remember_refused(heartbeat.filter(|_| error == TOO_LARGE), None);
         let groups = self.appended_mut(group_type);
         let group = groups.entry(id.clone()).or_default();
         group.take_back(undo.clone());
         if error == TOO_LARGE {
-            group.on_too_large(records.iter().map(|(record, _)| record));
+            group.on_too_large(records.clone());
         }
         if !group.stored.exists() {
             groups.remove(&id);
         }
         self.end_sessions_of_absent(&id, &undo);
-        for (record, _) in records {
+        for record in records {
             match record {
                 GroupRecord::GroupMetadata { value: None, .. } => {
                     if let Some(group) = self.take_outgoing(&id, VecDeque::pop_back) {

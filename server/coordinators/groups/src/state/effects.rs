@@ -12,8 +12,7 @@ use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::timers::{Now, TimerQueue};
 use crate::ids::{GroupId, GroupType, MemberId};
-use crate::records::streams::StreamsFields;
-use crate::records::{GroupRecord, Part, TypedRecord};
+use crate::records::{GroupRecord, Part, Record, RecordRef};
 
 /// What must be known to finish, or to undo, the return of a static member.
 #[derive(Clone, Debug)]
@@ -30,24 +29,20 @@ pub struct StaticRejoin {
 #[derive(Debug)]
 pub struct Changed {
     pub(super) id: GroupId,
-    /// Of the group that [`GroupRecord::Consumer`] stands for here.
+    /// Consumer, share or Streams.
     pub(super) group_type: GroupType,
-    pub(super) records: Vec<(GroupRecord, Option<StreamsFields>)>,
-    /// The records that take them back.
+    pub(super) records: Vec<Record>,
+    /// What the records have replaced, in their order. Applied last first, it undoes the change.
     pub(super) undo: Vec<Part>,
-    /// For the log.
+    /// Lines for the broker's log, written once the change is committed.
     pub(super) notes: Vec<String>,
     /// The heartbeat that has made it, as a key of [`Refused`](super::memory::Refused).
     pub(super) heartbeat: Option<u64>,
 }
 
 impl Changed {
-    pub(super) fn typed_records(&self) -> impl Iterator<Item = TypedRecord<'_>> + Clone {
-        self.records.iter().map(|(record, streams)| TypedRecord {
-            record,
-            group_type: self.group_type,
-            streams: streams.as_ref(),
-        })
+    pub(super) fn records(&self) -> impl Iterator<Item = RecordRef<'_>> + Clone {
+        self.records.iter().map(Record::borrowed)
     }
 }
 
@@ -104,6 +99,7 @@ impl Effects {
         }
     }
 
+    /// Like [`apply`](Self::apply), but leaves the records of `then` empty, for [`Append::fill_then`].
     pub(super) fn apply_uncopied(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
         if records.is_empty() {
             let written = token.map(|token| (token, GroupReply::Written(Ok(()))));
@@ -118,13 +114,13 @@ impl Effects {
 }
 
 impl Append {
-    /// The records with all that a share or a Streams group needs to have them encoded.
-    pub(crate) fn typed_records(&self) -> Vec<TypedRecord<'_>> {
+    /// What is to be written, including the records of share and Streams groups, which `records` cannot hold.
+    pub(crate) fn all_records(&self) -> Vec<RecordRef<'_>> {
         match &self.then {
             AfterAppend::Changes { changes, .. } => {
-                changes.iter().flat_map(Changed::typed_records).collect()
+                changes.iter().flat_map(Changed::records).collect()
             }
-            _ => self.records.iter().map(TypedRecord::from).collect(),
+            _ => self.records.iter().map(RecordRef::Group).collect(),
         }
     }
 

@@ -46,17 +46,8 @@ impl GroupShard {
         .unwrap_or(Err(ResponseError::UnknownMemberId))
     }
 
-    /// Members leave. The results are in the order of `members`.
-    pub fn leave(
-        &mut self,
-        group_id: &str,
-        members: &[LeavingMember],
-        now: Now,
-    ) -> (Vec<Result<(), ResponseError>>, Effects) {
-        self.leave_and_reply(group_id, members, None, now)
-    }
-
-    /// As [`leave`](Self::leave). Results that are `Ok` hold once the answer under `token` says so.
+    /// LeaveGroup. The results are in the order of `members`. Those that are `Ok` hold once the answer under
+    /// `token` says so.
     pub fn leave_and_reply(
         &mut self,
         group_id: &str,

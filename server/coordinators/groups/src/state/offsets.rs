@@ -53,21 +53,8 @@ pub struct OffsetToCommit {
 }
 
 impl GroupShard {
-    /// Commits offsets. Results that are `Ok` hold once the answer under `token` says so.
-    pub fn commit_offsets(
-        &mut self,
-        request: &CommitRequest,
-        token: ReplyToken,
-        now: Now,
-    ) -> (CommitOutcome, Effects) {
-        let (outcome, mut effects) = self.commit_offsets_uncopied(request, token, now);
-        for append in &mut effects.appends {
-            append.fill_then(|records| records.clone());
-        }
-        (outcome, effects)
-    }
-
-    /// As [`commit_offsets`](Self::commit_offsets), for a caller that uses `Append::fill_then` after the append.
+    /// OffsetCommit. Results that are `Ok` hold once the answer under `token` says so. The records are not copied into
+    /// the append's `then`: the caller moves them there with [`Append::fill_then`] once they are written.
     pub(crate) fn commit_offsets_uncopied(
         &mut self,
         request: &CommitRequest,

@@ -12,7 +12,9 @@ use super::shard::GroupShard;
 use super::streams::Live;
 use super::timers::Now;
 use crate::ids::{GroupId, GroupType, shared_text};
-use crate::records::{ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue, Part};
+use crate::records::{
+    ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue, Part, Record,
+};
 
 /// A record of the log as the loader finds it.
 #[derive(Clone, Debug)]
@@ -40,20 +42,26 @@ pub enum ReplayedRecord {
     },
 }
 
-/// As [`ReplayedRecord`], with the parts of share and Streams groups.
+/// A record of any type of group as the loader finds it.
 #[derive(Clone, Debug)]
-pub enum LoadedRecord {
-    /// A part of the group of this type and id.
-    Part(GroupType, GroupId, Part),
-    /// Any other record.
-    Other(ReplayedRecord),
+pub(crate) enum LoadedRecord {
+    /// A record that holds at once.
+    Plain(Record),
+    /// A transaction's record or marker, or any record of a log that knows no share and Streams groups.
+    Replayed(ReplayedRecord),
 }
 
 impl GroupShard {
     pub(crate) fn load(&mut self, offset: i64, record: LoadedRecord, now: Now) {
         match record {
-            LoadedRecord::Part(group_type, group, part) => self.load_part(group_type, &group, part),
-            LoadedRecord::Other(record) => self.replay(offset, record, now),
+            LoadedRecord::Plain(Record::Group(record)) => self.apply(offset, record, now),
+            LoadedRecord::Plain(Record::Share(group, record)) => {
+                self.load_part(GroupType::Share, &group, record.into());
+            }
+            LoadedRecord::Plain(Record::Streams(group, record, fields)) => {
+                self.load_part(GroupType::Streams, &group, Part::streams(record, fields));
+            }
+            LoadedRecord::Replayed(record) => self.replay(offset, record, now),
         }
     }
 

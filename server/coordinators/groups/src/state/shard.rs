@@ -49,12 +49,8 @@ pub struct GroupShard {
 }
 
 impl GroupShard {
-    /// A shard without groups, to be filled by [`GroupShard::replay`].
-    pub fn new(config: Arc<GroupConfig>) -> Self {
-        Self::in_cluster(config, SharedCluster::default())
-    }
-
-    /// As [`new`](Self::new), with the topics and settings that consumer groups need.
+    /// A shard without groups, to be filled by [`GroupShard::replay`]. `cluster` has the topics and settings that
+    /// consumer groups need.
     pub fn in_cluster(config: Arc<GroupConfig>, cluster: SharedCluster) -> Self {
         GroupShard {
             config,

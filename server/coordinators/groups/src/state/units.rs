@@ -15,12 +15,12 @@ use highwater_coordinator::RecordSize;
 use kafka_protocol::ResponseError;
 
 use super::effects::{AfterAppend, Append};
-use crate::records::{ConsumerRecord, GroupRecord, TypedRecord};
+use crate::records::{ConsumerRecord, GroupRecord, RecordRef};
 
 /// The records of an append in the order for several batches, and their sizes.
 #[derive(Default)]
 pub(crate) struct Units<'a> {
-    pub(crate) records: Vec<TypedRecord<'a>>,
+    pub(crate) records: Vec<RecordRef<'a>>,
     pub(crate) sizes: Vec<RecordSize>,
 }
 
@@ -28,14 +28,15 @@ impl Append {
     /// `None` for what is always one batch.
     pub(crate) fn units(&self) -> Result<Option<Units<'_>>, ResponseError> {
         let mut units = Units::default();
+        let records = self.records.iter().map(RecordRef::Group);
         match &self.then {
             AfterAppend::Changes { changes, .. } => {
                 for changed in changes {
-                    units.add(changed.typed_records())?;
+                    units.add(changed.records())?;
                 }
             }
-            AfterAppend::Apply { .. } if self.records.iter().all(is_offset_tombstone) => {
-                units.add(self.records.iter().map(TypedRecord::from))?;
+            AfterAppend::Apply { .. } if records.clone().all(is_offset_tombstone) => {
+                units.add(records)?;
             }
             _ => return Ok(None),
         }
@@ -46,21 +47,21 @@ impl Append {
 impl<'a> Units<'a> {
     fn add(
         &mut self,
-        change: impl Iterator<Item = TypedRecord<'a>> + Clone,
+        change: impl Iterator<Item = RecordRef<'a>> + Clone,
     ) -> Result<(), ResponseError> {
-        let ends_group = change.clone().any(|TypedRecord { record, .. }| {
-            matches!(record, GroupRecord::GroupMetadata { .. })
-                || matches!(consumer(record), Some(ConsumerRecord::Group(None)))
+        let ends_group = change.clone().any(|record| {
+            matches!(record, RecordRef::Group(GroupRecord::GroupMetadata { .. }))
+                || matches!(record.part(), Some(ConsumerRecord::Group(None)))
         });
-        let goes_first = |typed: &TypedRecord<'_>| {
-            !ends_group && matches!(consumer(typed.record), Some(ConsumerRecord::Group(_)))
+        let goes_first = |record: &RecordRef<'_>| {
+            !ends_group && matches!(record.part(), Some(ConsumerRecord::Group(_)))
         };
-        let others = change.clone().filter(|typed| !goes_first(typed));
+        let others = change.clone().filter(|record| !goes_first(record));
         let (mut previous, mut buffer) = (None, Vec::new());
-        for typed in change.filter(goes_first).chain(others) {
-            let record = typed.record;
-            let (key, value) = (typed.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
-            self.records.push(typed);
+        for record in change.filter(goes_first).chain(others) {
+            let (key, value) =
+                (record.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
+            self.records.push(record);
             self.sizes.push(RecordSize {
                 bytes: key.len() + value.map_or(0, |value| value.len()),
                 begins_unit: previous.replace(record).is_none_or(|previous| {
@@ -72,9 +73,10 @@ impl<'a> Units<'a> {
     }
 }
 
-fn is_apart(previous: &GroupRecord, next: &GroupRecord) -> bool {
+/// Whether a batch may end between these two records of one change.
+fn is_apart(previous: RecordRef<'_>, next: RecordRef<'_>) -> bool {
     use ConsumerRecord::*;
-    match (consumer(previous), consumer(next)) {
+    match (previous.part(), next.part()) {
         // A static member takes over the target of its predecessor.
         (Some(Member(_, Some(_))), Some(Target(..))) => false,
         (_, next) => matches!(
@@ -84,13 +86,9 @@ fn is_apart(previous: &GroupRecord, next: &GroupRecord) -> bool {
     }
 }
 
-fn consumer(record: &GroupRecord) -> Option<&ConsumerRecord> {
-    match record {
-        GroupRecord::Consumer { record, .. } => Some(record),
-        _ => None,
-    }
-}
-
-fn is_offset_tombstone(record: &GroupRecord) -> bool {
-    matches!(record, GroupRecord::OffsetCommit { value: None, .. })
+fn is_offset_tombstone(record: RecordRef<'_>) -> bool {
+    matches!(
+        record.group_record(),
+        Some(GroupRecord::OffsetCommit { value: None, .. })
+    )
 }

@@ -17,8 +17,8 @@ pub(super) struct MemoryLog {
     pub(super) partitions: Mutex<BTreeMap<i32, Vec<ReplayedRecord>>>,
     high_watermark: Option<watch::Sender<i64>>,
     pub(super) error: Mutex<Option<ResponseError>>,
-    /// `None`, or commits may share batches of up to so many records.
-    pub(super) shared_records: Mutex<Option<usize>>,
+    /// The most records that a batch may have.
+    pub(super) max_batch_records: Mutex<Option<usize>>,
     /// The count of records of each batch.
     pub(super) batches: Mutex<Vec<usize>>,
 }
@@ -29,7 +29,7 @@ impl MemoryLog {
             partitions: Mutex::default(),
             high_watermark,
             error: Mutex::default(),
-            shared_records: Mutex::default(),
+            max_batch_records: Mutex::default(),
             batches: Mutex::default(),
         })
     }
@@ -42,7 +42,7 @@ impl MemoryLog {
         if let Some(error) = self.error.lock().take() {
             return Err(error);
         }
-        if records.len() > self.shared_records.lock().unwrap_or(usize::MAX) {
+        if records.len() > self.max_batch_records.lock().unwrap_or(usize::MAX) {
             return Err(ResponseError::MessageTooLarge);
         }
         self.batches.lock().push(records.len());
@@ -80,10 +80,6 @@ impl OffsetsLog for MemoryLog {
     ) -> Result<Appended, ResponseError> {
         let records = records.iter().cloned().map(ReplayedRecord::Plain);
         self.push(partition, records.collect())
-    }
-
-    fn shares_batches(&self) -> bool {
-        self.shared_records.lock().is_some()
     }
 
     fn append_transactional(

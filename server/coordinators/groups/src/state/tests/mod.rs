@@ -198,7 +198,12 @@ impl Harness {
         };
         self.batch_ends = Vec::from_iter(batches.iter().map(|batch| self.log.len() + batch.end));
         if batches.len() > 1 {
-            append.records = Vec::from_iter(units.records.iter().map(|typed| typed.record.clone()));
+            append.records = Vec::from_iter(
+                units
+                    .records
+                    .iter()
+                    .map(|record| record.group_record().unwrap().clone()),
+            );
         }
         None
     }

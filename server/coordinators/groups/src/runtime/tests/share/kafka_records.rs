@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::world::RawRecord;
 use super::*;
-use crate::records::{GroupRecord, TypedRecord, share};
+use crate::records::{RecordRef, share};
 
 /// Key and value. "a" joins and gets "foo", "b" joins, "a" subscribes to nothing, both leave, and the offsets and the
 /// group are deleted.
@@ -65,12 +65,8 @@ fn raw(line: &str) -> RawRecord {
 fn records_are_written_back_byte_for_byte() {
     for (key, value) in RECORDS.map(raw) {
         let (group, record) = share::decode(&key, value.as_deref()).unwrap().unwrap();
-        let (record, mut buffer) = (GroupRecord::Consumer { group, record }, Vec::new());
-        let typed = TypedRecord {
-            group_type: GroupType::Share,
-            ..TypedRecord::from(&record)
-        };
-        let written = typed.encode(&mut buffer);
+        let mut buffer = Vec::new();
+        let written = RecordRef::Share(&group, &record).encode(&mut buffer);
         assert_eq!(written, Ok((&key[..], value.as_deref())));
     }
 }

@@ -41,7 +41,7 @@ async fn a_heartbeat_is_checked_by_itself() {
     }
     assert_eq!(world.told(beat("a", 1)).await, Err(GroupIdNotFound));
     assert_eq!(world.told(beat("a", -1)).await, Err(GroupIdNotFound));
-    assert!(world.log.is_empty(0));
+    assert!(world.log.records.lock().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -196,7 +196,7 @@ impl Model {
         self.leave_all().await;
         assert_eq!(self.world.delete_group().await, Ok(()));
         self.world.log.compact();
-        assert!(self.world.log.is_empty(0) && self.world.stored().is_empty());
+        assert!(self.world.log.records.lock().is_empty() && self.world.stored().is_empty());
     }
 }
 

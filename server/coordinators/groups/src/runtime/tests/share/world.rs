@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::offsets_log::Appended;
-use crate::records::{GroupRecord, Part, TypedRecord};
-use crate::state::{LoadedRecord, ReplayedRecord};
+use crate::record_log::RecordLog;
+use crate::records::{Record, RecordRef};
+use crate::state::{LoadedRecord, TransactionalBatch};
 
 pub(super) type RawRecord = (Vec<u8>, Option<Vec<u8>>);
 
@@ -48,7 +49,7 @@ impl ByteLog {
         records.retain(|(key, value)| places.next() == Some(last[key]) && value.is_some());
     }
 
-    fn push(&self, records: &[TypedRecord<'_>]) -> Result<Appended, ResponseError> {
+    fn push(&self, records: &[RecordRef<'_>]) -> Result<Appended, ResponseError> {
         let mut refuses_after = self.refuses_after.lock();
         if let Some(count) = refuses_after.take() {
             *refuses_after = Some(
@@ -77,38 +78,29 @@ impl ByteLog {
     }
 }
 
-impl OffsetsLog for ByteLog {
+impl RecordLog for ByteLog {
     fn append(
         &self,
         _: i32,
         _: i32,
-        all: &[GroupRecord],
-        _: i64,
-    ) -> Result<Appended, ResponseError> {
-        self.push(&Vec::from_iter(all.iter().map(TypedRecord::from)))
-    }
-
-    fn append_typed(
-        &self,
-        _: i32,
-        _: i32,
-        records: &[TypedRecord<'_>],
+        _: Option<TransactionalBatch>,
+        records: &[RecordRef<'_>],
         _: i64,
     ) -> Result<Appended, ResponseError> {
         self.push(records)
     }
 
-    fn read(&self, _: i32, _: i64) -> Result<LoadedChunk<ReplayedRecord>, ResponseError> {
-        unreachable!("the coordinator loads share groups too")
+    fn max_batch_bytes(&self, _: i32) -> Result<usize, ResponseError> {
+        Ok(usize::MAX)
     }
 
-    fn read_typed(&self, _: i32, _: i64) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
-        let decode = |(key, value): &RawRecord| match Part::decode(key, value.as_deref()).unwrap() {
-            Some((group_type, group, part)) => LoadedRecord::Part(group_type, group, part),
-            None => {
-                let record = GroupRecord::decode(key, value.as_deref());
-                LoadedRecord::Other(ReplayedRecord::Plain(record.unwrap().unwrap()))
-            }
+    fn commit_of_end(&self, _: i32, _: i32) -> Result<Option<Commit>, ResponseError> {
+        Ok(None)
+    }
+
+    fn read(&self, _: i32, _: i64) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
+        let decode = |(key, value): &RawRecord| {
+            LoadedRecord::Plain(Record::decode(key, value.as_deref()).unwrap().unwrap())
         };
         Ok(LoadedChunk {
             records: (0..).zip(self.records.lock().iter().map(decode)).collect(),

@@ -67,13 +67,7 @@ fn create_topics_of_kafka(app: &mut App) {
 }
 
 fn written_back(key: &[u8], value: Option<&[u8]>) -> RawRecord {
-    let (group_type, group, part) = Part::decode(key, value).unwrap().unwrap();
-    let record = part.record;
-    encoded(TypedRecord {
-        record: &GroupRecord::Consumer { group, record },
-        group_type,
-        streams: part.streams.as_ref(),
-    })
+    encoded(Record::decode(key, value).unwrap().unwrap().borrowed())
 }
 
 #[test]
@@ -90,7 +84,7 @@ fn a_value_that_ends_early_is_an_error() {
     for (key, value) in RECORDS.map(raw) {
         let value = value.unwrap_or_default();
         for length in 0..value.len() {
-            assert!(Part::decode(&key, Some(&value[..length])).is_err());
+            assert!(Record::decode(&key, Some(&value[..length])).is_err());
         }
     }
 }
@@ -98,9 +92,9 @@ fn a_value_that_ends_early_is_an_error() {
 #[test]
 fn active_tasks_without_an_epoch_have_that_of_their_member() {
     let (key, value) = raw("0016000167000161 0000000000070000000601020230020000000100010101010100");
-    let (_, _, part) = Part::decode(&key, value.as_deref()).unwrap().unwrap();
-    let Some(StreamsFields::Current(current)) = part.streams else {
-        panic!("{part:?}");
+    let record = Record::decode(&key, value.as_deref()).unwrap().unwrap();
+    let Record::Streams(_, _, StreamsFields::Current(current)) = &record else {
+        panic!("{record:?}");
     };
     assert_eq!(current.active_since, [(("0".into(), 1), 7)].into());
 }

@@ -7,7 +7,7 @@ use highwater_replication::cluster::records::{PartitionRecord, RemoveTopicRecord
 use super::*;
 use crate::ids::GroupType;
 use crate::records::streams::StreamsFields;
-use crate::records::{Part, TypedRecord};
+use crate::records::{Record, RecordRef};
 
 mod durability;
 mod kafka_records;
@@ -20,7 +20,7 @@ const STREAMS_SESSION_MS: i64 = 45_000;
 
 type RawRecord = (Vec<u8>, Option<Vec<u8>>);
 
-fn encoded(record: TypedRecord<'_>) -> RawRecord {
+fn encoded(record: RecordRef<'_>) -> RawRecord {
     let mut buffer = Vec::new();
     let (key, value) = record.encode(&mut buffer).unwrap();
     (key.to_vec(), value.map(<[u8]>::to_vec))
@@ -242,7 +242,7 @@ impl App {
                     *cuts = Vec::from_iter(places.filter(|at| at.1.begins_unit).map(|at| at.0));
                     units.records
                 }
-                _ => append.typed_records(),
+                _ => append.all_records(),
             };
             if result.is_ok() {
                 self.log.extend(records.into_iter().map(encoded));
@@ -318,14 +318,8 @@ impl App {
         let shard = GroupShard::in_cluster(Arc::default(), self.cluster.clone());
         let mut shard = shard.with_streams_common(self.common.clone());
         for (offset, (key, value)) in (0..).zip(&self.log) {
-            let record = match Part::decode(key, value.as_deref()).unwrap() {
-                Some((group_type, group, part)) => LoadedRecord::Part(group_type, group, part),
-                None => {
-                    let record = GroupRecord::decode(key, value.as_deref());
-                    LoadedRecord::Other(ReplayedRecord::Plain(record.unwrap().unwrap()))
-                }
-            };
-            shard.load(offset, record, self.now);
+            let record = Record::decode(key, value.as_deref()).unwrap().unwrap();
+            shard.load(offset, LoadedRecord::Plain(record), self.now);
         }
         shard
     }

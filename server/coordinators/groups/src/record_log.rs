@@ -1,0 +1,60 @@
+//! The seam between the group coordinator and the replicated log of `__consumer_offsets`.
+
+use highwater_coordinator::{Appended, Commit, LoadedChunk, coordinator_error};
+use kafka_protocol::ResponseError;
+
+use crate::records::RecordRef;
+use crate::state::{LoadedRecord, TransactionalBatch};
+
+/// The partitions of `__consumer_offsets` that this broker leads. Errors are those of a produce.
+pub(crate) trait RecordLog: Send + Sync + 'static {
+    /// Appends `records` as one batch with acks=all, as leader in `leader_epoch`. With `transaction`, the batch holds
+    /// offsets of that transaction or is its marker.
+    fn append(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        transaction: Option<TransactionalBatch>,
+        records: &[RecordRef<'_>],
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError>;
+
+    /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
+    fn read(
+        &self,
+        partition: i32,
+        from_offset: i64,
+    ) -> Result<LoadedChunk<LoadedRecord>, ResponseError>;
+
+    /// Whether there is nothing to read, so that no thread need wait for the disk.
+    fn is_empty(&self, partition: i32) -> bool;
+
+    /// The size of the largest batch that the partition takes.
+    fn max_batch_bytes(&self, partition: i32) -> Result<usize, ResponseError>;
+
+    /// The commit of all that is in the log now; `None` if it is committed already.
+    fn commit_of_end(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError>;
+}
+
+/// The error for a client whose transactional offsets could not be verified or appended. Errors about the producer or
+/// its transaction are passed on; [`coordinator_error`] translates the others.
+pub fn transactional_error(error: ResponseError) -> ResponseError {
+    match error {
+        // Clients retry this one without looking for the coordinator again.
+        ResponseError::NetworkException => ResponseError::CoordinatorLoadInProgress,
+        ResponseError::CoordinatorLoadInProgress
+        | ResponseError::InvalidRequest
+        | ResponseError::UnsupportedForMessageFormat
+        | ResponseError::InvalidProducerEpoch
+        | ResponseError::InvalidTxnState
+        | ResponseError::InvalidProducerIdMapping
+        | ResponseError::ConcurrentTransactions
+        | ResponseError::TransactionCoordinatorFenced
+        | ResponseError::TransactionAbortable => error,
+        _ => coordinator_error(error),
+    }
+}

@@ -13,14 +13,13 @@ pub const CLUSTER_METADATA_TOPIC: &str = highwater_types::CLUSTER_METADATA_TOPIC
 /// The id that Kafka gives to the metadata log.
 pub const CLUSTER_METADATA_TOPIC_ID: uuid::Uuid = uuid::Uuid::from_u128(1);
 
+/// The topics in which the coordinators keep their state.
+#[doc(hidden)]
+pub const COORDINATOR_TOPICS: [&str; 3] = [GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, SHARE_GROUP_STATE_TOPIC];
+
 /// Whether clients are told that the topic is internal.
 pub fn is_internal(name: &str) -> bool {
-    [
-        GROUP_METADATA_TOPIC,
-        TRANSACTION_STATE_TOPIC,
-        SHARE_GROUP_STATE_TOPIC,
-    ]
-    .contains(&name)
+    COORDINATOR_TOPICS.contains(&name)
 }
 
 /// Refuses a name that Kafka refuses, with its reason.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt};
 use highwater_host::clock;
 use tokio::sync::oneshot;
+use futures_util::future::join_all;
 
 /// The answer to a request that may have to wait.
 pub enum Answer<T> {
@@ -33,6 +34,20 @@ impl<T: Send + 'static> Answer<T> {
             let answer = tokio::time::timeout_at(deadline, later).await;
             answer.unwrap_or(timed_out)
         }))
+    }
+
+    /// Joins answers into one, in their order. It is ready if all of them are.
+    #[doc(hidden)]
+    pub fn all(answers: Vec<Self>) -> Answer<Vec<T>> {
+        let is_parked = |answer: &Self| matches!(answer, Answer::Parked(_));
+        if answers.iter().any(is_parked) {
+            return Answer::Parked(join_all(answers.into_iter().map(Answer::wait)).boxed());
+        }
+        let ready = answers.into_iter().filter_map(|answer| match answer {
+            Answer::Ready(answer) => Some(answer),
+            Answer::Parked(_) => None,
+        });
+        Answer::Ready(ready.collect())
     }
 
     pub async fn wait(self) -> T {

@@ -31,6 +31,13 @@ pub fn partition_for(key: &str, partitions: i32) -> i32 {
     java_hash(key).checked_abs().unwrap_or(0) % partitions.max(1)
 }
 
+/// The broker that leads the partition of a coordinator's `topic` that `key` belongs to, if there is one.
+pub fn leader_for(image: &ClusterImage, topic: &str, key: &str) -> Option<BrokerId> {
+    let topic = image.topic(topic)?;
+    let partitions = i32::try_from(topic.partitions.len()).ok()?;
+    topic.partition(partition_for(key, partitions))?.leader
+}
+
 /// Serves the partitions of [`StateMachine::TOPIC`] that this broker leads.
 pub struct Coordinator<S: StateMachine> {
     shared: Arc<Shared<S>>,

@@ -28,6 +28,8 @@ pub use answer::{Answer, Waiting};
 pub use batches::{RecordSize, append_batches, cut_into_batches, room_for_largest};
 #[doc(hidden)]
 pub use budget::{Charge, Growth, NO_ROOM, StateBudget};
+#[doc(hidden)]
+pub use coordinator::leader_for;
 pub use coordinator::{Coordinator, partition_for};
 #[doc(hidden)]
 pub use footprint::{Footprint, shrink};

@@ -211,10 +211,7 @@ impl GroupCoordinator {
         group_id: &str,
         members: &[LeavingMember],
     ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
-        if group_id.is_empty() {
-            return Err(ResponseError::InvalidGroupId);
-        }
-        self.shard(group_id)?
+        self.shard_of_named(group_id)?
             .run(|groups, now| groups.leave(group_id, members, now))
     }
 

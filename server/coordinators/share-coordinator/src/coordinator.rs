@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use highwater_config::share::ShareCoordinatorConfig;
-use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, StateBudget, partition_for};
+use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, StateBudget, leader_for};
 use highwater_host::task;
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
@@ -28,11 +28,7 @@ fn coordinator_key(key: &SharePartitionKey) -> String {
 
 /// The broker that coordinates a share partition, if there is one.
 pub fn coordinator_of(image: &ClusterImage, key: &SharePartitionKey) -> Option<BrokerId> {
-    let topic = image.topic(SHARE_GROUP_STATE_TOPIC)?;
-    let partitions = i32::try_from(topic.partitions.len()).ok()?;
-    topic
-        .partition(partition_for(&coordinator_key(key), partitions))?
-        .leader
+    leader_for(image, SHARE_GROUP_STATE_TOPIC, &coordinator_key(key))
 }
 
 /// What the coordinator reports of itself.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use highwater_config::BrokerConfig;
 use highwater_coordinator::{
-    Answer, Coordinator, ReplicatedLog, Shard, StateBudget, partition_for,
+    Answer, Coordinator, ReplicatedLog, Shard, StateBudget, leader_for,
 };
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
@@ -26,11 +26,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The broker that coordinates a transactional id, if there is one.
 pub fn coordinator_of(image: &ClusterImage, transactional_id: &str) -> Option<BrokerId> {
-    let topic = image.topic(TRANSACTION_STATE_TOPIC)?;
-    let partitions = i32::try_from(topic.partitions.len()).ok()?;
-    topic
-        .partition(partition_for(transactional_id, partitions))?
-        .leader
+    leader_for(image, TRANSACTION_STATE_TOPIC, transactional_id)
 }
 
 /// What the coordinator reports of itself.

@@ -20,6 +20,7 @@ use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
 use crate::share::ShareConfig;
 use crate::streams::StreamsConfig;
+use crate::static_config::StaticConfig;
 
 /// The type of the field for a key of this type, with or without a default.
 macro_rules! field_type {
@@ -117,6 +118,14 @@ macro_rules! broker_config {
 keys::with_rows!();
 
 impl BrokerConfig {
+    /// The configuration of these static entries alone.
+    ///
+    /// # Errors
+    /// When a value is not allowed, or two keys contradict each other.
+    pub fn from_static(config: &StaticConfig) -> Result<Self, ConfigError> {
+        Self::from_layers(&Layers(vec![config.entries()])).map_err(|error| config.explain(error))
+    }
+
     /// The secret of delegation tokens, if there are any: an empty one turns them off.
     pub fn delegation_token_secret(&self) -> Option<&Secret> {
         let secret = self.delegation_token_secret_key.as_ref();

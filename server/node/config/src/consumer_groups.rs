@@ -29,25 +29,10 @@ pub(crate) fn consumer_group_config(
         assignors: assignors(&layers.get::<Vec<String>>(ASSIGNORS)?)?,
         migration_policy: migration_policy(layers)?,
         regex_refresh_interval_ms: layers.get("group.consumer.regex.refresh.interval.ms")?,
-        heartbeat_interval: bounded(
-            layers,
-            HEARTBEAT_INTERVAL,
-            "group.consumer.min.heartbeat.interval.ms",
-            "group.consumer.max.heartbeat.interval.ms",
-        )?,
+        heartbeat_interval: bounded(layers, HEARTBEAT_INTERVAL)?,
         is_heartbeat_interval_set: layers.text(HEARTBEAT_INTERVAL).is_some(),
-        session_timeout: bounded(
-            layers,
-            SESSION_TIMEOUT,
-            "group.consumer.min.session.timeout.ms",
-            "group.consumer.max.session.timeout.ms",
-        )?,
-        assignment_interval: bounded(
-            layers,
-            ASSIGNMENT_INTERVAL,
-            "group.consumer.min.assignment.interval.ms",
-            "group.consumer.max.assignment.interval.ms",
-        )?,
+        session_timeout: bounded(layers, SESSION_TIMEOUT)?,
+        assignment_interval: bounded(layers, ASSIGNMENT_INTERVAL)?,
     };
     if config.heartbeat_interval.default >= config.session_timeout.default {
         return Err(conflict(HEARTBEAT_INTERVAL, "less than", SESSION_TIMEOUT));
@@ -59,12 +44,11 @@ pub(crate) fn conflict(key: &str, relation: &str, other: &str) -> ConfigError {
     ConfigError::Conflict(format!("{key} must be {relation} {other}"))
 }
 
-pub(crate) fn bounded(
-    layers: &Layers<'_>,
-    key: &'static str,
-    min_key: &'static str,
-    max_key: &'static str,
-) -> Result<BoundedMs, ConfigError> {
+/// Reads the key `group.TYPE.NAME` with its bounds, `group.TYPE.min.NAME` and `group.TYPE.max.NAME`.
+pub(crate) fn bounded(layers: &Layers<'_>, key: &str) -> Result<BoundedMs, ConfigError> {
+    let of_type = key.trim_start_matches("group.");
+    let bound = |word| format!("group.{}", of_type.replacen('.', word, 1));
+    let (min_key, max_key) = (&bound(".min."), &bound(".max."));
     let (default, min, max) = (layers.get(key)?, layers.get(min_key)?, layers.get(max_key)?);
     if max < min {
         Err(conflict(max_key, "greater than or equal to", min_key))
@@ -89,7 +73,8 @@ fn built_in_assignor(name: &str) -> Option<ServerAssignor> {
     }
 }
 
-/// Apache Kafka may have it, so it does not stop a start.
+/// Whether the name is that of a Java class that is not built in. A file written for Apache Kafka may name one, so it
+/// does not stop the start.
 fn is_other_class(name: &str) -> bool {
     name.contains('.') && built_in_assignor(name).is_none()
 }

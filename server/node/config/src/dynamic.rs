@@ -56,7 +56,7 @@ impl DynamicConfig {
     /// Begins with the static configuration alone.
     ///
     /// # Errors
-    /// As [`BrokerConfig::from_static`].
+    /// Those of [`BrokerConfig::from_static`].
     pub fn new(base: StaticConfig) -> Result<Self, ConfigError> {
         let current = ArcSwap::from_pointee(BrokerConfig::from_static(&base)?);
         let layers = Layers(vec![base.entries()]);
@@ -270,26 +270,12 @@ impl DynamicConfig {
             .map_err(|error| error.to_string())
     }
 
-    /// Judges a change that concerns this node by the listeners that it runs with. `entries` replaces
-    /// `all_brokers` or `this_broker`, as `scope` says.
-    ///
-    /// # Errors
-    /// As [`validate`](Self::validate).
-    pub fn validate_for_node(
-        &self,
-        scope: DynamicScope,
-        entries: &BTreeMap<String, String>,
-        all_brokers: &BTreeMap<String, String>,
-        this_broker: &BTreeMap<String, String>,
-    ) -> Result<(), String> {
-        self.after_change(scope, entries, all_brokers, this_broker)
-            .map(drop)
-    }
 
-    /// As [`validate_for_node`](Self::validate_for_node), and returns the configuration that the change would give.
+    /// Checks a change that concerns this node against the listeners that it runs with, and returns the configuration
+    /// that the change would give. `entries` replaces `all_brokers` or `this_broker`, as `scope` says.
     ///
     /// # Errors
-    /// As [`validate`](Self::validate).
+    /// Those of [`validate`](Self::validate).
     pub fn after_change(
         &self,
         scope: DynamicScope,

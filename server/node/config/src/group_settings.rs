@@ -206,21 +206,9 @@ pub fn group_keys() -> impl Iterator<Item = GroupKey> {
         .chain(KEYS_WITHOUT_EFFECT)
 }
 
-/// Judges `settings`, all that a group would have after a change; those of share and Streams groups by the default
-/// bounds. Keys that a group cannot set may stay as they are in `previous`, since Apache Kafka may have stored them.
-///
-/// # Errors
-/// A sentence for the client; the code is INVALID_CONFIG.
-pub fn validate_group_settings(
-    config: &ConsumerGroupConfig,
-    settings: &BTreeMap<String, String>,
-    previous: &BTreeMap<String, String>,
-) -> Result<(), String> {
-    let (shares, streams) = (ShareConfig::default(), StreamsConfig::default());
-    validate_group(config, &shares, &streams, settings, previous)
-}
 
-/// As [`validate_group_settings`], with the broker's settings for share and Streams groups.
+/// Checks `settings`, all that a group would have after a change, against the broker's bounds. Keys that a group cannot
+/// set may stay as they are in `previous`, since Apache Kafka may have stored them.
 ///
 /// # Errors
 /// A sentence for the client; the code is INVALID_CONFIG.

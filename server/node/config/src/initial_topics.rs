@@ -144,27 +144,28 @@ fn split_outside_brackets<'a>(text: &'a str, separators: &[&str]) -> Vec<&'a str
 
 impl StaticConfig {
     /// The entries of `create.topics`, without the optional ones that cannot be read.
-    ///
-    /// # Errors
-    /// When another one cannot be read. The text has its position.
     #[doc(hidden)]
-    pub fn initial_topics(&self) -> Result<Vec<InitialTopic>, ConfigError> {
-        let entries = self.read_initial_topics().into_iter();
-        let counted = entries.filter(|(is_optional, topic)| topic.is_ok() || !is_optional);
-        counted
-            .map(|(_, topic)| topic.map_err(ConfigError::Conflict))
-            .collect()
+    pub fn initial_topics(&self) -> &[InitialTopic] {
+        &self.initial_topics.topics
+    }
+}
+
+/// The value of `create.topics`, read once when the configuration is checked.
+#[derive(Clone, Default)]
+pub(crate) struct InitialTopics {
+    topics: Vec<InitialTopic>,
+    /// What is wrong with each optional entry that cannot be read.
+    left_out: Vec<String>,
+}
+
+impl InitialTopics {
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        (self.left_out.iter()).map(|fault| format!("{fault}; the entry is left out"))
     }
 
-    /// What is wrong with the optional entries that cannot be read.
-    pub(crate) fn initial_topic_warnings(&self) -> impl Iterator<Item = String> {
-        let entries = self.read_initial_topics().into_iter();
-        entries.filter_map(|(_, topic)| Some(format!("{}; the entry is left out", topic.err()?)))
-    }
-
-    /// For each entry, whether it is optional, and the topic or what is wrong with it.
-    fn read_initial_topics(&self) -> Vec<(bool, Result<InitialTopic, String>)> {
-        let given = |key| self.entries().get(key).map_or("", |text| text.trim());
+    /// Fails for the first entry that is not optional and cannot be read. The text has its position.
+    pub(crate) fn read(config: &StaticConfig) -> Result<Self, ConfigError> {
+        let given = |key| config.entries().get(key).map_or("", |text| text.trim());
         let (optional, required) = match given(KEY).strip_prefix(OPTIONAL) {
             Some(lines) => lines.split_once('\n').unwrap_or((lines, "")),
             None => ("", given(KEY)),
@@ -177,7 +178,7 @@ impl StaticConfig {
         let separator =
             Some(given(SEPARATOR_KEY).trim_matches('"')).filter(|text| !text.is_empty());
         let separators = [separator.unwrap_or(","), "\r", "\n"];
-        let (mut read, mut names) = (Vec::new(), HashSet::new());
+        let (mut read, mut names) = (InitialTopics::default(), HashSet::new());
         for (is_optional, text) in [(true, optional.as_str()), (false, required)] {
             // A blank beside a colon ends no entry.
             let fields = text.split(':').map(|field| field.trim_matches([' ', '\t']));
@@ -193,7 +194,8 @@ impl StaticConfig {
                         .chain([options.trim()])
                 });
             for entry in entries.filter(|entry| !entry.is_empty()) {
-                let topic = InitialTopic::parse(read.len() + 1, entry, is_optional);
+                let position = read.topics.len() + read.left_out.len() + 1;
+                let topic = InitialTopic::parse(position, entry, is_optional);
                 let topic = topic.and_then(|topic| {
                     if names.insert(topic.name.clone()) {
                         Ok(topic)
@@ -201,13 +203,14 @@ impl StaticConfig {
                         Err(topic.refusal("an earlier entry has this name"))
                     }
                 });
-                read.push((
-                    is_optional,
-                    topic.map_err(|text| self.hide_resolved(KEY, &text)),
-                ));
+                match topic.map_err(|text| config.hide_resolved(KEY, &text)) {
+                    Ok(topic) => read.topics.push(topic),
+                    Err(fault) if is_optional => read.left_out.push(fault),
+                    Err(fault) => return Err(ConfigError::Conflict(fault)),
+                }
             }
         }
-        read
+        Ok(read)
     }
 }
 
@@ -217,7 +220,7 @@ mod tests {
 
     fn read(text: &str, separator: &str) -> Result<Vec<String>, String> {
         let config = StaticConfig::from_entries([(KEY, text), (SEPARATOR_KEY, separator)]);
-        let topics = config.and_then(|config| config.initial_topics());
+        let topics = config.map(|config| config.initial_topics().to_vec());
         let describe = |it: InitialTopic| {
             format!(
                 "{} {} {} {:?}",

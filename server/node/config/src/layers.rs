@@ -22,7 +22,7 @@ impl Layers<'_> {
     }
 
     /// The value in effect: of the strongest source that has the key, or the default.
-    pub(super) fn value(&self, key: &'static str) -> Result<ConfigValue, ConfigError> {
+    pub(super) fn value(&self, key: &str) -> Result<ConfigValue, ConfigError> {
         let Some(known) = keys::find(key) else {
             return Err(ConfigError::Conflict(format!(
                 "{key} is missing from the table of keys"
@@ -35,7 +35,7 @@ impl Layers<'_> {
     }
 
     /// As [`Layers::value`], as the type of a field.
-    pub(super) fn get<T: FromValue>(&self, key: &'static str) -> Result<T, ConfigError> {
+    pub(super) fn get<T: FromValue>(&self, key: &str) -> Result<T, ConfigError> {
         let value = self.value(key)?;
         let text = value.to_string();
         T::from_value(value).ok_or_else(|| {
@@ -70,41 +70,20 @@ macro_rules! from_integer {
 
 from_integer!(i16, i32, i64, usize);
 
-impl FromValue for f64 {
-    fn from_value(value: ConfigValue) -> Option<Self> {
-        match value {
-            ConfigValue::Real(number) => Some(number),
-            _ => None,
+macro_rules! from_variant {
+    ($($type:ty: $variant:ident),*) => {$(
+        impl FromValue for $type {
+            fn from_value(value: ConfigValue) -> Option<Self> {
+                match value {
+                    ConfigValue::$variant(value) => Some(value),
+                    _ => None,
+                }
+            }
         }
-    }
+    )*};
 }
 
-impl FromValue for bool {
-    fn from_value(value: ConfigValue) -> Option<Self> {
-        match value {
-            ConfigValue::Boolean(value) => Some(value),
-            _ => None,
-        }
-    }
-}
-
-impl FromValue for String {
-    fn from_value(value: ConfigValue) -> Option<Self> {
-        match value {
-            ConfigValue::Text(text) => Some(text),
-            _ => None,
-        }
-    }
-}
-
-impl FromValue for Vec<String> {
-    fn from_value(value: ConfigValue) -> Option<Self> {
-        match value {
-            ConfigValue::List(list) => Some(list),
-            _ => None,
-        }
-    }
-}
+from_variant!(f64: Real, bool: Boolean, String: Text, Vec<String>: List);
 
 impl<T: FromValue> FromValue for Option<T> {
     fn from_value(value: ConfigValue) -> Option<Self> {

@@ -12,6 +12,7 @@ mod bitnami_variables;
 mod broker_config;
 #[doc(hidden)]
 pub mod client_metrics;
+mod compat;
 mod console;
 mod consumer_groups;
 mod container;
@@ -36,6 +37,7 @@ pub mod log_levels;
 mod memory_defaults;
 mod metrics;
 mod node;
+mod notice;
 mod properties;
 mod property;
 mod protection;
@@ -48,6 +50,7 @@ mod security;
 pub mod settings;
 #[doc(hidden)]
 pub mod share;
+mod start_checks;
 mod static_config;
 mod stray_keys;
 #[doc(hidden)]
@@ -59,6 +62,7 @@ pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
 #[doc(hidden)]
 pub use bitnami_variables::is_yes;
 pub use broker_config::BrokerConfig;
+pub use compat::validate_group_settings;
 #[doc(hidden)]
 pub use console::ConsoleAccess;
 #[doc(hidden)]
@@ -77,7 +81,7 @@ pub use environment::{VARIABLE_PREFIX, environment_properties};
 pub use error::ConfigError;
 #[doc(hidden)]
 pub use given::{Origin, Sources};
-pub use group_settings::{GROUP_KEYS, GroupKey, validate_group_settings};
+pub use group_settings::{GROUP_KEYS, GroupKey};
 #[doc(hidden)]
 pub use group_settings::{group_keys, validate_group};
 pub use http::{HttpAddress, HttpSecurityConfig};
@@ -91,6 +95,7 @@ pub use listeners::{ListenerConfig, SecurityProtocol};
 pub use memory_defaults::Budget;
 #[doc(hidden)]
 pub use metrics::MetricsConfig;
+pub use notice::ConfigNotice;
 pub use properties::{parse_properties, read_properties_file};
 pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};
@@ -101,5 +106,5 @@ pub use security::{
     ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,
     SecuritySettings,
 };
-pub use static_config::{ConfigNotice, StaticConfig};
+pub use static_config::StaticConfig;
 pub use value::{ConfigType, ConfigValue};

@@ -86,25 +86,10 @@ impl StreamsConfig {
         let config = StreamsConfig {
             is_enabled: protocols.iter().any(|protocol| protocol == "streams"),
             max_size: layers.get("group.streams.max.size")?,
-            heartbeat_interval: bounded(
-                layers,
-                HEARTBEAT_INTERVAL,
-                "group.streams.min.heartbeat.interval.ms",
-                "group.streams.max.heartbeat.interval.ms",
-            )?,
+            heartbeat_interval: bounded(layers, HEARTBEAT_INTERVAL)?,
             is_heartbeat_interval_set: layers.text(HEARTBEAT_INTERVAL).is_some(),
-            session_timeout: bounded(
-                layers,
-                SESSION_TIMEOUT,
-                "group.streams.min.session.timeout.ms",
-                "group.streams.max.session.timeout.ms",
-            )?,
-            assignment_interval: bounded(
-                layers,
-                ASSIGNMENT_INTERVAL,
-                "group.streams.min.assignment.interval.ms",
-                "group.streams.max.assignment.interval.ms",
-            )?,
+            session_timeout: bounded(layers, SESSION_TIMEOUT)?,
+            assignment_interval: bounded(layers, ASSIGNMENT_INTERVAL)?,
             initial_rebalance_delay: BoundedMs {
                 default: layers.get("group.streams.initial.rebalance.delay.ms")?,
                 min: 0,
@@ -147,19 +132,13 @@ impl StreamsConfig {
         let in_effect = |bounds: BoundedMs, key| bounds.in_effect(own(key));
         let lag = group_setting(group::RECOVERY_LAG).and_then(|text| text.trim().parse().ok());
         StreamsGroupSettings {
-            timing: GroupTiming {
-                session_timeout_ms: in_effect(self.session_timeout, group::SESSION_TIMEOUT),
-                heartbeat_interval_ms: in_effect(
-                    self.heartbeat_interval,
-                    group::HEARTBEAT_INTERVAL,
-                ),
-                is_heartbeat_interval_set: self.is_heartbeat_interval_set
-                    || own(group::HEARTBEAT_INTERVAL).is_some(),
-                assignment_interval_ms: in_effect(
-                    self.assignment_interval,
-                    group::ASSIGNMENT_INTERVAL,
-                ),
-            },
+            timing: GroupTiming::of_group(
+            (group::SESSION_TIMEOUT, self.session_timeout),
+            (group::HEARTBEAT_INTERVAL, self.heartbeat_interval),
+            (group::ASSIGNMENT_INTERVAL, self.assignment_interval),
+            self.is_heartbeat_interval_set,
+            &group_setting,
+        ),
             initial_rebalance_delay_ms: in_effect(
                 self.initial_rebalance_delay,
                 group::INITIAL_DELAY,
@@ -187,7 +166,7 @@ impl Default for StreamsConfig {
     }
 }
 
-/// Apache Kafka may have it, so it does not stop a start.
+/// Whether the name is that of a Java class that is not built in. Such a class is left out with a warning.
 fn is_other_class(name: &str) -> bool {
     name.contains('.') && name != STICKY_CLASS
 }

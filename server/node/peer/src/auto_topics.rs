@@ -263,9 +263,8 @@ impl AutoTopicCreation {
     /// [defaults](Self::default_counts). An entry of `create.topics` comes first, since a client may ask before the start has created it.
     async fn described(&self, name: &str) -> CreatableTopic {
         let (config, given) = (self.config.current(), self.config.static_config());
-        // A configuration with a bad entry is never accepted.
-        let mut entries = given.initial_topics().into_iter().flatten();
-        if let Some(mut entry) = entries.find(|entry| entry.name == name) {
+        let mut entries = given.initial_topics().iter();
+        if let Some(mut entry) = entries.find(|entry| entry.name == name).cloned() {
             // An optional entry must not keep a client from its topic for want of brokers.
             let brokers = self
                 .cluster

@@ -130,7 +130,7 @@ impl Cluster {
             options,
             faults: Arc::default(),
             ports,
-            topics: config.static_config().initial_topics()?,
+            topics: config.static_config().initial_topics().to_vec(),
             nodes: Mutex::default(),
             observer: OnceLock::new(),
             resetting: RwLock::default(),

@@ -136,11 +136,19 @@ impl GroupCoordinator {
         self.shards.shutdown();
     }
 
-    pub(crate) fn shard(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
+    fn shard(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
         if group_id.len() > MAX_ID_BYTES {
             return Err(ResponseError::InvalidGroupId);
         }
         self.shards.shard_for(group_id)
+    }
+
+    /// Like [`shard`](Self::shard), for a request that must name a group.
+    pub(crate) fn shard_of_named(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
+        if group_id.is_empty() {
+            return Err(ResponseError::InvalidGroupId);
+        }
+        self.shard(group_id)
     }
 
     /// JoinGroup.
@@ -168,10 +176,7 @@ impl GroupCoordinator {
 
     /// SyncGroup.
     pub fn sync(&self, request: SyncRequest) -> Answer<SyncReply> {
-        if request.group_id.is_empty() {
-            return Answer::Ready(SyncReply::error(ResponseError::InvalidGroupId));
-        }
-        let waiting = self.shard(&request.group_id).and_then(|shard| {
+        let waiting = self.shard_of_named(&request.group_id).and_then(|shard| {
             shard.run_with_token(|groups, token, now| ((), groups.sync(request, token, now)))
         });
         match waiting {
@@ -191,10 +196,7 @@ impl GroupCoordinator {
         instance_id: Option<&str>,
         generation: i32,
     ) -> Result<(), ResponseError> {
-        if group_id.is_empty() {
-            return Err(ResponseError::InvalidGroupId);
-        }
-        let beat = self.shard(group_id)?.run(|groups, now| {
+        let beat = self.shard_of_named(group_id)?.run(|groups, now| {
             let result = groups.heartbeat(group_id, member_id, instance_id, generation, now);
             (result, Effects::default())
         });
@@ -211,10 +213,7 @@ impl GroupCoordinator {
         group_id: &str,
         members: &[LeavingMember],
     ) -> Answer<CommitOutcome> {
-        if group_id.is_empty() {
-            return Answer::Ready(Err(ResponseError::InvalidGroupId));
-        }
-        self.write(self.shard(group_id), |groups, token, now| {
+        self.write(self.shard_of_named(group_id), |groups, token, now| {
             let (results, effects) = groups.leave_and_reply(group_id, members, Some(token), now);
             (Ok(results), effects)
         })
@@ -229,10 +228,7 @@ impl GroupCoordinator {
 
     /// The partition that a transaction must have before it commits offsets of the group, if it is served here.
     pub fn served_partition(&self, group_id: &str) -> Result<i32, ResponseError> {
-        if group_id.is_empty() {
-            return Err(ResponseError::InvalidGroupId);
-        }
-        let shard = self.shard(group_id)?;
+        let shard = self.shard_of_named(group_id)?;
         shard.read(|_| shard.partition())
     }
 
@@ -265,10 +261,7 @@ impl GroupCoordinator {
         group_id: &str,
         partitions: &[(Arc<str>, i32)],
     ) -> Answer<CommitOutcome> {
-        if group_id.is_empty() {
-            return Answer::Ready(Err(ResponseError::InvalidGroupId));
-        }
-        self.write(self.shard(group_id), |groups, token, _| {
+        self.write(self.shard_of_named(group_id), |groups, token, _| {
             groups.delete_offsets(group_id, partitions, token)
         })
     }

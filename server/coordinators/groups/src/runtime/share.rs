@@ -76,10 +76,7 @@ impl GroupCoordinator {
         &self,
         group_id: &str,
     ) -> Result<ConsumerGroupDescription, Refusal> {
-        if group_id.is_empty() {
-            return Err(ResponseError::InvalidGroupId.into());
-        }
-        self.shard(group_id)?
+        self.shard_of_named(group_id)?
             .read_committed(|groups| groups.describe_share_group(group_id))?
     }
 

@@ -15,6 +15,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use crate::api::table::ApiEntry;
 use crate::node::ClusterPart;
+use super::kraft_version;
 
 /// The version from which the client names its software.
 const CLIENT_SOFTWARE_VERSION: i16 = 3;
@@ -46,7 +47,7 @@ pub(crate) fn handle(
         response.throttle_time_ms = ctx.throttle(&[QuotaKind::Request]);
     }
     let (supported, mut finalized) = (supported_features(), finalized_features(&image));
-    if config.quorum.voters.is_empty() && image.feature_level(KRAFT_VERSION_FEATURE) == 0 {
+    if kraft_version::is_implied(&config, &image) {
         finalized.1.push((KRAFT_VERSION_FEATURE.to_owned(), 1));
     }
     ctx.encode(&with_features(

@@ -34,6 +34,7 @@ pub mod table;
 mod cluster_nodes;
 mod config_entries;
 mod coordinator_answer;
+mod kraft_version;
 mod metadata_change;
 mod refusal;
 

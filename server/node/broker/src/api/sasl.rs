@@ -10,6 +10,7 @@ use kafka_protocol::messages::{
 
 use super::table::{ApiEntry, api_table};
 use crate::node::ClusterPart;
+use super::coordinator_answer::code;
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Both {
@@ -18,20 +19,16 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
     }
 };
 
-fn illegal_state(ctx: &RequestContext) -> i16 {
-    ctx.count_error(ResponseError::IllegalSaslState);
-    ResponseError::IllegalSaslState.code()
-}
 
 fn handshake(_: &ClusterPart, ctx: &RequestContext, _: SaslHandshakeRequest) -> Reply {
-    let response = SaslHandshakeResponse::default().with_error_code(illegal_state(ctx));
+    let response = SaslHandshakeResponse::default().with_error_code(code(ctx, Some(ResponseError::IllegalSaslState)));
     ctx.encode(&response).into()
 }
 
 fn authenticate(_: &ClusterPart, ctx: &RequestContext, _: SaslAuthenticateRequest) -> Reply {
     let text = "SaslAuthenticate request received after successful authentication";
     let response = SaslAuthenticateResponse::default()
-        .with_error_code(illegal_state(ctx))
+        .with_error_code(code(ctx, Some(ResponseError::IllegalSaslState)))
         .with_error_message(Some(text.into()));
     ctx.encode(&response).into()
 }

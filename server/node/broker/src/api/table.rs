@@ -35,13 +35,10 @@ pub enum ServedOn {
 impl ServedOn {
     /// Whether listeners of this kind are among them.
     pub fn includes(self, kind: ListenerKind) -> bool {
-        match (self, kind) {
-            (Self::Both, _)
-            | (Self::Broker, ListenerKind::Broker)
-            | (Self::Controller, ListenerKind::Controller) => true,
-            (Self::Broker, ListenerKind::Controller) | (Self::Controller, ListenerKind::Broker) => {
-                false
-            }
+        match self {
+            Self::Broker => kind == ListenerKind::Broker,
+            Self::Controller => kind == ListenerKind::Controller,
+            Self::Both => true,
         }
     }
 }

@@ -1,36 +1,22 @@
-//! What the coordinators may borrow.
+//! The memory that the coordinators may borrow beyond their budget.
 
 use std::sync::Arc;
 
 use highwater_host::loan::Loan;
 use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::topic_name::{
-    GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
-};
+use highwater_replication::cluster::topic_name::COORDINATOR_TOPICS;
 
-/// Gives nothing once a topic of the coordinators is replicated. When other brokers stop, this one then has to load their
-/// state too, and only its own budget leaves room for that of three.
+/// A loan that gives nothing once a topic of the coordinators is replicated. This broker then has to load the state of
+/// other brokers when they stop, and only the coordinators' own budget leaves room for the state of three.
 pub(super) struct UnlessReplicated(pub(super) Box<dyn Loan>, pub(super) Arc<MetadataPublisher>);
 
-/// `bytes`, or none if the state is replicated.
+/// `bytes`, or 0 if the state is replicated. A replica that a reassignment is still adding does not count.
 fn allowed(bytes: usize, image: &ClusterImage) -> usize {
-    let names = [
-        GROUP_METADATA_TOPIC,
-        TRANSACTION_STATE_TOPIC,
-        SHARE_GROUP_STATE_TOPIC,
-    ];
-    let mut topics = names.into_iter().filter_map(|name| image.topic(name));
-    if topics.any(|topic| {
-        topic
-            .partitions
-            .iter()
-            .any(|it| it.replicas.len() > 1 + it.adding_replicas.len())
-    }) {
-        0
-    } else {
-        bytes
-    }
+    let topics = COORDINATOR_TOPICS.iter().filter_map(|name| image.topic(name));
+    let mut partitions = topics.flat_map(|topic| &topic.partitions);
+    let is_replicated = partitions.any(|it| it.replicas.len() > 1 + it.adding_replicas.len());
+    if is_replicated { 0 } else { bytes }
 }
 
 impl std::fmt::Debug for UnlessReplicated {
@@ -53,6 +39,7 @@ impl Loan for UnlessReplicated {
 #[cfg(test)]
 mod tests {
     use highwater_replication::cluster::records::{PartitionRecord, TopicRecord};
+    use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 
     use super::*;
 

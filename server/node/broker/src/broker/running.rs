@@ -12,6 +12,7 @@ use super::membership::Membership;
 use super::metadata_source::MetadataSource;
 use crate::node::Broker;
 use crate::security::Reloading;
+use crate::node::Stage;
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);
@@ -25,8 +26,6 @@ pub struct RunningBroker {
     pub(super) membership: Option<Membership>,
     /// `None` without the broker role.
     pub(super) background: Option<Background>,
-    /// A broker whose metadata is not current yet, so that it has not opened the logs of its partitions.
-    pub(super) is_catching_up: bool,
     pub(super) _reloading: Reloading,
 }
 
@@ -76,7 +75,6 @@ impl RunningBroker {
             mut metadata,
             membership,
             background,
-            is_catching_up,
             _reloading,
         } = self;
         broker.stop.set();
@@ -96,15 +94,17 @@ impl RunningBroker {
         let replicas = Arc::clone(&broker.replicas);
         let broker_epoch = broker.controller.broker_epoch();
         let publisher = Arc::clone(broker.controller.publisher());
+        // Until its metadata is current, a broker has not opened the logs of its partitions.
+        let has_opened_logs = broker.stage() > Stage::Recovering;
         let closed = task::spawn_blocking(move || {
             metadata.stop();
             publisher.close();
             replicas.finish_deletions(clock::now_ms());
             let logs = replicas.logs();
-            if is_catching_up {
-                logs.close_unloaded()
-            } else {
-                LogManager::close(logs, broker_epoch.0)
+            if has_opened_logs {
+LogManager::close(logs, broker_epoch.0)
+} else {
+logs.close_unloaded()
             }
         });
         match closed.await {

@@ -52,7 +52,7 @@ impl RunningBroker {
     /// As [`start`](Self::start), but stops in order if `cancelled` completes while the broker waits for the controllers.
     ///
     /// # Errors
-    /// As there, and [`LifecycleEnded::Stopping`] when it was cancelled.
+    /// Those of [`start`](Self::start), and [`LifecycleEnded::Stopping`] when it was cancelled.
     pub async fn start_unless(
         listeners: BoundListeners,
         log_dirs: LogDirs,
@@ -90,8 +90,7 @@ impl RunningBroker {
         for warning in judged.map_err(refused)? {
             tracing::warn!("{warning}");
         }
-        let topics = config.static_config().initial_topics();
-        let topics = topics.map_err(refused)?;
+        let topics = config.static_config().initial_topics().to_vec();
         let metrics_config = config.static_config().metrics().map_err(refused)?;
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
@@ -165,7 +164,6 @@ impl RunningBroker {
             metadata,
             membership: None,
             background: None,
-            is_catching_up: current.quorum.roles.broker,
             _reloading: reloading,
         };
         if current.quorum.roles.broker {
@@ -216,7 +214,6 @@ impl RunningBroker {
         broker.authorizer.on_metadata_loaded();
         warn_of_outranked_settings(&broker.config, &image);
         broker.replicas.load_since(stored, &image, now_ms());
-        self.is_catching_up = false;
         broker.share_coordinator.on_start(&image, id);
         broker.groups.on_start(&image, id);
         broker.transactions.on_start(&image, id);

@@ -1,6 +1,7 @@
 //! Writing metric families.
 
 use std::fmt::{self, Write as _};
+use std::time::Duration;
 
 use prometheus_client::encoding::EncodeLabel as _;
 use prometheus_client::encoding::{
@@ -95,6 +96,16 @@ impl<'a> Families<'a> {
         value: V,
     ) -> fmt::Result {
         self.gauges(name, help, [([], value)])
+    }
+
+    /// The longest and the average time that a coordinator took to load a partition of its `topic`.
+    pub(super) fn load_times(&mut self, prefix: &str, topic: &str, max: Duration, average: Duration) -> fmt::Result {
+        let help = format!("Milliseconds for loading a partition of {topic}.");
+        for (kind, time) in [("max", max), ("avg", average)] {
+            let name = format!("{prefix}_partition_load_time_{kind}");
+            self.gauge(&name, &help, time.as_secs_f64() * 1_000.0)?;
+        }
+        Ok(())
     }
 
     /// Facts that do not change; `_info` is added to its name.

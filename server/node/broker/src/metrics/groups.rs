@@ -20,20 +20,23 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
             .iter()
             .filter(move |group| group.group_type == wanted)
     };
+    let in_state = |wanted, state: &str| {
+        let groups = of_type(wanted).filter(|group| group.state.eq_ignore_ascii_case(state));
+        number(groups.count())
+    };
     families.gauge(
         "kafka_coordinator_group_groupmetadatamanager_numgroups",
         "Groups that this broker coordinates.",
         number(groups.len()),
     )?;
     for state in [Empty, PreparingRebalance, CompletingRebalance, Stable].map(GroupState::as_str) {
-        let in_state = of_type(GroupType::Classic).filter(|group| group.state == state);
         families.gauge(
             &format!(
                 "kafka_coordinator_group_groupmetadatamanager_numgroups{}",
                 state.to_lowercase()
             ),
             "Groups of the classic protocol in this state.",
-            number(in_state.count()),
+            in_state(GroupType::Classic, state),
         )?;
     }
     families.gauges(
@@ -50,11 +53,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_consumer_group_count"),
         "Groups of the consumer protocol, by state.",
-        ["empty", "assigning", "reconciling", "stable"].map(|state| {
-            let in_state = of_type(GroupType::Consumer)
-                .filter(|group| group.state.eq_ignore_ascii_case(state));
-            ([("state", state)], number(in_state.count()))
-        }),
+        ["empty", "assigning", "reconciling", "stable"].map(|state| ([("state", state)], in_state(GroupType::Consumer, state))),
     )?;
     families.counter(
         &format!("{PREFIX}_consumer_group_rebalance_count"),
@@ -64,10 +63,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_share_group_count"),
         "Share groups, by state.",
-        ["Empty", "Stable"].map(|state| {
-            let in_state = of_type(GroupType::Share).filter(|group| group.state == state);
-            ([("state", state)], number(in_state.count()))
-        }),
+        ["Empty", "Stable"].map(|state| ([("state", state)], in_state(GroupType::Share, state))),
     )?;
     families.counter(
         &format!("{PREFIX}_share_group_rebalance_count"),
@@ -77,10 +73,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_streams_group_count"),
         "Streams groups, by state.",
-        ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"].map(|state| {
-            let in_state = of_type(GroupType::Streams).filter(|group| group.state == state);
-            ([("state", state)], number(in_state.count()))
-        }),
+        ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"].map(|state| ([("state", state)], in_state(GroupType::Streams, state))),
     )?;
     families.counter(
         &format!("{PREFIX}_streams_group_rebalance_count"),
@@ -88,12 +81,5 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         broker.groups.streams_group_rebalances(),
     )?;
     let times = broker.groups.load_times();
-    for (name, time) in [("max", times.max), ("avg", times.average)] {
-        families.gauge(
-            &format!("{PREFIX}_partition_load_time_{name}"),
-            "Milliseconds for loading a partition of __consumer_offsets.",
-            time.as_secs_f64() * 1_000.0,
-        )?;
-    }
-    Ok(())
+    families.load_times(PREFIX, "__consumer_offsets", times.max, times.average)
 }

@@ -25,13 +25,11 @@ mod transactions;
 use std::fmt;
 use std::sync::Arc;
 
-use highwater_host::task;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
-use tokio::task::JoinError;
 
 #[doc(hidden)]
 pub use self::process::LINES_LEFT_OUT;
@@ -81,7 +79,7 @@ impl Metrics {
 
     /// Asks other brokers what the lag of groups needs, and returns what writes the page.
     pub(crate) async fn scrape(self: Arc<Self>) -> WriteMetrics {
-        match self.lags().await {
+        match Lags::of_cluster(&self.broker, &self.leaders).await {
             Ok(lags) => Box::new(move || self.page(Some(lags))),
             Err(error) => {
                 tracing::error!(%error, "reading the offsets of groups failed");
@@ -90,16 +88,6 @@ impl Metrics {
         }
     }
 
-    async fn lags(&self) -> Result<Lags, JoinError> {
-        let broker = Arc::clone(&self.broker);
-        let mut lags = task::spawn_blocking(move || Lags::of_groups(&broker)).await?;
-        lags.ask_share_offsets(&*self.broker.parts.groups.persister)
-            .await;
-        let broker = Arc::clone(&self.broker);
-        let mut lags = task::spawn_blocking(move || lags.with_own_ends(&broker)).await?;
-        lags.ask_ends(&self.leaders).await;
-        Ok(lags)
-    }
 
     /// All metrics as OpenMetrics text. Without `lags`, as for [`registry`].
     pub(crate) fn page(self: &Arc<Self>, lags: Option<Lags>) -> Result<String, fmt::Error> {
@@ -174,9 +162,7 @@ impl Collector for Scrape {
             groups::encode(families, broker)?;
             match &self.lags {
                 Some(lags) => lags.encode(families, broker)?,
-                None => Lags::of_groups(broker)
-                    .with_own_ends(broker)
-                    .encode(families, broker)?,
+                None => Lags::of_this_broker(broker).encode(families, broker)?,
             }
             share::encode(families, broker)?;
             transactions::encode(families, broker)?;

@@ -91,16 +91,8 @@ fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         "Partitions of __share_group_state that this broker has loaded.",
         [([("state", "active")], number(metrics.partitions))],
     )?;
-    for (name, time) in [
-        ("max", metrics.load_time_max),
-        ("avg", metrics.load_time_avg),
-    ] {
-        families.gauge(
-            &format!("{PREFIX}_partition_load_time_{name}"),
-            "Milliseconds for loading a partition of __share_group_state.",
-            time.as_secs_f64() * 1_000.0,
-        )?;
-    }
+    let (max, average) = (metrics.load_time_max, metrics.load_time_avg);
+    families.load_times(PREFIX, "__share_group_state", max, average)?;
     families.gauge(
         "highwater_share_partitions_stored",
         "Pairs of a share group and a partition whose state this broker coordinates.",

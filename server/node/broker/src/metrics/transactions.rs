@@ -1,7 +1,6 @@
 //! Transactions: at the coordinator, on their way between brokers, and in the partitions.
 
 use std::fmt;
-use std::time::Duration;
 
 use highwater_replication::runtime::partition::RoleView;
 
@@ -27,16 +26,9 @@ fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
             .iter()
             .map(|(state, count)| ([("state", *state)], number(*count))),
     )?;
-    for (name, time) in [
-        ("max", metrics.load_time_max),
-        ("avg", metrics.load_time_avg),
-    ] {
-        families.gauge(
-            &format!("kafka_server_transaction_coordinator_metrics_partition_load_time_{name}"),
-            "Milliseconds for loading a partition of __transaction_state.",
-            millis(time),
-        )?;
-    }
+    let prefix = "kafka_server_transaction_coordinator_metrics";
+    let (max, average) = (metrics.load_time_max, metrics.load_time_avg);
+    families.load_times(prefix, "__transaction_state", max, average)?;
     let prefix = "kafka_coordinator_transaction_transactionmarkerchannelmanager";
     families.gauge(
         &format!("{prefix}_unknowndestinationqueuesize"),
@@ -71,7 +63,7 @@ fn verification(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     families.counter(
         &format!("{prefix}_verificationtimems"),
         "Milliseconds that writes waited for a coordinator.",
-        millis(metrics.total_time),
+        metrics.total_time.as_secs_f64() * 1_000.0,
     )?;
     families.counter(
         "highwater_transaction_verifications",
@@ -102,6 +94,3 @@ fn partitions(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     )
 }
 
-fn millis(time: Duration) -> f64 {
-    time.as_secs_f64() * 1000.0
-}

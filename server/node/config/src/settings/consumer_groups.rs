@@ -76,19 +76,38 @@ pub struct GroupTiming {
     pub assignment_interval_ms: i32,
 }
 
+impl GroupTiming {
+    /// The times of one group, of any type. Each pair is a key that the group may set, which `group_setting` looks up, and
+    /// the broker's default and bounds for it.
+    pub(crate) fn of_group<'a>(
+        session: (&str, BoundedMs),
+        heartbeat: (&str, BoundedMs),
+        assignment: (&str, BoundedMs),
+        broker_sets_heartbeat: bool,
+        group_setting: impl Fn(&str) -> Option<&'a str>,
+    ) -> Self {
+        let own = |key| group_setting(key)?.trim().parse::<i32>().ok();
+        let own_heartbeat = own(heartbeat.0);
+        GroupTiming {
+            session_timeout_ms: session.1.in_effect(own(session.0)),
+            heartbeat_interval_ms: heartbeat.1.in_effect(own_heartbeat),
+            is_heartbeat_interval_set: broker_sets_heartbeat || own_heartbeat.is_some(),
+            assignment_interval_ms: assignment.1.in_effect(own(assignment.0)),
+        }
+    }
+}
+
 impl ConsumerGroupConfig {
     /// The times of the group whose own settings `group_setting` looks up. Those are held to the broker's bounds, which
     /// may have moved since they were set.
     pub fn timing<'a>(&self, group_setting: impl Fn(&str) -> Option<&'a str>) -> GroupTiming {
-        let own = |key| group_setting(key)?.trim().parse::<i32>().ok();
-        let heartbeat_interval = own(HEARTBEAT_INTERVAL);
-        GroupTiming {
-            session_timeout_ms: self.session_timeout.in_effect(own(SESSION_TIMEOUT)),
-            heartbeat_interval_ms: self.heartbeat_interval.in_effect(heartbeat_interval),
-            is_heartbeat_interval_set: self.is_heartbeat_interval_set
-                || heartbeat_interval.is_some(),
-            assignment_interval_ms: self.assignment_interval.in_effect(own(ASSIGNMENT_INTERVAL)),
-        }
+        GroupTiming::of_group(
+            (SESSION_TIMEOUT, self.session_timeout),
+            (HEARTBEAT_INTERVAL, self.heartbeat_interval),
+            (ASSIGNMENT_INTERVAL, self.assignment_interval),
+            self.is_heartbeat_interval_set,
+            group_setting,
+        )
     }
 }
 

@@ -46,25 +46,10 @@ fn groups(layers: &Layers<'_>) -> Result<ShareGroupConfig, ConfigError> {
     }
     let config = ShareGroupConfig {
         max_size: layers.get(MAX_SIZE)?,
-        heartbeat_interval: bounded(
-            layers,
-            HEARTBEAT_INTERVAL,
-            "group.share.min.heartbeat.interval.ms",
-            "group.share.max.heartbeat.interval.ms",
-        )?,
+        heartbeat_interval: bounded(layers, HEARTBEAT_INTERVAL)?,
         is_heartbeat_interval_set: layers.text(HEARTBEAT_INTERVAL).is_some(),
-        session_timeout: bounded(
-            layers,
-            SESSION_TIMEOUT,
-            "group.share.min.session.timeout.ms",
-            "group.share.max.session.timeout.ms",
-        )?,
-        assignment_interval: bounded(
-            layers,
-            ASSIGNMENT_INTERVAL,
-            "group.share.min.assignment.interval.ms",
-            "group.share.max.assignment.interval.ms",
-        )?,
+        session_timeout: bounded(layers, SESSION_TIMEOUT)?,
+        assignment_interval: bounded(layers, ASSIGNMENT_INTERVAL)?,
         initialize_retry_interval_ms: layers.get("group.share.initialize.retry.interval.ms")?,
     };
     if config.heartbeat_interval.default >= config.session_timeout.default {
@@ -92,23 +77,8 @@ fn coordinator(layers: &Layers<'_>) -> Result<ShareCoordinatorConfig, ConfigErro
 fn partitions(layers: &Layers<'_>) -> Result<SharePartitionConfig, ConfigError> {
     Ok(SharePartitionConfig {
         max_sessions: layers.get(MAX_SESSIONS)?,
-        lock_duration_ms: bounded(
-            layers,
-            "group.share.record.lock.duration.ms",
-            "group.share.min.record.lock.duration.ms",
-            "group.share.max.record.lock.duration.ms",
-        )?,
-        delivery_count_limit: bounded(
-            layers,
-            "group.share.delivery.count.limit",
-            "group.share.min.delivery.count.limit",
-            "group.share.max.delivery.count.limit",
-        )?,
-        max_record_locks: bounded(
-            layers,
-            "group.share.partition.max.record.locks",
-            "group.share.min.partition.max.record.locks",
-            "group.share.max.partition.max.record.locks",
-        )?,
+        lock_duration_ms: bounded(layers, "group.share.record.lock.duration.ms")?,
+        delivery_count_limit: bounded(layers, "group.share.delivery.count.limit")?,
+        max_record_locks: bounded(layers, "group.share.partition.max.record.locks")?,
     })
 }

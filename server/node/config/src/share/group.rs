@@ -72,15 +72,13 @@ impl OffsetReset {
 impl ShareGroupConfig {
     /// The times of the group whose own settings `group_setting` looks up.
     pub fn timing<'a>(&self, group_setting: impl Fn(&str) -> Option<&'a str>) -> GroupTiming {
-        let own = |key| group_setting(key)?.trim().parse::<i32>().ok();
-        let heartbeat_interval = own(HEARTBEAT_INTERVAL);
-        GroupTiming {
-            session_timeout_ms: self.session_timeout.in_effect(own(SESSION_TIMEOUT)),
-            heartbeat_interval_ms: self.heartbeat_interval.in_effect(heartbeat_interval),
-            is_heartbeat_interval_set: self.is_heartbeat_interval_set
-                || heartbeat_interval.is_some(),
-            assignment_interval_ms: self.assignment_interval.in_effect(own(ASSIGNMENT_INTERVAL)),
-        }
+        GroupTiming::of_group(
+            (SESSION_TIMEOUT, self.session_timeout),
+            (HEARTBEAT_INTERVAL, self.heartbeat_interval),
+            (ASSIGNMENT_INTERVAL, self.assignment_interval),
+            self.is_heartbeat_interval_set,
+            group_setting,
+        )
     }
 }
 

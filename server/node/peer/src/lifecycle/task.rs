@@ -326,22 +326,15 @@ impl BrokerLifecycle {
                 *self.refusal.lock() = reason;
                 self.update(Lifecycle::on_stale_epoch);
             }
-            Outcome::Failed(reason) => {
-                let level = outage.on_failure(clock::now());
-                log_at!(
-                    level,
-                    reason = &*reason,
-                    "a registration or heartbeat failed"
-                );
-                *self.refusal.lock() = reason;
-                self.update(Lifecycle::on_failure);
-            }
-            Outcome::Refused(reason) => {
-                tracing::warn!(reason = &*reason, "a registration or heartbeat failed");
-                *self.refusal.lock() = reason;
-                self.update(Lifecycle::on_failure);
-            }
+            Outcome::Failed(reason) => self.on_failure(outage.on_failure(clock::now()), reason),
+            Outcome::Refused(reason) => self.on_failure(tracing::Level::WARN, reason),
         }
+    }
+
+    fn on_failure(&self, level: tracing::Level, reason: Arc<str>) {
+        log_at!(level, reason = &*reason, "a registration or heartbeat failed");
+        *self.refusal.lock() = reason;
+        self.update(Lifecycle::on_failure);
     }
 }
 

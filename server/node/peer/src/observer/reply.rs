@@ -16,6 +16,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
+use kafka_protocol::ResponseError;
 
 use super::leader::{Address, LeaderHint};
 
@@ -108,7 +109,7 @@ pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
         .filter(|topic| topic.topic_id == CLUSTER_METADATA_TOPIC_ID)
         .flat_map(|topic| topic.partitions);
     let Some(partition) = partitions.find(|partition| partition.partition_index == 0) else {
-        return (NOBODY, Fetched::Error(UNKNOWN_SERVER_ERROR));
+        return (NOBODY, Fetched::Error(ResponseError::UnknownServerError.code()));
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();
@@ -142,8 +143,6 @@ pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
     (hint, fetched)
 }
 
-/// UNKNOWN_SERVER_ERROR: for a response that leaves out what was asked for.
-const UNKNOWN_SERVER_ERROR: i16 = -1;
 
 fn address(host: &str, port: u16) -> Option<Address> {
     (!host.is_empty() && port > 0).then(|| Address {
@@ -199,7 +198,7 @@ pub(super) fn fetched_snapshot(
         .filter(|topic| **topic.name == *CLUSTER_METADATA_TOPIC)
         .flat_map(|topic| topic.partitions);
     let Some(partition) = partitions.find(|partition| partition.index == 0) else {
-        return (NOBODY, Err(UNKNOWN_SERVER_ERROR));
+        return (NOBODY, Err(ResponseError::UnknownServerError.code()));
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();
@@ -218,7 +217,7 @@ pub(super) fn fetched_snapshot(
             bytes: partition.unaligned_records,
             size: partition.size,
         }),
-        0 => Err(UNKNOWN_SERVER_ERROR),
+        0 => Err(ResponseError::UnknownServerError.code()),
         error_code => Err(error_code),
     };
     (hint, part)

@@ -19,20 +19,31 @@ impl GroupShard {
         now: Now,
     ) -> Effects {
         let mut effects = Effects::default();
-        let mut change = self.change(&request.group_id, now, &mut effects);
-        let work = |change: &mut Change<'_>| change.heartbeat(request);
-        match change.beat("ConsumerGroupHeartbeat", (request, ()), work) {
-            Ok(reply) => change.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
-            Err(refusal) => {
-                request.log_refused_join(&refusal);
-                change.refuse(token, GroupReply::Heartbeat(Err(refusal)));
-            }
-        }
+        let change = self.change(&request.group_id, now, &mut effects);
+        change.serve_heartbeat("ConsumerGroupHeartbeat", request, token, Change::heartbeat);
         effects
     }
 }
 
 impl Change<'_> {
+    /// Does the `work` of a consumer's or a share consumer's heartbeat. Appends its changes and replies under `token` when
+    /// they are committed, or undoes them and refuses at once.
+    pub(in crate::state) fn serve_heartbeat(
+        mut self,
+        api: &str,
+        request: &ConsumerHeartbeat,
+        token: ReplyToken,
+        work: fn(&mut Self, &ConsumerHeartbeat) -> Result<HeartbeatReply, Refusal>,
+    ) {
+        match self.beat(api, (request, ()), |change| work(change, request)) {
+            Ok(reply) => self.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
+            Err(refusal) => {
+                request.log_refused_join(&refusal);
+                self.refuse(token, GroupReply::Heartbeat(Err(refusal)));
+            }
+        }
+    }
+
     fn heartbeat(&mut self, request: &ConsumerHeartbeat) -> Result<HeartbeatReply, Refusal> {
         self.require_consumer_group(request.epoch)?;
         if request.epoch < JOIN {

@@ -11,9 +11,7 @@ use crate::records::consumer::CurrentAssignment;
 use crate::records::share;
 use crate::state::change::Change;
 use crate::state::consumer::{JOIN, LEAVE, is_blank, merged};
-use crate::state::{
-    ConsumerHeartbeat, Effects, GroupReply, GroupShard, HeartbeatReply, Now, Refusal, ReplyToken,
-};
+use crate::state::{ConsumerHeartbeat, Effects, GroupShard, HeartbeatReply, Now, Refusal, ReplyToken};
 
 /// The length of a UUID as text.
 const MAX_MEMBER_ID_CHARS: usize = 36;
@@ -51,15 +49,8 @@ impl GroupShard {
         now: Now,
     ) -> Effects {
         let mut effects = Effects::default();
-        let mut change = self.change_of(GroupType::Share, &request.group_id, now, &mut effects);
-        let work = |change: &mut Change<'_>| change.share_heartbeat(request);
-        match change.beat("ShareGroupHeartbeat", (request, ()), work) {
-            Ok(reply) => change.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
-            Err(refusal) => {
-                request.log_refused_join(&refusal);
-                change.refuse(token, GroupReply::Heartbeat(Err(refusal)));
-            }
-        }
+        let change = self.change_of(GroupType::Share, &request.group_id, now, &mut effects);
+        change.serve_heartbeat("ShareGroupHeartbeat", request, token, Change::share_heartbeat);
         effects
     }
 }

@@ -17,7 +17,6 @@ use crate::api::metadata_change::submit_within;
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
-/// Handles an AlterPartitionReassignments request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

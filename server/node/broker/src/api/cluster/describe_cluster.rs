@@ -20,7 +20,6 @@ const FENCED_FROM: i16 = 2;
 const BROKER_ENDPOINT: i8 = 1;
 const CONTROLLER_ENDPOINT: i8 = 2;
 
-/// Handles a DescribeCluster request.
 pub(super) fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

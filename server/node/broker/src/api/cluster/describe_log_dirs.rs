@@ -19,7 +19,6 @@ use crate::api::refusal::{Refusal, refused_with};
 
 refused_with!(error_code: DescribeLogDirsRequest);
 
-/// Handles a DescribeLogDirs request.
 pub(super) fn handle(
     replicas: &ReplicaManager,
     _: &RequestContext,

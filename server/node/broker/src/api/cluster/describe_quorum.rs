@@ -17,7 +17,6 @@ use crate::node::ClusterPart;
 /// From this version on nodes and directories are reported.
 const NODES_FROM: i16 = 2;
 
-/// Handles a DescribeQuorum request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

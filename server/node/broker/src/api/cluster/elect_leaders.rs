@@ -23,7 +23,6 @@ const ERROR_CODE_FROM: i16 = 1;
 /// How long an unclean election waits for the log ends of live replicas: a new controller needs a round of heartbeats.
 const REPORTS_TIMEOUT_MS: i32 = 5000;
 
-/// Handles an ElectLeaders request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

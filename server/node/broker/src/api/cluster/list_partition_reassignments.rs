@@ -15,7 +15,6 @@ use crate::api::metadata_change::active_epoch;
 use crate::api::refusal::{Refusable, Refusal};
 use crate::node::ClusterPart;
 
-/// Handles a ListPartitionReassignments request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

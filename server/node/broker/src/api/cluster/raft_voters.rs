@@ -16,7 +16,6 @@ use crate::node::ClusterPart;
 /// The longest wait for a change: the reason is to reach a client before its own timeout, 30 seconds by default.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
-/// Handles an AddRaftVoter request.
 pub(super) async fn add(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -32,7 +31,6 @@ pub(super) async fn add(
     })
 }
 
-/// Handles a RemoveRaftVoter request.
 pub(super) async fn remove(
     part: &ClusterPart,
     ctx: &RequestContext,

@@ -10,7 +10,6 @@ use crate::api::metadata_change::submit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ClusterPart;
 
-/// Handles an UnregisterBroker request.
 pub(super) async fn handle(
     part: &ClusterPart,
     _: &RequestContext,

@@ -11,7 +11,6 @@ use crate::node::ClusterPart;
 
 const CONTROLLER_ID_NOT_REGISTERED: ResponseError = ResponseError::Unknown(136);
 
-/// Handles an UnregisterController request.
 pub(super) async fn handle(
     part: &ClusterPart,
     _: &RequestContext,

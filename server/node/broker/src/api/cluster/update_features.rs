@@ -1,9 +1,8 @@
 //! UpdateFeatures (KIP-584): changes of the finalized feature levels.
 
-use highwater_controller::{KRAFT_VERSION_FEATURE, replication_defaults, supported_features};
+use highwater_controller::{replication_defaults, supported_features};
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
-use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::features::{
     ControllerFeatures, FeatureUpdate, UpgradeType, update_features,
 };
@@ -13,11 +12,11 @@ use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use crate::api::metadata_change::{ChangeError, submit_within, unless_validating};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
+use crate::api::kraft_version;
 
 /// From this version on the direction of a change is named by a number.
 const UPGRADE_TYPE_FROM: i16 = 1;
 
-/// Handles an UpdateFeatures request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -67,20 +66,7 @@ async fn update(
     let node_id = quorum.node_id();
     let voters = quorum.voter_ids();
     let submitted = submit_within(part, request.timeout_ms, move |image| {
-        if config.quorum.voters.is_empty() {
-            // Level 1 holds already, and a record of it would shut earlier releases out.
-            updates.retain(|it| it.name != KRAFT_VERSION_FEATURE || it.level != 1);
-            let is_stored = image.feature_level(KRAFT_VERSION_FEATURE) > 0;
-            if !is_stored
-                && updates
-                    .iter()
-                    .any(|it| it.name == KRAFT_VERSION_FEATURE && it.level == 0)
-            {
-                return Err(ClusterError::InvalidUpdateVersion(format!(
-                    "Invalid update version 0 for feature {KRAFT_VERSION_FEATURE}. Can't downgrade the version of this feature."
-                )));
-            }
-        }
+        kraft_version::screen_updates(&config, image, &mut updates)?;
         let supported = supported_features();
         let controllers = ControllerFeatures {
             node_id,

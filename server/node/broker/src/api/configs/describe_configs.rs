@@ -38,7 +38,6 @@ const SHORT_VALUE_BYTES: usize = 256;
 /// The keys of one resource, or why it is not described.
 type Entries = Result<Vec<DescribeConfigsResourceResult>, Refusal>;
 
-/// Handles a DescribeConfigs request.
 pub(super) fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

@@ -14,21 +14,21 @@ use crate::node::ClusterPart;
 
 /// From this version on other types than client metrics are listed.
 const ALL_TYPES_FROM: i16 = 1;
-const SUPPORTED: [i8; 5] = [2, 4, BROKER_LOGGER, 16, 32];
-const CLIENT_METRICS: i8 = 16;
 
-/// Handles a ListConfigResources request.
 pub(super) fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,
     request: &ListConfigResourcesRequest,
 ) -> Result<ListConfigResourcesResponse, Refusal> {
+    use ResourceType::{Broker, ClientMetrics, Group, Topic};
+    let mut supported = BTreeSet::from([Topic, Broker, ClientMetrics, Group].map(ResourceType::id));
+    supported.insert(BROKER_LOGGER);
     let types: BTreeSet<i8> = match &request.resource_types[..] {
-        _ if ctx.api_version < ALL_TYPES_FROM => [CLIENT_METRICS].into(),
-        [] => SUPPORTED.into(),
+        _ if ctx.api_version < ALL_TYPES_FROM => [ClientMetrics.id()].into(),
+        [] => supported.clone(),
         asked => asked.iter().copied().collect(),
     };
-    if !types.is_subset(&SUPPORTED.into()) {
+    if !types.is_subset(&supported) {
         return Err(ResponseError::UnsupportedVersion.into());
     }
     let image = part.controller.image();

@@ -21,7 +21,6 @@ use crate::node::ControllerPart;
 const RECOVERED: i8 = 0;
 const RECOVERING: i8 = 1;
 
-/// Handles an AlterPartition request.
 pub(super) async fn handle(
     part: &ControllerPart,
     ctx: &RequestContext,

@@ -15,7 +15,6 @@ use crate::api::metadata_change::commit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
-/// Handles an AssignReplicasToDirs request.
 pub(super) async fn handle(
     part: &ControllerPart,
     ctx: &RequestContext,

@@ -21,7 +21,6 @@ use crate::node::ControllerPart;
 /// From this version on a broker reports its cordoned directories. One that sends an earlier version cordons none.
 const CORDONS: i16 = 2;
 
-/// Handles a BrokerHeartbeat request.
 pub(super) async fn handle(
     part: &ControllerPart,
     ctx: &RequestContext,

@@ -16,7 +16,6 @@ use crate::api::metadata_change::{active_epoch, commit};
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
-/// Handles a BrokerRegistration request.
 pub(super) async fn handle(
     part: &ControllerPart,
     ctx: &RequestContext,

@@ -11,7 +11,6 @@ use crate::api::metadata_change::commit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
-/// Handles a ControllerRegistration request.
 pub(super) async fn handle(
     part: &ControllerPart,
     _: &RequestContext,

@@ -21,7 +21,6 @@ use crate::node::ControllerPart;
 /// From this version on the response reports where leaders are.
 const NODE_ENDPOINTS_FROM: i16 = 1;
 
-/// Handles a FetchSnapshot request.
 pub(super) async fn handle(
     part: &ControllerPart,
     ctx: &RequestContext,

@@ -14,10 +14,12 @@ use kafka_protocol::messages::alter_share_group_offsets_response::{
 };
 use kafka_protocol::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 use uuid::Uuid;
+use highwater_groups::GroupType;
 
-use super::share_access::{admit, code_and_message, refusal};
+use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
+use super::access::admit;
 
 /// Partitions that do not exist are refused one by one. Of a partition that is named twice, the last offset counts.
 pub(super) fn handle(
@@ -25,7 +27,7 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: AlterShareGroupOffsetsRequest,
 ) -> Reply {
-    if let Err(error) = admit(part, ctx, &request.group_id) {
+    if let Err(error) = admit(part, ctx, GroupType::Share, &request.group_id) {
         return refuse(ctx, error.into()).into();
     }
     let image = part.controller.image();

@@ -7,7 +7,6 @@ use highwater_groups::state::{
 use highwater_network::{Draft, RequestContext};
 use highwater_wire::java::sort_as_coordinator;
 use highwater_wire::{Repeats, Reply};
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
 };
@@ -15,9 +14,11 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use highwater_groups::GroupType;
 
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
+use super::access::{require_served, require_topics};
 
 /// From this version on a member's protocol is reported (KIP-1099).
 const MEMBER_TYPE: i16 = 1;
@@ -32,15 +33,11 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: ConsumerGroupDescribeRequest,
 ) -> Reply {
-    let is_served = part.groups.serves_consumer_protocol();
+    let served = require_served(part, GroupType::Consumer);
     let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let described = request.group_ids.into_iter().map(|group_id| {
-        let found = if is_served {
-            let admitted = repeats.admit(group_id.0.clone()).map_err(Refusal::from);
-            admitted.and_then(|()| find(part, ctx, &group_id))
-        } else {
-            Err(ResponseError::UnsupportedVersion.into())
-        };
+        let admitted = served.and_then(|()| repeats.admit(group_id.0.clone()));
+        let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
         let described = match found.and_then(|group| describe(ctx, draft.begin_entry(), group)) {
             Ok(group) if request.include_authorized_operations => {
                 let operations = part.authorizer.operations(ctx, Resource::Group(&group_id));
@@ -76,17 +73,8 @@ pub(super) fn require_described_topics<'a>(
     ctx: &RequestContext,
     topics: impl Iterator<Item = &'a DescribedPartitions>,
 ) -> Result<(), Refusal> {
-    for each in topics {
-        if let Err(error) = part.authorizer.check(ctx, Resource::Topic(&each.topic)) {
-            let text =
-                "The group has described topic(s) that the client is not authorized to describe.";
-            return Err(Refusal {
-                error,
-                message: Some(text.to_owned()),
-            });
-        }
-    }
-    Ok(())
+    let denial = "The group has described topic(s) that the client is not authorized to describe.";
+    require_topics(part, ctx, topics.map(|each| &*each.topic), Some(denial))
 }
 
 fn describe(

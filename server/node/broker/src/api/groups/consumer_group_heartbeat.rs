@@ -9,12 +9,13 @@ use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_storage::TopicId;
 use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+use highwater_groups::GroupType;
 
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
+use super::access::{admit, require_topics};
 
 /// From this version on the client makes its member id (KIP-1082).
 const CLIENT_MEMBER_ID: i16 = 1;
@@ -25,11 +26,12 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> Reply {
-    if !part.groups.serves_consumer_protocol() {
-        return respond(ctx, Err(ResponseError::UnsupportedVersion.into())).into();
-    }
-    if let Err(error) = authorize(part, ctx, &request) {
-        return respond(ctx, Err(error.into())).into();
+    let names = request.subscribed_topic_names.iter().flatten();
+    let allowed = admit(part, ctx, GroupType::Consumer, &request.group_id)
+        .map_err(Refusal::from)
+        .and_then(|()| require_topics(part, ctx, names.map(|name| name.as_str()), None));
+    if let Err(refusal) = allowed {
+        return respond(ctx, Err(refusal)).into();
     }
     let answer = part
         .groups
@@ -37,16 +39,6 @@ pub(super) fn handle(
     reply(ctx, answer, respond)
 }
 
-fn authorize(
-    part: &GroupsPart,
-    ctx: &RequestContext,
-    request: &ConsumerGroupHeartbeatRequest,
-) -> Result<(), ResponseError> {
-    part.authorizer
-        .check(ctx, Resource::Group(&request.group_id))?;
-    let mut topics = request.subscribed_topic_names.iter().flatten();
-    topics.try_for_each(|topic| part.authorizer.check(ctx, Resource::Topic(topic)))
-}
 
 fn visible_topics(part: &GroupsPart, ctx: &RequestContext) -> VisibleTopics {
     if !part.authorizer.is_enabled() {

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use futures_util::future::{FutureExt, join_all};
 use highwater_authorizer::Resource;
 use highwater_groups::runtime::Answer;
 use highwater_network::RequestContext;
@@ -35,27 +34,11 @@ pub(super) fn handle(
             },
         )
         .collect();
-    reply(ctx, all(answers), move |ctx, results| {
+    reply(ctx, Answer::all(answers), move |ctx, results| {
         respond(ctx, names, results)
     })
 }
 
-/// All answers as one.
-fn all(answers: Vec<Answer<GroupResult>>) -> Answer<Vec<GroupResult>> {
-    let is_parked = |answer: &Answer<_>| matches!(answer, Answer::Parked(_));
-    if answers.iter().any(is_parked) {
-        let later = answers.into_iter().map(|answer| match answer {
-            Answer::Ready(result) => std::future::ready(result).boxed(),
-            Answer::Parked(later) => later,
-        });
-        return Answer::Parked(join_all(later).boxed());
-    }
-    let results = answers.into_iter().filter_map(|answer| match answer {
-        Answer::Ready(result) => Some(result),
-        Answer::Parked(_) => None,
-    });
-    Answer::Ready(results.collect())
-}
 
 fn respond(ctx: &RequestContext, names: Vec<StrBytes>, results: Vec<GroupResult>) -> ResponseBody {
     let results = names

@@ -10,10 +10,12 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
 use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 use uuid::Uuid;
+use highwater_groups::GroupType;
 
-use super::share_access::{admit, code_and_message, refusal};
+use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
+use super::access::admit;
 
 /// Topics that do not exist, or that the group has not read, are refused one by one.
 pub(super) fn handle(
@@ -21,7 +23,7 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: DeleteShareGroupOffsetsRequest,
 ) -> Reply {
-    if let Err(error) = admit(part, ctx, &request.group_id) {
+    if let Err(error) = admit(part, ctx, GroupType::Share, &request.group_id) {
         return refuse(ctx, error.into()).into();
     }
     let image = part.controller.image();

@@ -23,10 +23,12 @@ use highwater_wire::messages::{
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
+use highwater_groups::GroupType;
 
-use super::share_access::{admit, code_and_message, refusal};
+use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, text};
 use crate::node::GroupsPart;
+use super::access::admit;
 
 /// From this version on the lag is reported.
 const LAG: i16 = 1;
@@ -43,7 +45,7 @@ pub(super) fn handle(
     let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let mut keys = BTreeSet::new();
     let groups = request.groups.into_iter().map(|asked| {
-        let initialized = admit(part, ctx, &asked.group_id)
+        let initialized = admit(part, ctx, GroupType::Share, &asked.group_id)
             .and_then(|()| repeats.admit(asked.group_id.clone()))
             .and_then(|()| part.groups.initialized_share_partitions(&asked.group_id))
             .and_then(|known| {

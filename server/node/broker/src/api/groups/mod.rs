@@ -1,5 +1,6 @@
 //! Consumer groups, share groups, Streams groups and their offsets.
 
+mod access;
 mod alter_share_group_offsets;
 mod commit_results;
 mod consumer_group_describe;
@@ -16,7 +17,7 @@ mod list_groups;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
-mod share_access;
+mod share_results;
 mod share_group_describe;
 mod share_group_heartbeat;
 mod streams_group_describe;

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::Resource;
 use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal};
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use highwater_groups::GroupType;
 
-use super::share_access::admit;
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
+use super::access::{admit, require_topics};
 
 /// The reply is parked until the records that it rests on are committed.
 pub(super) fn handle(
@@ -20,8 +19,12 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: ShareGroupHeartbeatRequest,
 ) -> Reply {
-    if let Err(error) = authorize(part, ctx, &request) {
-        return respond(ctx, Err(error.into())).into();
+    let names = request.subscribed_topic_names.iter().flatten();
+    let allowed = admit(part, ctx, GroupType::Share, &request.group_id)
+        .map_err(Refusal::from)
+        .and_then(|()| require_topics(part, ctx, names.map(|name| name.as_str()), None));
+    if let Err(refusal) = allowed {
+        return respond(ctx, Err(refusal)).into();
     }
     let topics = request.subscribed_topic_names.as_ref();
     let heartbeat = ConsumerHeartbeat {
@@ -37,15 +40,6 @@ pub(super) fn handle(
     reply(ctx, part.groups.share_heartbeat(&heartbeat), respond)
 }
 
-fn authorize(
-    part: &GroupsPart,
-    ctx: &RequestContext,
-    request: &ShareGroupHeartbeatRequest,
-) -> Result<(), ResponseError> {
-    admit(part, ctx, &request.group_id)?;
-    let mut topics = request.subscribed_topic_names.iter().flatten();
-    topics.try_for_each(|topic| part.authorizer.check(ctx, Resource::Topic(topic)))
-}
 
 fn respond(ctx: &RequestContext, answer: Result<HeartbeatReply, Refusal>) -> ResponseBody {
     let response = ShareGroupHeartbeatResponse::default();

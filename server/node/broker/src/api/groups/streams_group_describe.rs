@@ -18,10 +18,11 @@ use highwater_wire::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, encoded_bytes,
 };
 use highwater_wire::{Repeats, Reply};
+use highwater_groups::GroupType;
 
-use super::streams_group_heartbeat::admit;
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
+use super::access::{admit, require_topics};
 
 /// The status of a topology description that was asked for. Only a plugin of Apache Kafka stores one.
 const DESCRIPTION_NOT_STORED: i8 = 1;
@@ -34,7 +35,7 @@ pub(super) fn handle(
 ) -> Reply {
     let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let groups = request.group_ids.into_iter().map(|group_id| {
-        let admitted = admit(part, ctx, &group_id).and_then(|()| repeats.admit(group_id.clone()));
+        let admitted = admit(part, ctx, GroupType::Streams, &group_id).and_then(|()| repeats.admit(group_id.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
         let described = found.and_then(|group| describe(ctx, draft.begin_entry(), &group));
         let mut described = match described {
@@ -72,16 +73,9 @@ fn find(
     group_id: &str,
 ) -> Result<StreamsGroupDescription, Refusal> {
     let group = part.groups.describe_streams_group(group_id)?;
-    for topic in group.topology.iter().flat_map(|all| all.all_topics()) {
-        if let Err(error) = part.authorizer.check(ctx, Resource::Topic(topic)) {
-            let text =
-                "The described group uses topics that the client is not authorized to describe.";
-            return Err(Refusal {
-                error,
-                message: Some(text.to_owned()),
-            });
-        }
-    }
+    let topics = group.topology.iter().flat_map(|all| all.all_topics());
+    let denial = "The described group uses topics that the client is not authorized to describe.";
+    require_topics(part, ctx, topics.map(|name| &**name), Some(denial))?;
     Ok(group)
 }
 

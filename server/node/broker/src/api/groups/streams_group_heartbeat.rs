@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::Resource;
 use highwater_groups::state::{
     ConsumerHeartbeat, CopartitionGroup, Endpoint, EndpointPartitions, MAX_SUBTOPOLOGY_ID_BYTES,
     Refusal, StreamsHeartbeat, StreamsReply, StreamsStatus, Subtopology, TaskOffsets, Tasks,
@@ -16,10 +15,12 @@ use highwater_wire::messages::{
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
+use highwater_groups::GroupType;
 
 use super::streams_topics::make_missing;
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
+use super::access::{admit, require_topics};
 
 /// From this version on a client knows the status of missing tags.
 const MISSING_TAGS: i16 = 1;
@@ -49,29 +50,17 @@ pub(super) fn handle(
     })
 }
 
-/// Checks that Streams groups are served, and that the client has its request's right on this one.
-pub(super) fn admit(
-    part: &GroupsPart,
-    ctx: &RequestContext,
-    group_id: &str,
-) -> Result<(), ResponseError> {
-    if !part.groups.serves_streams_groups() {
-        return Err(ResponseError::UnsupportedVersion);
-    }
-    part.authorizer.check(ctx, Resource::Group(group_id))
-}
 
 fn checked(
     part: &GroupsPart,
     ctx: &RequestContext,
     request: &StreamsGroupHeartbeatRequest,
 ) -> Result<StreamsHeartbeat, Refusal> {
-    admit(part, ctx, &request.group_id)?;
+    admit(part, ctx, GroupType::Streams, &request.group_id)?;
     let heartbeat = heartbeat(ctx, request)?;
     heartbeat.validate()?;
-    for topic in heartbeat.topology.iter().flat_map(|all| all.all_topics()) {
-        part.authorizer.check(ctx, Resource::Topic(topic))?;
-    }
+    let topics = heartbeat.topology.iter().flat_map(|all| all.all_topics());
+    require_topics(part, ctx, topics.map(|name| &**name), None)?;
     Ok(heartbeat)
 }
 

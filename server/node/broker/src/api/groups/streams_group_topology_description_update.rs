@@ -8,10 +8,11 @@ use highwater_wire::messages::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
 use kafka_protocol::ResponseError;
+use highwater_groups::GroupType;
 
-use super::streams_group_heartbeat::admit;
 use crate::api::coordinator_answer::{code, text};
 use crate::node::GroupsPart;
+use super::access::admit;
 
 const NO_PLUGIN: &str = "The broker has no streams group topology description plugin configured.";
 
@@ -20,7 +21,7 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: StreamsGroupTopologyDescriptionUpdateRequest,
 ) -> Reply {
-    let (error, message) = match admit(part, ctx, &request.group_id) {
+    let (error, message) = match admit(part, ctx, GroupType::Streams, &request.group_id) {
         Ok(()) => (ResponseError::UnsupportedVersion, Some(text(NO_PLUGIN))),
         Err(error) => (error, None),
     };

@@ -68,7 +68,6 @@ fn answer_here<R: Refusable>(
     (!part.authorizer.is_enabled()).then(|| reply(ctx, request, disabled()))
 }
 
-/// Handles a DescribeAcls request.
 pub(super) fn describe(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -113,7 +112,6 @@ impl Refusable for DescribeAclsRequest {
     }
 }
 
-/// Handles a CreateAcls request.
 pub(super) async fn create(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -167,7 +165,6 @@ impl Refusable for CreateAclsRequest {
     }
 }
 
-/// Handles a DeleteAcls request.
 pub(super) async fn delete(
     part: &ClusterPart,
     ctx: &RequestContext,

@@ -16,7 +16,6 @@ use crate::api::metadata_change::{submit, unless_validating};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
-/// Handles a DescribeClientQuotas request.
 pub(super) fn describe(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -58,7 +57,6 @@ impl Refusable for DescribeClientQuotasRequest {
     }
 }
 
-/// Handles an AlterClientQuotas request.
 pub(super) async fn alter(
     part: &ClusterPart,
     ctx: &RequestContext,

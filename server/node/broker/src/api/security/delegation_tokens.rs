@@ -79,7 +79,6 @@ async fn submit<R: Send + 'static>(
     submitted.await.map_err(|error| error.error_code())?
 }
 
-/// Handles a CreateDelegationToken request.
 pub(super) async fn create(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -209,7 +208,6 @@ async fn change_expiry(
     .await
 }
 
-/// Handles a RenewDelegationToken request.
 pub(super) async fn renew(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -225,7 +223,6 @@ pub(super) async fn renew(
     Ok(RenewDelegationTokenResponse::default().with_expiry_timestamp_ms(changed.await?))
 }
 
-/// Handles an ExpireDelegationToken request.
 pub(super) async fn expire(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -260,7 +257,6 @@ expiry_refusals!(RenewDelegationTokenRequest);
 expiry_refusals!(ExpireDelegationTokenRequest);
 refused_with!(error_code: DescribeDelegationTokenRequest);
 
-/// Handles a DescribeDelegationToken request.
 pub(super) fn describe(
     part: &ClusterPart,
     ctx: &RequestContext,

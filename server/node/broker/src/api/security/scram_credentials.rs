@@ -30,7 +30,6 @@ use crate::api::metadata_change::submit;
 use crate::api::refusal::{Refusable, Refusal};
 use crate::node::ClusterPart;
 
-/// Handles a DescribeUserScramCredentials request.
 pub(super) fn describe(
     part: &ClusterPart,
     ctx: &RequestContext,
@@ -94,7 +93,6 @@ impl Refusable for DescribeUserScramCredentialsRequest {
     }
 }
 
-/// Handles an AlterUserScramCredentials request.
 pub(super) async fn alter(
     part: &ClusterPart,
     ctx: &RequestContext,

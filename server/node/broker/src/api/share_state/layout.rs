@@ -81,23 +81,25 @@ pub(super) fn handle<R: StateRequest>(
     if group_id.is_empty() || operations.iter().any(|(_, topic)| topic.is_empty()) {
         operations.clear();
     }
-    let answers = map(operations, |topic_id, partition, operation| {
+    let mut answers = Vec::new();
+    let layout = map(operations, |topic_id, partition, operation| {
         let key = SharePartitionKey {
             group_id: group_id.clone(),
             topic_id,
             partition,
         };
-        match operation {
+        answers.push(match operation {
             Ok(operation) => coordinator.run(&key, &operation),
             Err(refused) => Answer::Ready(Err(refused)),
-        }
+        });
     });
-    reply(ctx, all(answers), |ctx, outcomes| {
-        let partitions = outcomes.iter().flat_map(|(_, partitions)| partitions);
-        for failed in partitions.filter_map(|(_, outcome)| outcome.as_ref().err()) {
+    reply(ctx, Answer::all(answers), |ctx, outcomes| {
+        for failed in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
             ctx.count_error(failed.error);
         }
-        ctx.encode(&R::response(outcomes))
+        let mut outcomes = outcomes.into_iter();
+        let next = |_, _, ()| outcomes.next().expect("each partition has an answer");
+        ctx.encode(&R::response(map(layout, next)))
     })
 }
 
@@ -115,20 +117,3 @@ fn map<T, U>(topics: ByTopic<T>, mut into: impl FnMut(Uuid, i32, T) -> U) -> ByT
     topics.collect()
 }
 
-fn all(answers: ByTopic<Answer<Outcome>>) -> Answer<ByTopic<Outcome>> {
-    let mut all = Box::pin(async move {
-        let mut topics = Vec::with_capacity(answers.len());
-        for (topic_id, answers) in answers {
-            let mut partitions = Vec::with_capacity(answers.len());
-            for (index, answer) in answers {
-                partitions.push((index, answer.wait().await));
-            }
-            topics.push((topic_id, partitions));
-        }
-        topics
-    });
-    match futures_util::FutureExt::now_or_never(&mut all) {
-        Some(outcomes) => Answer::Ready(outcomes),
-        None => Answer::Parked(all),
-    }
-}

@@ -20,7 +20,6 @@ use crate::node::ClusterPart;
 /// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
 const QUOTA_REFUSALS_FROM: i16 = 3;
 
-/// Handles a CreatePartitions request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

@@ -30,7 +30,6 @@ const DETAILS_FROM: i16 = 5;
 /// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
 const QUOTA_REFUSALS_FROM: i16 = 6;
 
-/// Handles a CreateTopics request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

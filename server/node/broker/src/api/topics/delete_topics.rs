@@ -21,7 +21,6 @@ const DELETION_DISABLED_FROM: i16 = 3;
 /// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
 const QUOTA_REFUSALS_FROM: i16 = 5;
 
-/// Handles a DeleteTopics request.
 pub(super) async fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

@@ -19,7 +19,6 @@ use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
 use crate::api::coordinator_answer::text;
 use crate::node::ClusterPart;
 
-/// Handles a DescribeTopicPartitions request.
 pub(super) fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,

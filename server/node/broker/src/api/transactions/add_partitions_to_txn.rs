@@ -47,7 +47,7 @@ pub(super) fn handle(
     let answers = transactions
         .iter()
         .map(|transaction| add(part, ctx, transaction));
-    reply(ctx, all(answers.collect()), move |ctx, results| {
+    reply(ctx, Answer::all(answers.collect()), move |ctx, results| {
         let results = transactions
             .into_iter()
             .zip(results)
@@ -133,26 +133,6 @@ fn add(
     added.map(move |added| vec![added; count])
 }
 
-/// Every answer is under way already, so they can be awaited in turn.
-fn all(answers: Vec<Answer<Results>>) -> Answer<Vec<Results>> {
-    let mut results = Vec::with_capacity(answers.len());
-    let mut answers = answers.into_iter();
-    loop {
-        match answers.next() {
-            None => return Answer::Ready(results),
-            Some(Answer::Ready(ready)) => results.push(ready),
-            Some(Answer::Parked(later)) => {
-                return Answer::Parked(Box::pin(async move {
-                    results.push(later.await);
-                    for answer in answers {
-                        results.push(answer.wait().await);
-                    }
-                    results
-                }));
-            }
-        }
-    }
-}
 
 fn topic_results(
     ctx: &RequestContext,

@@ -1,6 +1,5 @@
-//! What the handlers of share groups have in common.
+//! The errors and messages in the responses about the offsets of share groups.
 
-use highwater_authorizer::Resource;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;
 use highwater_share::Failure;
@@ -8,19 +7,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, error_message};
-use crate::node::GroupsPart;
 
-/// Checks that share groups are served, and that the client has its request's right on this one.
-pub(super) fn admit(
-    part: &GroupsPart,
-    ctx: &RequestContext,
-    group_id: &str,
-) -> Result<(), ResponseError> {
-    if !part.groups.serves_share_groups() {
-        return Err(ResponseError::UnsupportedVersion);
-    }
-    part.authorizer.check(ctx, Resource::Group(group_id))
-}
 
 pub(super) fn refusal(failure: Failure) -> Refusal {
     Refusal {

@@ -1,0 +1,102 @@
+//! Where the partitions that groups read begin and end: from this broker's own logs, and from the other leaders.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use highwater_client::ClientConfig;
+use highwater_console::offsets::{TopicPartitions, readable};
+use highwater_host::task;
+use highwater_peer::share::end_for_consumers;
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::{BrokerId};
+use tokio::time::timeout;
+
+use crate::console::Peers;
+use crate::node::Broker;
+use super::SCRAPE_TIMEOUT;
+use super::offsets::Group;
+
+/// How long a call goes on without the scrape, so that a slow login still leaves a connection for the next.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The connections over which [`Ends::ask_leaders`] asks.
+pub(in crate::metrics) fn leaders(broker: &Broker) -> Peers {
+    let config = broker.config.current();
+    let client = ClientConfig {
+        client_id: format!("broker-{}-metrics", config.node_id).into(),
+        // Before the call is given up: only a request that times out closes a dead connection.
+        request_timeout: CALL_TIMEOUT / 2,
+        ..config.console_client()
+    };
+    Peers::new(config.inter_broker_listener_name.clone(), client)
+}
+
+/// The offsets from the log start to the high watermark, by partition; `None` where they are not known.
+type TopicEnds = BTreeMap<i32, Option<Range<i64>>>;
+
+#[derive(Default)]
+pub(super) struct Ends {
+    topics: BTreeMap<Arc<str>, TopicEnds>,
+    /// The partitions that other brokers lead, until those are asked.
+    elsewhere: BTreeMap<BrokerId, TopicPartitions>,
+}
+
+impl Ends {
+    /// Reads the ends of those partitions of `groups` that this broker leads, and notes who leads the others.
+    pub(super) fn read_own(broker: &Broker, image: &ClusterImage, groups: &[Group]) -> Self {
+        let mut all = Ends::default();
+        for (topic, offsets) in groups.iter().flat_map(|group| &group.topics) {
+            let ends = all.topics.entry(Arc::clone(topic)).or_default();
+            ends.extend(offsets.iter().map(|(index, _)| (*index, None)));
+        }
+        let own = broker.controller.broker_id();
+        let own_end = |name: &str, index| {
+            let partition = broker.replicas.partition(name, index).ok()?;
+            let log = partition.log();
+            Some(log.log_start_offset()..end_for_consumers(&partition.view(), log)?)
+        };
+        for (name, ends) in &mut all.topics {
+            let topic = image.topic(name);
+            for (&index, end) in ends {
+                match topic.and_then(|topic| topic.partition(index)?.leader) {
+                    Some(leader) if leader == own => *end = own_end(name, index),
+                    Some(leader) => {
+                        let of_leader = all.elsewhere.entry(leader).or_default();
+                        of_leader.push((Arc::clone(name), index));
+                    }
+                    None => {}
+                }
+            }
+        }
+        all
+    }
+
+    /// Asks the leaders of the other partitions for their ends.
+    pub(super) async fn ask_leaders(&mut self, image: &ClusterImage, leaders: &Peers) {
+        let elsewhere = std::mem::take(&mut self.elsewhere).into_iter();
+        let calls = elsewhere.filter_map(|(leader, partitions)| {
+            let client = leaders.client(image, leader)?;
+            let call = task::spawn(async move { timeout(CALL_TIMEOUT, readable(&client, &partitions)).await });
+            Some(async move { (leader, timeout(SCRAPE_TIMEOUT, call).await) })
+        });
+        for (leader, answer) in join_all(Vec::from_iter(calls)).await {
+            let Ok(Ok(Ok(Ok(ends)))) = answer else {
+                tracing::debug!(%leader, ?answer, "no ends of partitions for the lag of groups");
+                continue;
+            };
+            for ((topic, index), end) in ends {
+                let of_topic = self.topics.get_mut(&topic);
+                if let Some(known) = of_topic.and_then(|ends| ends.get_mut(&index)) {
+                    *known = Some(end);
+                }
+            }
+        }
+    }
+
+    pub(super) fn of_topic(&self, topic: &str) -> Option<&TopicEnds> {
+        self.topics.get(topic)
+    }
+}

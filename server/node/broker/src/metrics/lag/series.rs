@@ -1,0 +1,102 @@
+//! Writes the offsets and lags of one scrape as series.
+
+use std::fmt;
+
+use highwater_console::lag;
+use highwater_console::offsets::{readable};
+use highwater_peer::share::end_for_consumers;
+
+use crate::metrics::families::{Families, number};
+use crate::node::Broker;
+use super::Lags;
+
+impl Lags {
+    pub(in crate::metrics) fn encode(&self, families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+        // The labels, the committed offset and the lag: of partitions, and of whole topics.
+        let (mut partitions, mut sums) = (Vec::new(), Vec::new());
+        let (mut readable_sums, mut unknown) = (Vec::new(), 0);
+        for group in &self.offsets.groups {
+            for (topic, offsets) in &group.topics {
+                let (labels, ends) = (
+                    [("consumergroup", &*group.id), ("topic", &**topic)],
+                    self.ends.of_topic(topic),
+                );
+                let log_of = |index: i32| ends?.get(&index)?.as_ref();
+                let lag_of = |&(index, offset): &(i32, Option<i64>)| {
+                    Some(lag::between(offset?, log_of(index)?.end))
+                };
+                let readable = offsets
+                    .iter()
+                    .map(|each| Some(lag::readable(lag_of(each)?, log_of(each.0)?)));
+                readable_sums.extend(lag::sum(readable).map(|sum| (labels, sum)));
+                let mut offset_sum = Some(0_i64);
+                for each @ &(index, offset) in offsets {
+                    let lag = lag_of(each);
+                    offset_sum = offset_sum
+                        .zip(offset)
+                        .map(|(sum, offset)| sum.saturating_add(offset));
+                    unknown += usize::from(lag.is_none());
+                    if broker.metrics_config.is_per_partition {
+                        partitions.push((labels, index.to_string(), offset, lag));
+                    }
+                }
+                sums.push((labels, offset_sum, lag::sum(offsets.iter().map(lag_of))));
+            }
+        }
+        let partitions = partitions
+            .iter()
+            .map(|([group, topic], index, offset, lag)| {
+                (
+                    [*group, *topic, ("partition", index.as_str())],
+                    *offset,
+                    *lag,
+                )
+            });
+        families.gauges(
+            "kafka_consumergroup_current_offset",
+            "The offset that a group has committed.",
+            partitions
+                .clone()
+                .filter_map(|(labels, offset, _)| Some((labels, offset?))),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_lag",
+            "Offsets from a group's committed one to the high watermark.",
+            partitions.filter_map(|(labels, _, lag)| Some((labels, lag?))),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_current_offset_sum",
+            "The sum of the offsets that a group has committed in a topic.",
+            sums.iter()
+                .filter_map(|(labels, offset, _)| Some((*labels, (*offset)?))),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_lag_sum",
+            "The lag of a group in all partitions of a topic.",
+            sums.iter()
+                .filter_map(|(labels, _, lag)| Some((*labels, (*lag)?))),
+        )?;
+        families.gauges(
+            "highwater_consumergroup_lag",
+            "The lag of a group in all partitions of a topic, without the offsets below their log start.",
+            readable_sums,
+        )?;
+        families.gauges(
+            "kafka_consumergroup_members",
+            "Members of a group.",
+            self.offsets.groups
+                .iter()
+                .map(|group| ([("consumergroup", &*group.id)], number(group.members))),
+        )?;
+        families.gauge(
+            "highwater_consumergroup_unknown_lags",
+            "Offsets of groups without a lag, because a leader or a share coordinator has not answered.",
+            number(unknown),
+        )?;
+        families.gauge(
+            "highwater_consumergroups_left_out",
+            "Groups without series: beyond metrics.max.group.offsets, or with an id that is too long.",
+            number(self.offsets.left_out),
+        )
+    }
+}

@@ -15,7 +15,11 @@ pub const CLUSTER_METADATA_TOPIC_ID: uuid::Uuid = uuid::Uuid::from_u128(1);
 
 /// The topics in which the coordinators keep their state.
 #[doc(hidden)]
-pub const COORDINATOR_TOPICS: [&str; 3] = [GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, SHARE_GROUP_STATE_TOPIC];
+pub const COORDINATOR_TOPICS: [&str; 3] = [
+    GROUP_METADATA_TOPIC,
+    TRANSACTION_STATE_TOPIC,
+    SHARE_GROUP_STATE_TOPIC,
+];
 
 /// Whether clients are told that the topic is internal.
 pub fn is_internal(name: &str) -> bool {

@@ -2,21 +2,18 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::future::{BoxFuture, FutureExt};
 use highwater_host::clock;
 use tokio::sync::oneshot;
-use futures_util::future::join_all;
 
 /// The answer to a request that may have to wait.
 pub enum Answer<T> {
-    /// It is here.
     Ready(T),
-    /// It comes later.
     Parked(BoxFuture<'static, T>),
 }
 
 impl<T: Send + 'static> Answer<T> {
-    /// Turns the answer into something else.
     pub fn map<U>(self, into: impl FnOnce(T) -> U + Send + 'static) -> Answer<U> {
         match self {
             Answer::Ready(answer) => Answer::Ready(into(answer)),

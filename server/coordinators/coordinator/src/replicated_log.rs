@@ -219,7 +219,8 @@ impl ReplicatedLog {
 fn commit(wait: CommitWait) -> Commit {
     Box::pin(async move {
         match wait.committed().await {
-            // The high watermark stands still while replicas are too few, so these left after it passed the batch.
+            // The batch is committed: the high watermark does not move while the ISR is too small, so it passed the
+            // batch before the ISR shrank.
             Ok(()) | Err(PartitionError::NotEnoughReplicasAfterAppend) => Ok(()),
             Err(error) => Err(error.error_code()),
         }

@@ -29,7 +29,6 @@ impl Clock {
 /// How long partitions took from the election until they were served.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LoadTimes {
-    /// The longest.
     pub max: Duration,
     pub average: Duration,
     count: u32,

@@ -100,7 +100,8 @@ impl CoordinatorLog<ShareShard> for ShareLog {
                 }
             }
         })?;
-        // A prune that the shard before this one began has overtaken the load, which may have missed a tombstone.
+        // The log start has passed the position of this load, by a prune that the previous shard began. The load may
+        // have missed a tombstone, so it must fail.
         if (1..self.log.start_offset(partition)?).contains(&from_offset) {
             return Err(ResponseError::NotCoordinator);
         }

@@ -24,9 +24,9 @@ pub trait ProducerIdSource: Send + Sync + 'static {
     fn allocate(&self) -> BoxFuture<'static, Option<i64>>;
 }
 
-/// How many markers may be on their way, besides one of each transaction. The end of a transaction cannot be refused,
-/// and all may end at once. Markers for partitions without a leader may have all of this room, so each transaction has
-/// a place of its own.
+/// Bounds the markers in flight. The end of a transaction cannot be refused, and all transactions may end at once.
+/// Markers for partitions without a leader could hold every permit, so each transaction also has one permit of its own,
+/// with which it always makes progress.
 #[derive(Clone)]
 pub(crate) struct MarkerRoom(Arc<Semaphore>);
 
@@ -156,8 +156,9 @@ fn spawn_while_loaded(shard: &SharedShard, work: impl Future<Output = ()> + Send
 
 /// Whether the partition needs no further marker of this transaction.
 ///
-/// One that knows a later epoch of the producer never takes it, so waiting would block the id for good. One that knows a
-/// later coordinator may not have committed its marker yet, so the completion is left to that coordinator.
+/// A partition that knows a later epoch of the producer never takes the marker, so waiting would block the id for good.
+/// One that knows a later coordinator may not have committed that coordinator's marker yet, so the completion is left
+/// to that coordinator.
 fn is_settled(
     transactional_id: &str,
     partition: &TopicPartition,

@@ -5,9 +5,7 @@ use std::sync::atomic::{AtomicI16, Ordering};
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
-use highwater_coordinator::{
-    Answer, Coordinator, ReplicatedLog, Shard, StateBudget, leader_for,
-};
+use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, Shard, StateBudget, leader_for};
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -110,7 +108,8 @@ impl TransactionCoordinator {
         self.shards.shutdown();
     }
 
-    /// InitProducerId: fences the id's earlier producer. `known` is what a producer had that recovers from an error.
+    /// InitProducerId: fences the id's earlier producer. `known` is the id and epoch of a producer that recovers from
+    /// an error.
     pub fn init_producer_id(
         &self,
         transactional_id: &str,

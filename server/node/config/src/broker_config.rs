@@ -19,8 +19,8 @@ use crate::secret::Secret;
 use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
 use crate::share::ShareConfig;
-use crate::streams::StreamsConfig;
 use crate::static_config::StaticConfig;
+use crate::streams::StreamsConfig;
 
 /// The type of the field for a key of this type, with or without a default.
 macro_rules! field_type {

@@ -17,7 +17,7 @@ impl StaticConfig {
     /// ([`container_defaults`](super::container_defaults)).
     ///
     /// # Errors
-    /// As [`StaticConfig::load`].
+    /// Those of [`StaticConfig::load`].
     pub fn load_in_container(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (String, String)>,
@@ -29,7 +29,7 @@ impl StaticConfig {
     /// As [`StaticConfig::load`], but variables set no keys: only config providers see them.
     ///
     /// # Errors
-    /// As [`StaticConfig::load`].
+    /// Those of [`StaticConfig::load`].
     pub fn load_file(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (String, String)>,

@@ -32,7 +32,6 @@ impl ConfigSource {
 /// A key that sets the value, directly or when nothing stronger does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
-    /// The key.
     pub name: String,
     /// Its value; `None` when it is null or sensitive.
     pub value: Option<String>,
@@ -43,7 +42,6 @@ pub struct ConfigSynonym {
 /// One entry of DescribeConfigs for a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerConfigEntry {
-    /// The key.
     pub name: String,
     /// The value in effect; `None` when it is null or sensitive.
     pub value: Option<String>,

@@ -239,12 +239,12 @@ impl DynamicConfig {
                 _ => continue,
             };
             match (key.update_mode, key.support) {
-                // Apache Kafka may have stored it.
+                // Deleting `config.providers` is allowed, because Apache Kafka may have stored it.
                 _ if name == CONFIG_PROVIDERS && !is_set => {}
                 (UpdateMode::ReadOnly, _) => {
                     return Err(format!("Cannot update these configs dynamically: [{name}]"));
                 }
-                // Taking it away asks for nothing.
+                // An unsupported key may still be deleted.
                 (_, Support::NotYet | Support::Refused) if is_set => {
                     return Err(format!("{name} is not supported yet"));
                 }
@@ -269,7 +269,6 @@ impl DynamicConfig {
             .map(|_| ())
             .map_err(|error| error.to_string())
     }
-
 
     /// Checks a change that concerns this node against the listeners that it runs with, and returns the configuration
     /// that the change would give. `entries` replaces `all_brokers` or `this_broker`, as `scope` says.

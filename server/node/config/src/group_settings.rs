@@ -206,7 +206,6 @@ pub fn group_keys() -> impl Iterator<Item = GroupKey> {
         .chain(KEYS_WITHOUT_EFFECT)
 }
 
-
 /// Checks `settings`, all that a group would have after a change, against the broker's bounds. Keys that a group cannot
 /// set may stay as they are in `previous`, since Apache Kafka may have stored them.
 ///

@@ -1,16 +1,14 @@
 //! What an operator is told at the start about entries that have no effect, or were probably meant differently.
 
-
-
 use crate::authorizer::authorizer_warnings;
 use crate::consumer_groups::assignor_warnings;
 use crate::key::Support;
 use crate::keys;
 use crate::providers::is_provider_key;
-use crate::security::{JAAS_CONFIG};
+use crate::security::JAAS_CONFIG;
+use crate::static_config::StaticConfig;
 use crate::stray_keys::listener_warnings;
 use crate::streams;
-use crate::static_config::StaticConfig;
 
 /// Something about an entry that the operator should know.
 #[derive(Debug, Clone, PartialEq, Eq)]

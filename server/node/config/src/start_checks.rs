@@ -3,13 +3,12 @@
 
 use std::path::Path;
 
-
 use crate::broker_config::BrokerConfig;
 use crate::error::ConfigError;
 use crate::java_options::{check_java_options, java_defaults};
 use crate::keys;
-use crate::protection::{Protection};
-use crate::security::{JAAS_FILE};
+use crate::protection::Protection;
+use crate::security::JAAS_FILE;
 use crate::static_config::StaticConfig;
 
 impl StaticConfig {
@@ -35,7 +34,12 @@ impl StaticConfig {
         let java = self.given.system_properties();
         for (name, value, variable) in java.given() {
             let is_key = keys::find_with_any_prefix(name).is_some() && name != JAAS_FILE;
-            if is_key && self.entries().get(name).is_none_or(|own| own.trim() != value) {
+            if is_key
+                && self
+                    .entries()
+                    .get(name)
+                    .is_none_or(|own| own.trim() != value)
+            {
                 let text = format!(
                     "{variable}: -D{name} has no effect, as in Apache Kafka: set it as a key"
                 );

@@ -10,12 +10,12 @@ use highwater_sasl::Mechanism;
 use crate::container::{bitnami, in_container};
 use crate::error::ConfigError;
 use crate::given::{Given, Origin, Sources};
+use crate::initial_topics::InitialTopics;
 use crate::key::Support;
 use crate::keys;
 use crate::property::Property;
-use crate::protection::{judge_empty_variables};
+use crate::protection::judge_empty_variables;
 use crate::secret::Secret;
-use crate::initial_topics::InitialTopics;
 
 /// The entries that are fixed until the next start.
 #[derive(Clone, Default)]
@@ -44,7 +44,6 @@ impl PartialEq for StaticConfig {
 
 impl Eq for StaticConfig {}
 
-
 impl StaticConfig {
     /// Reads the file, then the environment over it, then the overrides (`key=value`) over both.
     ///
@@ -59,12 +58,10 @@ impl StaticConfig {
         Sources::read(Origin::Process, file, environment, overrides)?.config()
     }
 
-
-
     /// A configuration of these entries, checked as [`StaticConfig::load`] does.
     ///
     /// # Errors
-    /// As [`StaticConfig::load`].
+    /// Those of [`StaticConfig::load`].
     pub fn from_entries<K: Into<String>, V: Into<String>>(
         entries: impl IntoIterator<Item = (K, V)>,
     ) -> Result<Self, ConfigError> {
@@ -82,8 +79,6 @@ impl StaticConfig {
     pub fn initial_users(&self) -> &[(Mechanism, String, Secret)] {
         &self.of_image.users
     }
-
-
 
     /// `given` tells where the entries were written.
     fn checked(entries: BTreeMap<String, String>, given: Given) -> Result<Self, ConfigError> {
@@ -144,14 +139,13 @@ impl StaticConfig {
         self.initial_topics = InitialTopics::read(self)?;
         Ok(())
     }
-
 }
 
 impl Sources {
     /// The configuration that these entries give.
     ///
     /// # Errors
-    /// As [`StaticConfig::load`].
+    /// Those of [`StaticConfig::load`].
     pub fn config(&self) -> Result<StaticConfig, ConfigError> {
         let given = self.resolve()?;
         let mut entries = match self.origin {
@@ -169,11 +163,9 @@ impl Sources {
     }
 }
 
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
 
     #[test]
     fn the_command_line_wins_over_the_environment_and_that_over_the_file() {
@@ -215,7 +207,6 @@ mod tests {
             "--override node.id: key=value is expected"
         );
     }
-
 
     #[test]
     fn what_would_be_dangerous_to_overlook_stops_the_start() {

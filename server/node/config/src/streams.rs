@@ -133,12 +133,12 @@ impl StreamsConfig {
         let lag = group_setting(group::RECOVERY_LAG).and_then(|text| text.trim().parse().ok());
         StreamsGroupSettings {
             timing: GroupTiming::of_group(
-            (group::SESSION_TIMEOUT, self.session_timeout),
-            (group::HEARTBEAT_INTERVAL, self.heartbeat_interval),
-            (group::ASSIGNMENT_INTERVAL, self.assignment_interval),
-            self.is_heartbeat_interval_set,
-            &group_setting,
-        ),
+                (group::SESSION_TIMEOUT, self.session_timeout),
+                (group::HEARTBEAT_INTERVAL, self.heartbeat_interval),
+                (group::ASSIGNMENT_INTERVAL, self.assignment_interval),
+                self.is_heartbeat_interval_set,
+                &group_setting,
+            ),
             initial_rebalance_delay_ms: in_effect(
                 self.initial_rebalance_delay,
                 group::INITIAL_DELAY,

@@ -61,7 +61,6 @@ pub enum MetadataError {
     /// A file has a content that it cannot have.
     #[error("{path}: {reason}")]
     Corrupt {
-        /// The file.
         path: String,
         /// What is wrong.
         reason: String,

@@ -93,7 +93,7 @@ impl MetadataReplica {
     /// Such a log continues from what is there.
     ///
     /// # Errors
-    /// As there.
+    /// Those of [`open`](Self::open).
     pub fn open_or_rewind(log: Arc<Log>, cluster_id: &str) -> Result<Self, MetadataError> {
         let start_offset = log.log_start_offset();
         if start_offset > 0 && start_offset == log.log_end_offset() {

@@ -18,7 +18,6 @@ use super::controller_channel::ControllerChannel;
 
 /// The first backoff after a registration that was not taken.
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
-/// The longest one.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 /// Registers this run of the controller, and again whenever the metadata do not have it: after it was unregistered,
@@ -59,7 +58,8 @@ pub async fn keep_registered(
         let Some(reason) = failure else {
             backoff = FIRST_BACKOFF;
             outage.end();
-            // A second run with this id replaces the registration, and is not fought over it.
+            // Only a removed registration is renewed. If a second process with this id has replaced it, the two must
+            // not keep replacing each other's.
             let is_in = |image: &ClusterImage| image.controllers().contains_key(&registration.id);
             let removed = async {
                 controller.publisher().wait_for(|it| is_in(it)).await;

@@ -13,7 +13,7 @@ use highwater_replication::cluster::topic_name::{
 };
 use tokio::time::{Instant, timeout_at};
 
-/// Kafka's default, which holds here as far as there are brokers.
+/// Kafka's default. A cluster with fewer brokers gets one replica on each.
 const DEFAULT_REPLICATION_FACTOR: usize = 3;
 /// Brokers that were started together have registered within this time.
 const STARTUP_WINDOW: Duration = Duration::from_secs(5);
@@ -98,7 +98,7 @@ impl InternalTopic {
     ) -> Vec<(&'static str, String)> {
         let (current, share) = (config.current(), config.share().coordinator);
         let min_isr = |key, configured: i32| {
-            // Kafka's 2, as far as one broker may still be down.
+            // Kafka's default of 2, unless one stopped broker would then block writes.
             let fitting = (i32::from(factor) - 1).clamp(1, 2);
             let configured = config.is_set_at_start(key).then_some(configured);
             configured.unwrap_or(fitting).to_string()
@@ -164,16 +164,16 @@ impl ClusterSize {
 
     /// The registered brokers, once no others are expected to be starting beside this one.
     pub(super) fn settled(&self, config: &BrokerConfig) -> Option<usize> {
-        let patience_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
-        let patience = if !config.quorum.is_quorum_of_one() {
-            Duration::from_millis(patience_ms.into())
+        let timeout_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
+        let wait = if !config.quorum.is_quorum_of_one() {
+            Duration::from_millis(timeout_ms.into())
         } else if config.controller_listeners.is_empty() {
             Duration::ZERO
         } else {
             // Most such nodes stay alone, and their clients must not wait for long.
             STARTUP_WINDOW
         };
-        (clock::now() >= self.started + patience).then(|| self.metadata.image().brokers().len())
+        (clock::now() >= self.started + wait).then(|| self.metadata.image().brokers().len())
     }
 
     /// One replica for each registered broker up to three. A broker that has just started

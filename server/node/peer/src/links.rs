@@ -26,7 +26,7 @@ const MAX_CALLS: usize = 2048;
 const MAX_CONNECTIONS: usize = 48;
 
 /// How long a request holds back the next: 10 ms, doubled for each that is overdue, up to 640 ms.
-fn patience(overdue_requests: usize) -> Duration {
+fn hold_time(overdue_requests: usize) -> Duration {
     Duration::from_millis(10 << overdue_requests.min(6))
 }
 
@@ -140,7 +140,7 @@ async fn run<C: Call>(mut queued: mpsc::Receiver<Queued<C>>, mut idle: Vec<Clien
             && let Some(client) = idle.pop()
         {
             let batch = take_batch(&mut backlog);
-            let overdue_at = clock::now() + patience(in_flight.len());
+            let overdue_at = clock::now() + hold_time(in_flight.len());
             hold_until = Some(overdue_at);
             in_flight.push(async move {
                 exchange::<C>(&client, batch).await;

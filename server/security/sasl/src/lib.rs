@@ -16,8 +16,8 @@ mod plain;
 pub mod scram;
 mod server;
 mod settings;
-mod standing;
 mod step;
+mod used_credential;
 
 #[cfg(test)]
 mod tests;
@@ -32,6 +32,6 @@ pub use scram::ScramCredential;
 pub use server::UserSource;
 pub use server::{ServerExchange, ServerMechanism};
 pub use settings::{KEYS, Settings};
-#[doc(hidden)]
-pub use standing::Standing;
 pub use step::Step;
+#[doc(hidden)]
+pub use used_credential::UsedCredential;

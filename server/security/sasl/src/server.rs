@@ -14,8 +14,8 @@ use crate::oauth::server::OAuthServer;
 use crate::plain::PlainServer;
 use crate::scram::server::{Challenged, ScramServer};
 use crate::settings::{self, SERVER_HANDLER, Settings};
-use crate::standing::Standing;
 use crate::step::Step;
+use crate::used_credential::UsedCredential;
 
 /// The option, and its value, by which `--sasl` marks the JAAS entries that it makes.
 const MARK_OF_FLAG: (&str, &str) = ("source", "--sasl");
@@ -131,7 +131,7 @@ impl ServerMechanism {
         ServerExchange {
             server: self.clone(),
             state: State::First,
-            standing: None,
+            used_credential: None,
         }
     }
 }
@@ -146,7 +146,7 @@ impl fmt::Debug for ServerMechanism {
 pub struct ServerExchange {
     server: ServerMechanism,
     state: State,
-    standing: Option<Standing>,
+    used_credential: Option<UsedCredential>,
 }
 
 enum State {
@@ -169,12 +169,12 @@ impl ServerExchange {
                 step
             }
             (Kind::Scram(scram), State::Challenged(login)) => {
-                let (step, standing) = scram.finish(&login, token, credentials, now_ms);
-                self.standing = standing;
+                let (step, used_credential) = scram.finish(&login, token, credentials, now_ms);
+                self.used_credential = used_credential;
                 step
             }
             (Kind::OAuth(oauth), State::First) => {
-                let (step, failure) = oauth.step(token, now_ms, &mut self.standing);
+                let (step, failure) = oauth.step(token, now_ms, &mut self.used_credential);
                 self.state = failure.map_or(State::Over, State::Failing);
                 step
             }
@@ -185,8 +185,8 @@ impl ServerExchange {
 
     /// What the login rests on, once it is done.
     #[doc(hidden)]
-    pub fn into_standing(self) -> Option<Standing> {
-        self.standing
+    pub fn into_used_credential(self) -> Option<UsedCredential> {
+        self.used_credential
     }
 
     /// What to wait for before the next [`step`](Self::step), which would else take milliseconds. That is rare: at the

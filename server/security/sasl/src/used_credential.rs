@@ -1,4 +1,5 @@
-//! What a login rests on, kept so that it can be judged again when users, tokens or signing keys change.
+//! The credential that a login has used, kept so that the login can be checked again when users, tokens or signing keys
+//! change.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use crate::scram::server::ScramServer;
 
 /// The credential that a client has logged in with. Logins that nothing can take back at run time have none.
 #[doc(hidden)]
-pub struct Standing {
+pub struct UsedCredential {
     pub(crate) basis: Basis,
     /// The client is another node, which stays when the password is changed: it knows no other until its restart.
     pub(crate) is_node: bool,
@@ -30,7 +31,7 @@ pub(crate) enum Basis {
     Signed(Signer),
 }
 
-impl Standing {
+impl UsedCredential {
     /// Whether the login still holds.
     ///
     /// # Errors

@@ -79,7 +79,6 @@ impl GroupCoordinator {
         self.shards.set_budget(budget);
     }
 
-    /// The settings.
     pub fn config(&self) -> &GroupConfig {
         &self.config
     }
@@ -144,7 +143,10 @@ impl GroupCoordinator {
     }
 
     /// Like [`shard`](Self::shard), for a request that must name a group.
-    pub(crate) fn shard_of_named(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
+    pub(crate) fn shard_of_named(
+        &self,
+        group_id: &str,
+    ) -> Result<Arc<Shard<Groups>>, ResponseError> {
         if group_id.is_empty() {
             return Err(ResponseError::InvalidGroupId);
         }

@@ -178,7 +178,8 @@ impl Change<'_> {
         let key = |refused: &Refused| refused.hasher().hash_one(&all);
         if !self.shard.refused.is_empty() {
             let key = key(&self.shard.refused);
-            // Every member that is in the group would have the same assignment made as the timer.
+            // The key `state` stands for an assignment that a timer made and that was refused. The heartbeat of any
+            // current member would make the same one.
             let of_timer = self.shard.refused.get(&state).filter(|_| {
                 request.epoch > JOIN && self.group.stored.members.contains_key(&*request.member_id)
             });
@@ -204,7 +205,7 @@ impl Change<'_> {
         Ok(reply)
     }
 
-    /// A member that is refused has still shown that it is alive.
+    /// Repeats a remembered refusal. It renews the session, because the member has shown that it is alive.
     fn refuse_again(&mut self, request: &ConsumerHeartbeat, refusal: Refusal) -> Refusal {
         let member = self.group.stored.members.get_key_value(&*request.member_id);
         if let Some(member_id) = member.map(|(id, _)| id.clone()) {
@@ -218,7 +219,8 @@ fn no_room(message: String) -> Refusal {
     Refusal::new(NO_ROOM, message)
 }
 
-/// The log's refusal of what is too large has no code of its own.
+/// The refusal for a change that is too large for the log. Kafka has no error code for that, so the message explains
+/// it.
 pub(crate) fn too_large() -> Refusal {
     let cause = "The group could not be stored. A subscription, a topology or the assignment of one member may be larger \
                  than max.message.bytes of __consumer_offsets.";
@@ -237,7 +239,7 @@ impl GroupShard {
         self.refused.extend(heartbeat.map(|key| (key, lacked)));
     }
 
-    /// For a member of a classic group.
+    /// Checks that the budget has room for a JoinGroup, and that the leader's response would not grow too large.
     pub(super) fn admit_join(&mut self, request: &JoinRequest) -> Result<(), ResponseError> {
         let of = |protocols: &[MemberProtocol], texts: [&str; 2]| -> usize {
             let sizes = (protocols.iter()).map(|it| 128 + it.name.len() + it.metadata.len());
@@ -284,7 +286,7 @@ impl GroupShard {
         (self.charge.admit("JoinGroup", bytes, growth)).or(Err(NO_ROOM))
     }
 
-    /// For the assignments that the leader of a classic group brings.
+    /// Checks that the budget has room for the assignments that the leader of a classic group brings in SyncGroup.
     pub(super) fn admit_sync(&mut self, request: &SyncRequest) -> Result<(), ResponseError> {
         let group = self.groups.get(&request.group_id);
         let (mut new, mut old) = (0, 0_usize);
@@ -297,7 +299,8 @@ impl GroupShard {
         (self.charge.admit("SyncGroup", bytes, Growth::Change)).or(Err(NO_ROOM))
     }
 
-    /// An offset that replaces one needs no room, except until its transaction ends.
+    /// Checks that the budget has room for a commit. An offset that replaces another needs none, unless it is
+    /// transactional: then both are kept until the transaction ends.
     pub(super) fn admit_commit(
         &mut self,
         request: &CommitRequest,

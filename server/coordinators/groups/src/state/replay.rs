@@ -65,8 +65,8 @@ impl GroupShard {
         }
     }
 
-    /// An id has one group, that of its latest record: a release that passed over a type of group left no tombstones
-    /// of it. A tombstone deletes nothing in a group of another type.
+    /// Loads a part of a group. An id belongs to the type of group of its latest record, because a release that skipped
+    /// a type wrote no tombstones for it. A tombstone deletes nothing in a group of another type.
     fn load_part(&mut self, group_type: GroupType, group_id: &GroupId, part: Part) {
         let loaded_type = match self.committed.get(group_id) {
             Some(group) => Some(group.group_type()),
@@ -212,7 +212,8 @@ impl GroupShard {
                 group,
                 value: Some(value),
             } => {
-                // An id has one group. A release that passed over consumer groups left no tombstones of them.
+                // The classic group replaces any other of this id: a release that skipped consumer groups wrote no
+                // tombstones for them.
                 self.committed.remove(&*group);
                 self.shares.committed.remove(&*group);
                 self.apply_group(&group, value);
@@ -263,7 +264,7 @@ impl GroupShard {
         self.pending.remove(group_id, topic, partition);
     }
 
-    /// A group with members is Stable: it is written when its assignment is.
+    /// Loads a classic group. With members it is Stable, because a group is written when its assignment is complete.
     fn apply_group(&mut self, group_id: &str, value: GroupMetadataValue) {
         let offsets = self.groups.remove(group_id).map(|group| group.offsets);
         let optional = |text: String| Some(text).filter(|text| !text.is_empty());
@@ -310,14 +311,14 @@ impl GroupShard {
     }
 }
 
-/// A group is there while any of its parts is.
+/// Applies a part to the group of this id, which exists as long as any of its parts does.
 pub(super) fn apply_part(
     groups: &mut HashMap<GroupId, StoredGroup>,
     group_id: &GroupId,
     mut part: Part,
 ) {
     let stored = groups.entry(group_id.clone()).or_default();
-    // Each record that is loaded brings its own copy of the id.
+    // Each loaded record has its own copy of the member id. Sharing the first one saves the others.
     if let ConsumerRecord::Member(id, _)
     | ConsumerRecord::Target(id, _)
     | ConsumerRecord::Current(id, _) = &mut part.record
@@ -331,7 +332,7 @@ pub(super) fn apply_part(
     }
 }
 
-/// An offset of an unknown group makes a simple group.
+/// The classic group of this id. If there is none, this makes a simple group: one that has only offsets.
 fn simple_if_unknown<'a>(
     groups: &'a mut HashMap<GroupId, Group>,
     group_id: &str,

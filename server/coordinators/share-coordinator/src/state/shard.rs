@@ -23,7 +23,7 @@ use crate::records::{Kind, ShareRecord, Value};
 
 /// The memory of a share partition in both tables, without its group's id and its batches.
 const ENTRY_BYTES: usize = 384;
-/// A state may have so many batches however short memory is, so that its group gets on.
+/// A state may have this many batches even when the budget is used up, so that its group can make progress.
 const FEW_BATCHES: usize = 8;
 
 /// What all shards of a broker have in common.
@@ -133,7 +133,8 @@ impl ShareShard {
         now: Now,
     ) -> Effects<Self> {
         let mut effects = Effects::default();
-        // As in Kafka, a leader is told first that there is no state.
+        // As in Kafka, a read or a write of a share partition without state is refused as uninitialized, even if its
+        // partition does not exist.
         let needs_state = matches!(operation, Operation::Read { .. } | Operation::Write(_));
         if !(self.context.exists)(key) && (!needs_state || self.entries.contains_key(key)) {
             let unknown = failure(ResponseError::UnknownTopicOrPartition);
@@ -223,7 +224,8 @@ impl ShareShard {
             )?;
         }
         let entry = self.entry_for_leader(key, change.leader_epoch, "Write")?;
-        // A higher epoch is that of a state which was deleted, in a group that has begun to count again.
+        // A higher state epoch is fenced too: it is that of a deleted state, whose group has since begun its epochs
+        // anew.
         if change.state_epoch != entry.state.state_epoch {
             return Err(failure(ResponseError::FencedStateEpoch));
         }
@@ -345,7 +347,8 @@ impl ShareShard {
                 None => self.entries.remove(key),
             };
         }
-        // Also after an undo: a write that was refused just before it is in the restored entry.
+        // The next record must be a snapshot, also after an undo: the restored entry may hold a write that was refused
+        // just before.
         if let Some(entry) = self.entries.get_mut(key) {
             entry.require_snapshot();
         }

@@ -97,9 +97,11 @@ impl Window {
 
     /// The runs that have an offset from `offset` on, each with the first such offset.
     pub(super) fn from(&self, offset: i64) -> impl Iterator<Item = (i64, &Run)> {
-        let floor = self.runs.range(..=offset).next_back();
-        let floor = floor.filter(|(_, run)| run.last_offset >= offset);
-        let runs = self.runs.range(floor.map_or(offset, |(first, _)| *first)..);
+        let around = self.runs.range(..=offset).next_back();
+        let around = around.filter(|(_, run)| run.last_offset >= offset);
+        let runs = self
+            .runs
+            .range(around.map_or(offset, |(first, _)| *first)..);
         runs.map(move |(first, run)| (offset.max(*first), run))
     }
 

@@ -24,8 +24,8 @@ impl Append {
         self.completion.iter().chain(&self.transitions)
     }
 
-    /// Whether it begins or enlarges something. All else ends what is stored already, and a refusal for its size would
-    /// keep a transaction open or an id alive for ever.
+    /// Whether the append begins or enlarges a transaction or an id. Any other append ends what is stored already, and
+    /// must not be refused for its size: that would keep a transaction open or an id alive for ever.
     pub(crate) fn is_growth(&self) -> bool {
         let mut states = self.transitions.iter().flat_map(|record| &record.metadata);
         states.any(|metadata| !metadata.state.is_prepared())

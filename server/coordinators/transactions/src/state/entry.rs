@@ -1,8 +1,9 @@
 //! One transactional id: its transitions run one at a time, and requests wait for their turn.
 //!
-//! A transition takes effect when its record is committed, except for the completion. That only says that all markers
-//! are in: a successor who lacks it sends them again, and the next transaction begins behind it in the same log. So
-//! nobody waits for it, which saves a round of replication in every transaction.
+//! A transition takes effect when its record is committed, except for the completion (CompleteCommit or CompleteAbort).
+//! That record only says that all markers are written: a coordinator that loads the log without it sends them again,
+//! and the next transaction's record follows it in the same log. So no request waits for it, which saves a round of
+//! replication in every transaction.
 
 use std::collections::VecDeque;
 
@@ -27,7 +28,7 @@ pub(super) const RETRY_MS: i64 = 1000;
 const NO_TIMEOUT: i32 = i32::MAX;
 
 enum Pending {
-    /// For an append or for markers.
+    /// Waits for the commit of a record, or for markers.
     Transition {
         wait_until_ms: i64,
     },
@@ -126,7 +127,8 @@ impl Entry {
         }
     }
 
-    /// What was pending came to nothing.
+    /// The pending append or allocation of a producer id has failed. What the coordinator does by itself is retried
+    /// after a pause.
     pub(super) fn on_failed(&mut self, step: &Step) {
         self.pending = None;
         self.retry_at_ms = step.now.monotonic_ms + RETRY_MS.min(step.config.abort_interval_ms);

@@ -31,8 +31,8 @@ pub(crate) struct TransactionShard {
     /// The finalized `transaction.version`; only read here.
     feature_level: Arc<AtomicI16>,
     entries: BTreeMap<TransactionalId, Entry>,
-    /// At most one for an entry, and never later than its deadline. One that is too early stays, so that a producer's
-    /// next transaction need not touch it.
+    /// At most one timer for each entry, never later than its deadline. A timer that is too early is left in place, so
+    /// that a producer's next transaction need not touch this set.
     timers: BTreeSet<(i64, TransactionalId)>,
     expire_at_ms: i64,
     charge: Charge,
@@ -72,7 +72,8 @@ impl TransactionShard {
             .count()
     }
 
-    /// Whether each partition is in the ongoing transaction. What is pending does not count: it may add another one.
+    /// Whether each partition is in the ongoing transaction, as far as that is committed. A pending transition is no
+    /// reason to refuse: it may only be adding another partition.
     pub(crate) fn verify(
         &self,
         id: &str,
@@ -137,17 +138,11 @@ impl TransactionShard {
             let id = TransactionalId::from(id);
             self.entries.insert(id.clone(), Entry::new(id, None));
         }
-        let mut step = self.step(now);
-        self.update(id, &mut step, |entry, step| {
-            entry.enqueue(token, request, step)
-        });
-        effects(step)
+        self.on_event(id, now, |entry, step| entry.enqueue(token, request, step))
     }
 
     pub(crate) fn time_out(&mut self, id: &str, now: Now) -> Effects<Self> {
-        let mut step = self.step(now);
-        self.update(id, &mut step, |entry, step| entry.time_out(step));
-        effects(step)
+        self.on_event(id, now, |entry, step| entry.time_out(step))
     }
 
     /// Results of [`Action::SendMarkers`]; each partition is reported once.
@@ -157,11 +152,9 @@ impl TransactionShard {
         partitions: &[TopicPartition],
         now: Now,
     ) -> Effects<Self> {
-        let mut step = self.step(now);
-        self.update(id, &mut step, |entry, step| {
+        self.on_event(id, now, |entry, step| {
             entry.on_markers_written(partitions, step)
-        });
-        effects(step)
+        })
     }
 
     /// The result of [`Action::AllocateProducerId`].
@@ -171,10 +164,20 @@ impl TransactionShard {
         producer_id: Option<i64>,
         now: Now,
     ) -> Effects<Self> {
-        let mut step = self.step(now);
-        self.update(id, &mut step, |entry, step| {
+        self.on_event(id, now, |entry, step| {
             entry.on_producer_id(producer_id, step)
-        });
+        })
+    }
+
+    /// Runs an operation that is one event for one id.
+    fn on_event(
+        &mut self,
+        id: &str,
+        now: Now,
+        event: impl FnOnce(&mut Entry, &mut Step),
+    ) -> Effects<Self> {
+        let mut step = self.step(now);
+        self.update(id, &mut step, event);
         effects(step)
     }
 
@@ -280,11 +283,12 @@ impl StateMachine for TransactionShard {
 
     fn on_time(&mut self, now: Now) -> Effects<Self> {
         let mut step = self.step(now);
-        // First, so that no id has two appends in one step: the refusal of one would be taken for the other's.
+        // Expiry comes first, so that no id has two appends in one step: the refusal of one would be taken for the
+        // other's.
         if self.expire_at_ms <= now.monotonic_ms {
             self.expire_ids(&mut step);
         }
-        // Apart from the others, so that a timer which is set in this pass is not due in it.
+        // The due timers are taken out first, so that one which is set in this pass does not fire in it.
         let mut due = Vec::new();
         while self
             .timers

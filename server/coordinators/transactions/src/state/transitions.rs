@@ -15,7 +15,7 @@ use crate::metadata::{EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionMeta
 pub(crate) enum Request {
     InitProducerId {
         timeout_ms: i32,
-        /// What a producer had that recovers from an error (KIP-360).
+        /// The id and epoch of a producer that recovers from an error (KIP-360).
         known: Option<ProducerIdAndEpoch>,
     },
     AddPartitions {
@@ -89,7 +89,7 @@ pub(super) fn check_producer(
     if producer.id != current.producer.id {
         return Err(ResponseError::InvalidProducerIdMapping);
     }
-    // Nobody was given the highest epoch, and nobody who used it could be fenced.
+    // No client is ever given the highest epoch, because no higher one could fence it.
     if producer.epoch != current.producer.epoch || producer.epoch == i16::MAX {
         return Err(ResponseError::ProducerFenced);
     }
@@ -164,7 +164,8 @@ fn add_partitions(
     }
     let mut next = TransactionMetadata {
         previous_producer_id: None,
-        // The producer has its answer, so whoever comes with the epoch before is a zombie.
+        // The producer uses its new epoch, so it has got the answer to its InitProducerId. A request with the previous
+        // epoch is from a zombie now.
         last_epoch: None,
         state: Ongoing,
         last_update_ms: context.now_ms,

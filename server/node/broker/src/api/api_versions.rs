@@ -13,9 +13,9 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
+use super::kraft_version;
 use crate::api::table::ApiEntry;
 use crate::node::ClusterPart;
-use super::kraft_version;
 
 /// The version from which the client names its software.
 const CLIENT_SOFTWARE_VERSION: i16 = 3;

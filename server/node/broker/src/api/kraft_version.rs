@@ -19,7 +19,9 @@ pub(super) fn screen_updates(
     image: &ClusterImage,
     updates: &mut Vec<FeatureUpdate>,
 ) -> Result<(), ClusterError> {
-    let sets = |update: &FeatureUpdate, level| update.name == KRAFT_VERSION_FEATURE && update.level == level;
+    let sets = |update: &FeatureUpdate, level| {
+        update.name == KRAFT_VERSION_FEATURE && update.level == level
+    };
     if config.quorum.voters.is_empty() {
         updates.retain(|update| !sets(update, 1));
     }

@@ -24,8 +24,8 @@ pub(super) fn admit(
     }
 }
 
-/// The allowance that the handler's time counts against, unless the handler sees to that itself, or the broker that has
-/// forwarded the request.
+/// The allowance that the handler's time counts against. There is none for Produce and Fetch, which count their time
+/// themselves, and for a forwarded request, which the forwarding broker counts.
 #[inline]
 pub(super) fn timed(ctx: &RequestContext) -> Option<&Arc<Allowance>> {
     ctx.allowance.as_ref().filter(|allowance| {

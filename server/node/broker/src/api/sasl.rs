@@ -8,9 +8,9 @@ use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 
+use super::coordinator_answer::code;
 use super::table::{ApiEntry, api_table};
 use crate::node::ClusterPart;
-use super::coordinator_answer::code;
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Both {
@@ -19,9 +19,9 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
     }
 };
 
-
 fn handshake(_: &ClusterPart, ctx: &RequestContext, _: SaslHandshakeRequest) -> Reply {
-    let response = SaslHandshakeResponse::default().with_error_code(code(ctx, Some(ResponseError::IllegalSaslState)));
+    let response = SaslHandshakeResponse::default()
+        .with_error_code(code(ctx, Some(ResponseError::IllegalSaslState)));
     ctx.encode(&response).into()
 }
 

@@ -70,7 +70,7 @@ impl Background {
                 tracing::error!(%error, "checkpoints cannot be written");
             }
         });
-        // Between log directories: those that the last run left, and then whenever there are new ones.
+        // Moves between log directories: first those that the previous run left unfinished, then each that is started.
         let started = |replicas: Arc<ReplicaManager>| async move { replicas.move_started().await };
         background.every_and_on("moves", Duration::ZERO, YEAR, started, |replicas| {
             replicas.run_moves()
@@ -99,8 +99,9 @@ impl Background {
         background
     }
 
-    /// From half of their limit on, watches which producers are idle. From seven eighths on, those do not get all of
-    /// `producer.id.expiration.ms`.
+    /// Starts the task that forgets idle producers early. It tracks which are idle once producer state takes half of
+    /// `producer.state.max.bytes`. From seven eighths on, it forgets those that have been idle for
+    /// [`IDLE_PRODUCER_MS`].
     pub(super) fn start_forgetting_producers(&mut self) {
         let (interval, has_warned) = (HOUSEKEEPING_INTERVAL, AtomicBool::new(false));
         let is_short = move |_| async move {
@@ -243,7 +244,8 @@ fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc
             && let Some(replicas) = replicas.upgrade()
         {
             replicas.look_at_disks(max_looks);
-            // The thread that is stuck may be the one that watched the sockets. Another does, once it has had a task.
+            // The stuck thread may be the worker that polls the sockets. An empty task wakes another worker, which
+            // takes that over.
             drop(runtime.spawn(async {}));
         }
     });

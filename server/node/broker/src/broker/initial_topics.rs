@@ -108,8 +108,8 @@ pub(super) async fn create_at_start(
     serve: impl FnOnce(),
 ) -> Result<(), String> {
     let (config, publisher) = (broker.config.current(), broker.controller.publisher());
-    let patience_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
-    let deadline = clock::now() + Duration::from_millis(patience_ms.into());
+    let timeout_ms = config.initial_broker_registration_timeout_ms.unsigned_abs();
+    let deadline = clock::now() + Duration::from_millis(timeout_ms.into());
     let mut serve = Some(serve);
     let mut serve_once = || serve.take().map(|serve| serve());
 
@@ -136,7 +136,7 @@ pub(super) async fn create_at_start(
             Ok(()) => break known,
             Err(NotCreated::TooFewBrokers(refusal)) if can_grow(broker) => {
                 if serve_once().is_some() {
-                    tracing::warn!("{refusal} Waiting up to {patience_ms} ms for more brokers.");
+                    tracing::warn!("{refusal} Waiting up to {timeout_ms} ms for more brokers.");
                 }
                 let grown = publisher.wait_for(|image| active(image) > known);
                 timeout_at(deadline, grown).await.map_err(|_| refusal)?;

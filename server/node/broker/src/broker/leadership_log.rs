@@ -14,8 +14,8 @@ const GATHER: Duration = Duration::from_secs(1);
 /// How many partitions a warning names.
 const EXAMPLES: usize = 5;
 
-/// Logs how many partitions this broker leads and follows, and warns of all that have had no leader for `patience`.
-pub(super) async fn run(controller: ControllerHandle, patience: Duration) {
+/// Logs how many partitions this broker leads and follows, and warns of all that have had no leader for `warn_after`.
+pub(super) async fn run(controller: ControllerHandle, warn_after: Duration) {
     let mut published = controller.publisher().published_offset();
     let mut roles = Roles::default();
     let mut leaderless = Leaderless::default();
@@ -31,7 +31,10 @@ pub(super) async fn run(controller: ControllerHandle, patience: Duration) {
             );
         }
         let now = clock::now();
-        match leaderless.update(without_leader, now, patience).as_deref() {
+        match leaderless
+            .update(without_leader, now, warn_after)
+            .as_deref()
+        {
             None => {}
             Some([]) => {
                 tracing::info!("the partitions that had no leader have one again, or were deleted")
@@ -84,17 +87,17 @@ struct Leaderless {
 }
 
 impl Leaderless {
-    /// Takes the partitions that have no leader now. Returns those past their deadline, if that is news.
+    /// Takes the partitions that have no leader now. Returns those past their deadline, if that list has changed.
     fn update(
         &mut self,
         partitions: Vec<TopicPartition>,
         now: Instant,
-        patience: Duration,
+        warn_after: Duration,
     ) -> Option<Vec<TopicPartition>> {
         let before = std::mem::take(&mut self.deadlines);
         let mut overdue = Vec::new();
         for partition in partitions {
-            let deadline = before.get(&partition).copied().unwrap_or(now + patience);
+            let deadline = before.get(&partition).copied().unwrap_or(now + warn_after);
             if deadline <= now {
                 overdue.push(partition.clone());
             }

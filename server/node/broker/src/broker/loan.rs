@@ -13,7 +13,9 @@ pub(super) struct UnlessReplicated(pub(super) Box<dyn Loan>, pub(super) Arc<Meta
 
 /// `bytes`, or 0 if the state is replicated. A replica that a reassignment is still adding does not count.
 fn allowed(bytes: usize, image: &ClusterImage) -> usize {
-    let topics = COORDINATOR_TOPICS.iter().filter_map(|name| image.topic(name));
+    let topics = COORDINATOR_TOPICS
+        .iter()
+        .filter_map(|name| image.topic(name));
     let mut partitions = topics.flat_map(|topic| &topic.partitions);
     let is_replicated = partitions.any(|it| it.replicas.len() > 1 + it.adding_replicas.len());
     if is_replicated { 0 } else { bytes }
@@ -39,7 +41,9 @@ impl Loan for UnlessReplicated {
 #[cfg(test)]
 mod tests {
     use highwater_replication::cluster::records::{PartitionRecord, TopicRecord};
-    use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
+    use highwater_replication::cluster::topic_name::{
+        GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC,
+    };
 
     use super::*;
 

@@ -51,7 +51,8 @@ impl Membership {
             && controller.started_alone()
             && is_alone(broker)
         {
-            // Nobody else is there to be asked, or to be notified first of the end of the run before.
+            // The only node registers with its own controller directly: no other broker has to learn first that its
+            // previous run has ended.
             let BrokerRegistration {
                 request,
                 last_stop_was_clean,
@@ -117,13 +118,14 @@ impl Membership {
             tell_directories(replicas, controller, channel).await;
         });
         // One session for the controller to miss a broker, and one for that broker to come back.
-        let patience = 2 * session_timeout(config);
+        let warn_after = 2 * session_timeout(config);
         self.tasks
-            .spawn(leadership_log::run(broker.controller.clone(), patience));
+            .spawn(leadership_log::run(broker.controller.clone(), warn_after));
         self.lifecycle.until_running().await
     }
 
-    /// Has others take over what this broker leads, as far as there are any, and waits for it.
+    /// The controlled shutdown: asks the controller to move this broker's leaderships to other brokers, and waits for
+    /// that. Does nothing if there is no other broker.
     pub(super) async fn leave(&self, broker: &Arc<Broker>) {
         let is_registered = broker.controller.broker_epoch().0 >= 0;
         if !self.controlled_shutdown || !is_registered || is_alone(broker) {
@@ -165,7 +167,7 @@ fn is_alone(broker: &Broker) -> bool {
     image.brokers().keys().all(|id| *id == own)
 }
 
-/// The ways to other brokers and to the active controller.
+/// The connections that replication uses: to the leaders of partitions, and to the active controller.
 fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
     let controller = broker.controller.clone();
     let metadata = controller.clone();

@@ -96,9 +96,10 @@ impl Pages for BrokerPages {
         Box::pin(std::future::ready(write))
     }
 
-    /// The controller answers, and its log can be written, where this node is the active controller. Others work without
-    /// it: that the cluster has none is not cured by a restart of theirs. Partitions that are offline do not count: a
-    /// restart would take the others down with them. A node that starts is healthy, since it exits if it fails.
+    /// On the active controller, checks that the controller answers and that its log can be written. Other nodes are
+    /// healthy without a controller, because restarting them would not give the cluster one. Offline partitions do not
+    /// count: a restart would take the others down with them. A node that is starting is healthy, since it exits if it
+    /// fails.
     fn health(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             let Ok(Node { broker, .. }) = self.started() else {

@@ -11,8 +11,8 @@ use super::background::Background;
 use super::membership::Membership;
 use super::metadata_source::MetadataSource;
 use crate::node::Broker;
-use crate::security::Reloading;
 use crate::node::Stage;
+use crate::security::Reloading;
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);
@@ -102,9 +102,9 @@ impl RunningBroker {
             replicas.finish_deletions(clock::now_ms());
             let logs = replicas.logs();
             if has_opened_logs {
-LogManager::close(logs, broker_epoch.0)
-} else {
-logs.close_unloaded()
+                LogManager::close(logs, broker_epoch.0)
+            } else {
+                logs.close_unloaded()
             }
         });
         match closed.await {

@@ -133,8 +133,9 @@ pub(super) fn registration(
     }
 }
 
-/// A number that a restart keeps and a copy of `log_dir` does not. It changes at a reboot too, which only makes the next
-/// registration wait for the old session. Where the system cannot identify a file, the path and the addresses stand in.
+/// Identifies where this broker runs: a number that is the same after a restart, and differs for a copy of `log_dir`.
+/// It changes at a reboot too, which only makes the next registration wait for the old session. Where the system cannot
+/// identify a file, the path and the addresses stand in.
 fn place(log_dir: Option<&Path>, end_points: &[Endpoint]) -> u64 {
     let file = log_dir.and_then(|dir| fs::open(dir.join("meta.properties")).ok());
     let mut hasher = DefaultHasher::new();

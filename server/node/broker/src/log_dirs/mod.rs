@@ -24,7 +24,6 @@ pub enum LogDirError {
     /// A directory cannot be made or listed.
     #[error("cannot use the data directory {path}: {source}", path = path.display())]
     Unusable {
-        /// The directory.
         path: PathBuf,
         /// What the operating system said.
         source: io::Error,
@@ -32,11 +31,7 @@ pub enum LogDirError {
     /// A file is where it should be, or on the way there.
     #[error("cannot use the data directory {path}: {file} is a file, not a directory",
         path = path.display(), file = file.display())]
-    File {
-        /// The directory.
-        path: PathBuf,
-        file: PathBuf,
-    },
+    File { path: PathBuf, file: PathBuf },
     /// Something else than a broker keeps its files there.
     #[error(
         "{path} holds files (such as {example}) but no meta.properties, so it is no data directory of a broker: \
@@ -44,7 +39,6 @@ pub enum LogDirError {
         path = path.display()
     )]
     NotADataDirectory {
-        /// The directory.
         path: PathBuf,
         /// A file in it.
         example: String,
@@ -52,7 +46,6 @@ pub enum LogDirError {
     /// Another node of the cluster wrote it.
     #[error("{path} belongs to node {found}, but node.id is {expected}", path = path.display())]
     OtherNode {
-        /// The directory.
         path: PathBuf,
         /// The id in `meta.properties`.
         found: i32,
@@ -62,7 +55,6 @@ pub enum LogDirError {
     /// It is part of another cluster than the one asked for, or than the other directories.
     #[error("{path} belongs to cluster {found}, but {expected_by} is of cluster {expected}", path = path.display())]
     OtherCluster {
-        /// The directory.
         path: PathBuf,
         /// The id in its `meta.properties`.
         found: String,

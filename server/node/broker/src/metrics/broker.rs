@@ -11,7 +11,7 @@ use super::families::{Families, number};
 use super::partitions::Health;
 use crate::node::{Broker, Stage};
 
-/// By Kafka's numbers of a broker's states.
+/// The stage of the start, as the number of Kafka's `BrokerState`.
 pub(super) fn encode_state(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     let state: i64 = match broker.stage() {
         _ if broker.is_stopping() => 6,

@@ -99,7 +99,13 @@ impl<'a> Families<'a> {
     }
 
     /// The longest and the average time that a coordinator took to load a partition of its `topic`.
-    pub(super) fn load_times(&mut self, prefix: &str, topic: &str, max: Duration, average: Duration) -> fmt::Result {
+    pub(super) fn load_times(
+        &mut self,
+        prefix: &str,
+        topic: &str,
+        max: Duration,
+        average: Duration,
+    ) -> fmt::Result {
         let help = format!("Milliseconds for loading a partition of {topic}.");
         for (kind, time) in [("max", max), ("avg", average)] {
             let name = format!("{prefix}_partition_load_time_{kind}");

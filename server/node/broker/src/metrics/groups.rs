@@ -53,7 +53,8 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_consumer_group_count"),
         "Groups of the consumer protocol, by state.",
-        ["empty", "assigning", "reconciling", "stable"].map(|state| ([("state", state)], in_state(GroupType::Consumer, state))),
+        ["empty", "assigning", "reconciling", "stable"]
+            .map(|state| ([("state", state)], in_state(GroupType::Consumer, state))),
     )?;
     families.counter(
         &format!("{PREFIX}_consumer_group_rebalance_count"),
@@ -73,7 +74,8 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_streams_group_count"),
         "Streams groups, by state.",
-        ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"].map(|state| ([("state", state)], in_state(GroupType::Streams, state))),
+        ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"]
+            .map(|state| ([("state", state)], in_state(GroupType::Streams, state))),
     )?;
     families.counter(
         &format!("{PREFIX}_streams_group_rebalance_count"),

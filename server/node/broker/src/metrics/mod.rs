@@ -88,7 +88,6 @@ impl Metrics {
         }
     }
 
-
     /// All metrics as OpenMetrics text. Without `lags`, as for [`registry`].
     pub(crate) fn page(self: &Arc<Self>, lags: Option<Lags>) -> Result<String, fmt::Error> {
         let metrics = Some(Arc::clone(self));

@@ -93,4 +93,3 @@ fn partitions(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         number(late),
     )
 }
-

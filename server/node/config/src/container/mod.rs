@@ -47,7 +47,7 @@ pub fn container_file(root: &Path) -> Result<Option<PathBuf>, ConfigError> {
 /// Bitnami's `KAFKA_MOUNTED_CONF_DIR`, or that which Apache Kafka's image takes when no variable sets a key.
 ///
 /// # Errors
-/// As [`container_file`].
+/// Those of [`container_file`].
 #[doc(hidden)]
 pub fn other_container_file(
     root: &Path,

@@ -84,8 +84,8 @@ impl Connection {
                 body.into()
             })),
             Verdict::Done(body, session) => {
-                if let Some((standing, credentials)) = login.take_standing() {
-                    self.open.note_login(standing, credentials);
+                if let Some((used_credential, credentials)) = login.take_used_credential() {
+                    self.open.note_login(used_credential, credentials);
                     self.closing |= self.open.revoked().is_some();
                 }
                 self.login.take_if(|login| login.is_final());

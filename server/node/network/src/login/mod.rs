@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use highwater_sasl::{Credentials, ServerExchange, Standing, Step};
+use highwater_sasl::{Credentials, ServerExchange, Step, UsedCredential};
 use highwater_wire::{CloseReason, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
@@ -94,7 +94,7 @@ pub(crate) struct Login {
     current: Option<Current>,
     renewed: Option<Instant>,
     /// Of a login that has just ended, until the connection takes it.
-    standing: Option<Standing>,
+    used_credential: Option<UsedCredential>,
 }
 
 impl Login {
@@ -106,7 +106,7 @@ impl Login {
             },
             current: None,
             renewed: None,
-            standing: None,
+            used_credential: None,
         }
     }
 
@@ -115,9 +115,14 @@ impl Login {
         (self.current.as_ref()).is_some_and(|current| current.expires.is_none())
     }
 
-    /// What the login that has just ended rests on, and where to look whether it still holds.
-    pub(crate) fn take_standing(&mut self) -> Option<(Standing, Arc<dyn Credentials>)> {
-        Some((self.standing.take()?, Arc::clone(&self.sasl.credentials)))
+    /// The credential of the login that has just ended, and where to look up whether it still holds.
+    pub(crate) fn take_used_credential(
+        &mut self,
+    ) -> Option<(UsedCredential, Arc<dyn Credentials>)> {
+        Some((
+            self.used_credential.take()?,
+            Arc::clone(&self.sasl.credentials),
+        ))
     }
 
     /// Takes the next frame of the connection.
@@ -280,7 +285,7 @@ impl Login {
                 };
                 let session = Session::new(&principal, proof);
                 self.state = State::Done;
-                self.standing = exchange.into_standing();
+                self.used_credential = exchange.into_used_credential();
                 self.current = Some(Current {
                     principal,
                     mechanism,

@@ -7,7 +7,7 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use highwater_sasl::{Credentials, Standing};
+use highwater_sasl::{Credentials, UsedCredential};
 use highwater_tls::{PeerChain, ServerTls};
 
 use super::entry::StopSignal;
@@ -19,7 +19,7 @@ pub(super) struct Admission {
     /// Its certificates, and the stores that have last accepted them.
     pub(super) chain: Option<(Arc<PeerChain>, Weak<ServerTls>)>,
     /// Its SASL login, and where that was looked up.
-    pub(super) login: Option<(Arc<Standing>, Arc<dyn Credentials>)>,
+    pub(super) login: Option<(Arc<UsedCredential>, Arc<dyn Credentials>)>,
 }
 
 impl StopSignal {
@@ -31,8 +31,8 @@ impl StopSignal {
 
     pub(super) fn review_login(&self) {
         let login = self.admission.lock().login.clone();
-        if let Some((standing, credentials)) = login
-            && let Err(reason) = standing.check(&*credentials)
+        if let Some((used_credential, credentials)) = login
+            && let Err(reason) = used_credential.check(&*credentials)
         {
             self.revoke(reason);
         }

@@ -8,7 +8,7 @@ use std::task::Waker;
 use futures_util::task::AtomicWaker;
 use highwater_config::settings::NetworkConfig;
 use highwater_host::clock;
-use highwater_sasl::{Credentials, Standing};
+use highwater_sasl::{Credentials, UsedCredential};
 use highwater_tls::{PeerChain, ServerTls};
 use highwater_wire::CloseReason;
 use parking_lot::Mutex;
@@ -145,9 +145,13 @@ impl OpenConnection {
         self.signal.review_chain(&self.shared);
     }
 
-    /// Keeps what a SASL login rests on, and reviews it like [`note_chain`](Self::note_chain).
-    pub(crate) fn note_login(&self, standing: Standing, credentials: Arc<dyn Credentials>) {
-        self.signal.admission.lock().login = Some((Arc::new(standing), credentials));
+    /// Keeps the credential of a SASL login, and reviews it like [`note_chain`](Self::note_chain).
+    pub(crate) fn note_login(
+        &self,
+        used_credential: UsedCredential,
+        credentials: Arc<dyn Credentials>,
+    ) {
+        self.signal.admission.lock().login = Some((Arc::new(used_credential), credentials));
         self.signal.review_login();
     }
 

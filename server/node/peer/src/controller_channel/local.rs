@@ -30,7 +30,7 @@ pub enum LocalError {
     NotAnswered(&'static str),
 }
 
-/// Serves a frame; `None` when who serves is gone.
+/// Serves a frame; `None` if the handler has been dropped.
 type Serve = dyn Fn(&mut RequestContext, Bytes) -> Option<Dispatched> + Send + Sync;
 
 /// Where requests go that are for this node's own controller.
@@ -40,7 +40,7 @@ pub struct LocalController {
 }
 
 impl LocalController {
-    /// A way that leads nowhere until [`open`](Self::open) says where.
+    /// Refuses requests with [`LocalError::NotReady`] until [`open`](Self::open) gives it a handler.
     pub fn new(metrics: Arc<NetworkMetrics>) -> Self {
         let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let listener = Listener {

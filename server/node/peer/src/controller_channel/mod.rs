@@ -139,7 +139,7 @@ impl ControllerChannel {
     /// As [`call`](Self::call), with another timeout than the channel's.
     ///
     /// # Errors
-    /// As [`call`](Self::call).
+    /// Those of [`call`](Self::call).
     pub async fn call_within<R: ControllerRequest>(
         &self,
         request: &R,
@@ -153,7 +153,7 @@ impl ControllerChannel {
     /// if the active controller has none.
     ///
     /// # Errors
-    /// As [`call`](Self::call).
+    /// Those of [`call`](Self::call).
     #[doc(hidden)]
     pub async fn call_if_judged<R: ControllerRequest>(
         &self,

@@ -8,7 +8,7 @@ pub use highwater_config::settings::LifecycleSettings;
 const FIRST_BACKOFF_MS: i64 = 100;
 /// The first backoff while the controller has not yet done what was asked: it is about to.
 const FIRST_POLL_MS: i64 = 10;
-/// The first backoff of a broker that waits to be let go: leaders move in about this time.
+/// The first backoff during a controlled shutdown: leaderships move in about this time.
 const FIRST_SHUTDOWN_POLL_MS: i64 = 50;
 /// Doublings after which a backoff grows no more, whatever its limit.
 const MAX_DOUBLINGS: u32 = 20;
@@ -25,7 +25,7 @@ pub enum BrokerState {
     Running = 3,
     /// Its leaderships are moving away.
     PendingControlledShutdown = 6,
-    /// Let go, or stopping without being let go.
+    /// Stopping, with or without the controller's consent.
     ShuttingDown = 7,
 }
 
@@ -77,7 +77,7 @@ pub struct Lifecycle {
     /// A request is on its way.
     in_flight: bool,
     /// Something happened that the request on its way does not report.
-    is_news: bool,
+    has_unsent_change: bool,
     /// Refusals and losses since the last success.
     failures: u32,
     /// Answers in a row that did not bring what is waited for.
@@ -90,7 +90,7 @@ pub struct Lifecycle {
 }
 
 impl Lifecycle {
-    /// Begins a life: to be registered at once. `metadata_offset` is what the broker has acted on already.
+    /// A broker that is due to register at once. `metadata_offset` is that of the metadata that it has applied.
     pub fn new(settings: LifecycleSettings, metadata_offset: i64, now_ms: i64) -> Self {
         Lifecycle {
             settings,
@@ -101,7 +101,7 @@ impl Lifecycle {
             ready_to_unfence: false,
             due_ms: now_ms,
             in_flight: false,
-            is_news: false,
+            has_unsent_change: false,
             failures: 0,
             polls: 0,
             sent_ms: now_ms,
@@ -137,7 +137,7 @@ impl Lifecycle {
         self.state == BrokerState::ShuttingDown
     }
 
-    /// Whether the broker may go on: the registration must not take too long.
+    /// Checks that the registration has not taken longer than `initial.broker.registration.timeout.ms`.
     ///
     /// # Errors
     /// Once, when the time is over; the broker is shutting down then.
@@ -157,7 +157,7 @@ impl Lifecycle {
             return None;
         }
         self.in_flight = true;
-        self.is_news = false;
+        self.has_unsent_change = false;
         self.sent_ms = now_ms;
         Some(match self.broker_epoch {
             None => Communication::Register,
@@ -170,9 +170,9 @@ impl Lifecycle {
         })
     }
 
-    /// Until when the controller has not fenced this broker without telling it: a session after a heartbeat was sent
-    /// that it took. From then on the broker is better silent, as others may lead what it leads. `None` when it is
-    /// fenced, or not registered yet.
+    /// The end of the session: the session timeout after the last accepted heartbeat was sent. Until then the
+    /// controller cannot have fenced this broker without its knowing. After that, others may lead its partitions, so it
+    /// must stop serving them. `None` while it is fenced or not registered.
     pub fn session_end_ms(&self) -> Option<i64> {
         self.last_success_ms
             .map(|sent| sent.saturating_add(self.settings.session_timeout_ms))
@@ -187,7 +187,7 @@ impl Lifecycle {
     pub fn on_registered(&mut self, broker_epoch: i64, now_ms: i64) {
         self.broker_epoch = Some(broker_epoch);
         self.last_success_ms = Some(if self.in_flight { self.sent_ms } else { now_ms });
-        self.settle();
+        self.on_success();
         self.due_ms = if self.has_seen_registration() {
             now_ms
         } else {
@@ -224,11 +224,11 @@ impl Lifecycle {
 
     /// There are log ends to report, which an election may be waiting for.
     pub fn on_log_ends(&mut self, now_ms: i64) {
-        self.on_news(now_ms);
+        self.on_change_to_report(now_ms);
     }
 
-    /// The next heartbeat has something new to say.
-    pub(super) fn on_news(&mut self, now_ms: i64) {
+    /// The next heartbeat has something new to report, so it is sent at once, unless the broker is backing off.
+    pub(super) fn on_change_to_report(&mut self, now_ms: i64) {
         if self.broker_epoch.is_some() && self.failures == 0 {
             self.make_due(now_ms);
         }
@@ -251,7 +251,7 @@ impl Lifecycle {
 
     /// The controller answered a heartbeat.
     pub fn on_heartbeat(&mut self, answer: HeartbeatAnswer, now_ms: i64) {
-        let is_news = self.settle();
+        let has_unsent_change = self.on_success();
         self.last_success_ms = (!answer.is_fenced).then_some(self.sent_ms);
         let before = self.state;
         if self.state == BrokerState::Starting && answer.is_caught_up {
@@ -277,22 +277,22 @@ impl Lifecycle {
         } else {
             u32::from(waits_for_more)
         };
-        let first_rest = match self.state {
+        let first_poll_ms = match self.state {
             BrokerState::PendingControlledShutdown => FIRST_SHUTDOWN_POLL_MS,
             _ => FIRST_POLL_MS,
         };
         let interval = self.settings.heartbeat_interval_ms;
         self.due_ms = now_ms
-            + match (is_news, self.polls) {
+            + match (has_unsent_change, self.polls) {
                 (true, _) => 0,
                 (false, 0) => interval,
-                (false, polls) => doubled(first_rest, polls, interval),
+                (false, polls) => doubled(first_poll_ms, polls, interval),
             };
     }
 
     /// The controller refused the request that was on its way, or it was lost.
     pub fn on_failure(&mut self, now_ms: i64) {
-        let is_news = std::mem::take(&mut self.is_news);
+        let has_unsent_change = std::mem::take(&mut self.has_unsent_change);
         self.in_flight = false;
         self.failures = self.failures.saturating_add(1);
         let backoff = doubled(
@@ -300,7 +300,11 @@ impl Lifecycle {
             self.failures,
             self.settings.heartbeat_interval_ms,
         );
-        self.due_ms = if is_news { now_ms } else { now_ms + backoff };
+        self.due_ms = if has_unsent_change {
+            now_ms
+        } else {
+            now_ms + backoff
+        };
     }
 
     /// The controller knows this run no more: another process has registered under this id, or the broker was taken out
@@ -316,15 +320,15 @@ impl Lifecycle {
 
     /// Makes a request due, at the latest when the one on its way is answered.
     fn make_due(&mut self, now_ms: i64) {
-        self.is_news = self.in_flight;
+        self.has_unsent_change = self.in_flight;
         self.due_ms = self.due_ms.min(now_ms);
     }
 
-    /// Notes a success; says whether there is something that the request did not report.
-    fn settle(&mut self) -> bool {
+    /// Notes that the request in flight has succeeded. Returns whether something has changed since it was sent.
+    fn on_success(&mut self) -> bool {
         self.in_flight = false;
         self.failures = 0;
-        std::mem::take(&mut self.is_news)
+        std::mem::take(&mut self.has_unsent_change)
     }
 }
 

@@ -70,7 +70,7 @@ enum Outcome {
 }
 
 impl BrokerLifecycle {
-    /// A life that begins now, with the metadata as `controller` has it.
+    /// Starts the life cycle now, at the metadata offset that `controller` has.
     pub fn new(settings: LifecycleSettings, controller: &ControllerHandle) -> Arc<Self> {
         let lifecycle = Lifecycle::new(settings, controller.image().offset(), 0);
         Arc::new(BrokerLifecycle {
@@ -120,14 +120,14 @@ impl BrokerLifecycle {
         }
     }
 
-    /// Tells the life cycle something from outside of [`run`](Self::run).
+    /// Like [`update`](Self::update), and wakes [`run`](Self::run), since a request may be due now.
     fn notify<R>(&self, notify: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
         let result = self.update(notify);
         self.wake.notify_one();
         result
     }
 
-    /// Tells the life cycle something, and those who wait what that makes of the state.
+    /// Applies an event to the state machine, and publishes the state and the end of the session that result.
     fn update<R>(&self, notify: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
         let mut lifecycle = self.lifecycle.lock();
         let result = notify(&mut lifecycle, self.now_ms());
@@ -236,7 +236,7 @@ impl BrokerLifecycle {
             let was_cordoned = std::mem::replace(&mut cordoned, now_cordoned);
             let communication = self.update(|lifecycle, now_ms| {
                 if cordoned != was_cordoned {
-                    lifecycle.on_news(now_ms);
+                    lifecycle.on_change_to_report(now_ms);
                 }
                 lifecycle.on_metadata_offset(published, now_ms);
                 if let Err(error) = lifecycle.check(now_ms) {
@@ -260,7 +260,8 @@ impl BrokerLifecycle {
                         want_fence,
                         want_shut_down,
                     } => {
-                        // Until it has applied its own fencing, it would serve what others lead by now.
+                        // A broker that has asked to be fenced goes on asking until its own metadata shows it fenced.
+                        // Unfenced before that, it would serve partitions that others lead by now.
                         let is_behind = || controller.image().is_active(registration.id);
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
@@ -332,7 +333,11 @@ impl BrokerLifecycle {
     }
 
     fn on_failure(&self, level: tracing::Level, reason: Arc<str>) {
-        log_at!(level, reason = &*reason, "a registration or heartbeat failed");
+        log_at!(
+            level,
+            reason = &*reason,
+            "a registration or heartbeat failed"
+        );
         *self.refusal.lock() = reason;
         self.update(Lifecycle::on_failure);
     }

@@ -7,6 +7,7 @@ use highwater_metadata::{ControllerHistory, HISTORY_TAG, SnapshotId};
 use highwater_replication::cluster::topic_name::{
     CLUSTER_METADATA_TOPIC, CLUSTER_METADATA_TOPIC_ID,
 };
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use kafka_protocol::messages::fetch_snapshot_request::{
     PartitionSnapshot, SnapshotId as WireSnapshotId, TopicSnapshot,
@@ -16,7 +17,6 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
-use kafka_protocol::ResponseError;
 
 use super::leader::{Address, LeaderHint};
 
@@ -109,7 +109,10 @@ pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
         .filter(|topic| topic.topic_id == CLUSTER_METADATA_TOPIC_ID)
         .flat_map(|topic| topic.partitions);
     let Some(partition) = partitions.find(|partition| partition.partition_index == 0) else {
-        return (NOBODY, Fetched::Error(ResponseError::UnknownServerError.code()));
+        return (
+            NOBODY,
+            Fetched::Error(ResponseError::UnknownServerError.code()),
+        );
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();
@@ -142,7 +145,6 @@ pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
     };
     (hint, fetched)
 }
-
 
 fn address(host: &str, port: u16) -> Option<Address> {
     (!host.is_empty() && port > 0).then(|| Address {

@@ -163,7 +163,8 @@ state_call! {
     entry: |(partition, changes)| write_entry(partition, &changes);
     state(_, _): Ok(NO_STATE);
 
-    /// So the acknowledgements of many members in one partition wait for one round of replication together.
+    /// Writes of the same epochs are merged, so that the acknowledgements of many members in one partition wait for one
+    /// round of replication together.
     fn joins(&self, earlier: &Self) -> bool {
         let epochs = |call: &Self| (call.1.state_epoch, call.1.leader_epoch);
         epochs(self) == epochs(earlier)
@@ -188,7 +189,7 @@ state_call! {
     });
 }
 
-/// No list in the result is empty.
+/// Groups calls by topic and partition. No list in the result is empty.
 fn by_topic<'a, T>(
     calls: impl Iterator<Item = (&'a SharePartitionKey, T)>,
 ) -> BTreeMap<Uuid, BTreeMap<i32, Vec<T>>> {

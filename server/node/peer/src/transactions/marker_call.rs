@@ -23,7 +23,8 @@ pub(super) struct MarkerCall {
 }
 
 impl MarkerCall {
-    /// Whether a leader would take it for the end of the producer's next transaction, if it came that late.
+    /// Whether a leader could take this marker for the end of the producer's next transaction if it arrived late. That
+    /// is so unless each transaction has its own epoch.
     pub(super) fn may_end_next_transaction(&self) -> bool {
         self.marker.transaction_version < EPOCH_PER_TRANSACTION
     }

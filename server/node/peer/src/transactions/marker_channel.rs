@@ -32,7 +32,7 @@ use crate::links::Links;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(500));
 
 type Written = Result<(), ResponseError>;
-/// To another broker; `None` if it ends without an answer.
+/// A request to another broker. It gives `None` if it ends without a response.
 type Request<'a> = BoxFuture<'a, Option<Written>>;
 
 /// The markers that this broker's coordinator is sending, counted by partition.
@@ -54,7 +54,7 @@ struct Shared {
     writer: MarkerWriter,
     metadata: Arc<MetadataPublisher>,
     links: Links<MarkerCall>,
-    /// For each [`Stamp`].
+    /// Identifies this run of the broker in each [`Stamp`].
     sender: Uuid,
     round: AtomicU64,
     unfinished: AtomicUsize,
@@ -235,7 +235,8 @@ impl Shared {
         Some((Arc::clone(broker), call))
     }
 
-    /// Not by the published image: that may be older than the coordinator's election, and so lack a topic that exists.
+    /// Finds the leader in the replica manager's image. The published one may be older than the coordinator's election,
+    /// and so lack a topic that exists.
     fn destination(&self, partition: &TopicPartition) -> Destination {
         Destination::of(&self.writer.replicas.image(), partition)
     }
@@ -249,7 +250,7 @@ enum Destination {
 }
 
 impl Destination {
-    /// By name: the transaction may also have written to a topic that was created again.
+    /// Looks the partition up by name, because the transaction may also have written to a topic that was created again.
     fn of(image: &ClusterImage, partition: &TopicPartition) -> Self {
         match image.partition(&partition.topic, partition.partition) {
             Some(partition) => partition.leader.map_or(Self::NoLeader, Self::Leader),

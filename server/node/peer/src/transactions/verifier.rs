@@ -29,9 +29,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Who writes in a transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct TxnWrite<'a> {
-    /// Of the request.
     pub transactional_id: &'a str,
-    /// Of its batches.
+    /// As the batches name it.
     pub producer: ProducerIdAndEpoch,
     /// The write adds its partitions to the transaction; otherwise the producer must have added them.
     pub adds_partitions: bool,
@@ -152,7 +151,8 @@ impl TxnVerifier {
         self.verify(write, &[(partition, NO_SEQUENCE)]).await[0]
     }
 
-    /// An add is repeated for a while if the previous transaction is still ending: clients would back off for longer.
+    /// Asks the coordinator. Adding partitions is retried for a while if the previous transaction is still ending,
+    /// because the client would back off for longer.
     async fn ask_until_settled(
         &self,
         write: TxnWrite<'_>,

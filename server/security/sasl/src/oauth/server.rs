@@ -13,8 +13,8 @@ use crate::error::SaslError;
 use crate::jaas::{self, JaasEntry};
 use crate::mechanism::Mechanism;
 use crate::settings::{self, SERVER_HANDLER, Settings};
-use crate::standing::{Basis, Standing};
 use crate::step::{Step, for_log};
+use crate::used_credential::{Basis, UsedCredential};
 
 const SIGNED_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
 const UNSECURED_HANDLER: &str = "OAuthBearerUnsecuredValidatorCallbackHandler";
@@ -79,18 +79,18 @@ impl OAuthServer {
     }
 
     /// Answers the client's message. A bad token is first answered with a challenge that says so; the second step is the
-    /// failure that follows whatever the client sends then. A good signature sets `standing`.
+    /// failure that follows whatever the client sends then. A good signature sets `used_credential`.
     pub(crate) fn step(
         &self,
         message: &[u8],
         now_ms: i64,
-        standing: &mut Option<Standing>,
+        used_credential: &mut Option<UsedCredential>,
     ) -> (Step, Option<Step>) {
         let Some((identity, token)) = message::read(message) else {
             let reason = "the message is not one of OAUTHBEARER";
             return (Step::invalid(Mechanism::OAuthBearer, reason, None), None);
         };
-        let bearer = match self.check(token, now_ms, standing) {
+        let bearer = match self.check(token, now_ms, used_credential) {
             Ok(bearer) => bearer,
             Err(Refusal { json, reason }) => {
                 let failure = Step::failed(&json, &reason, identity.as_deref());
@@ -125,7 +125,7 @@ impl OAuthServer {
         &self,
         token: &str,
         now_ms: i64,
-        standing: &mut Option<Standing>,
+        used_credential: &mut Option<UsedCredential>,
     ) -> Result<Bearer, Refusal> {
         let invalid = |reason| Refusal {
             json: r#"{"status":"invalid_token"}"#.to_owned(),
@@ -135,7 +135,7 @@ impl OAuthServer {
         match &self.0 {
             Validator::Signed(keys, rules) => {
                 let basis = Basis::Signed(keys.verify(&jwt).map_err(invalid)?);
-                *standing = Some(Standing {
+                *used_credential = Some(UsedCredential {
                     basis,
                     is_node: false,
                 });

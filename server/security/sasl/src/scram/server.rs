@@ -16,8 +16,8 @@ use super::made_up::{LazyCredential, MadeUp};
 use super::membership;
 use super::messages::{ClientFinal, ClientFirst};
 use crate::credentials::{Credentials, Token};
-use crate::standing::{Basis, Standing};
 use crate::step::Step;
+use crate::used_credential::{Basis, UsedCredential};
 
 /// How many results of comparing a stored credential with a password are kept.
 const MAX_KEPT_COMPARISONS: usize = 65_536;
@@ -165,15 +165,15 @@ impl ScramServer {
         token: &[u8],
         credentials: &dyn Credentials,
         now_ms: i64,
-    ) -> (Step, Option<Standing>) {
+    ) -> (Step, Option<UsedCredential>) {
         let judged = self
             .check_proof(login, token, credentials)
             .and_then(|reply| {
-                let standing = self.standing(login, now_ms)?;
-                standing.check(credentials)?;
-                Ok((reply, standing))
+                let used_credential = self.used_credential(login, now_ms)?;
+                used_credential.check(credentials)?;
+                Ok((reply, used_credential))
             });
-        let (reply, standing) = match judged {
+        let (reply, used_credential) = match judged {
             Ok(accepted) => accepted,
             Err(reason) => {
                 let refusal = Step::invalid(self.algorithm.into(), reason, Some(&login.user));
@@ -186,7 +186,7 @@ impl ScramServer {
             }
             _ => Step::done(reply, format!("User:{}", login.user), false, None),
         };
-        (step, Some(standing))
+        (step, Some(used_credential))
     }
 
     /// The server's last message if the proof is right, else the reason for the log.
@@ -234,12 +234,12 @@ impl ScramServer {
         Ok(format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes())
     }
 
-    /// What a login with a right proof rests on, unless that is nothing to log in with.
-    fn standing(
+    /// The credential that a login with a right proof has used, or why that credential allows no login.
+    fn used_credential(
         self: &Arc<Self>,
         login: &Challenged,
         now_ms: i64,
-    ) -> Result<Standing, &'static str> {
+    ) -> Result<UsedCredential, &'static str> {
         let (user, mechanism) = (login.user.clone(), self.algorithm.into());
         let basis = match &login.claim {
             Claim::Stored(stored) if self.is_password(self.algorithm, stored, "") => {
@@ -260,7 +260,7 @@ impl ScramServer {
             Claim::Other | Claim::UnknownToken => Basis::Configured(user, self.clone()),
         };
         let is_node = login.is_node;
-        Ok(Standing { basis, is_node })
+        Ok(UsedCredential { basis, is_node })
     }
 
     /// Whether the password that the JAAS entry has for `user` still counts. Apache Kafka ignores it, so an operator who

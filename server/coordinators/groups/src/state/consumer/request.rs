@@ -37,7 +37,7 @@ pub struct ConsumerHeartbeat {
     pub topics: Option<Arc<TopicNames>>,
     /// The regular expression subscribed to; empty for none.
     pub regex: Option<Arc<str>>,
-    /// Why `regex` is none, if it is none.
+    /// Why `regex` is not a valid regular expression, if it is not.
     pub regex_error: Option<String>,
     /// What regular expressions may match.
     pub visible_topics: VisibleTopics,
@@ -60,7 +60,7 @@ pub struct HeartbeatReply {
     pub epoch: i32,
     /// When it shall send the next heartbeat; 0 if it has left.
     pub heartbeat_interval_ms: i32,
-    /// All that it shall own, by topic id. `None` is "no news", and an empty list "give up everything".
+    /// All that it shall own, by topic id. `None` means "as before", and an empty list "give up everything".
     pub assignment: Option<Vec<(Uuid, Vec<i32>)>>,
 }
 
@@ -94,7 +94,7 @@ impl From<ResponseError> for Refusal {
     }
 }
 
-/// Java's `trim` takes control characters too.
+/// Whether Java's `trim` would leave nothing of the text. That removes control characters too.
 pub(in crate::state) fn is_blank(text: &str) -> bool {
     text.bytes().all(|byte| byte <= b' ')
 }
@@ -122,7 +122,7 @@ impl ConsumerHeartbeat {
         }
     }
 
-    /// librdkafka shows its user the error without the reason.
+    /// Logs why a join is refused, because librdkafka shows its user only the error code.
     pub(crate) fn log_refused_join(&self, refusal: &Refusal) {
         if self.epoch == JOIN {
             tracing::info!(
@@ -174,7 +174,7 @@ impl ConsumerHeartbeat {
             .find_map(|(has, flaw)| has.then_some(flaw))
     }
 
-    /// A client sends all fields when it does not know whether its last request arrived.
+    /// Whether the request has all fields, as a client sends it when it does not know whether its last request arrived.
     pub(super) fn is_full(&self) -> bool {
         self.rebalance_timeout_ms.is_some()
             && (self.topics.is_some() || self.regex.is_some())

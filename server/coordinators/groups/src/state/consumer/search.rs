@@ -63,7 +63,8 @@ pub struct RegexSearch {
     pub(super) group_id: GroupId,
     pub(super) regexes: Vec<Arc<str>>,
     pub(super) cluster: Arc<Cluster>,
-    /// Those of the member whose heartbeat began the search count for the whole group, as in Apache Kafka.
+    /// The topics that the member may see whose heartbeat began the search. They count for the whole group, as in
+    /// Apache Kafka.
     pub(super) visible: VisibleTopics,
 }
 

@@ -18,7 +18,8 @@ pub(super) struct Deadlines {
     pub(super) session_ms: i64,
     /// For giving up partitions; for a classic member, for its next JoinGroup or SyncGroup.
     pub(super) rebalance_ms: Option<i64>,
-    /// At or before both. A heartbeat only moves the deadlines; the timer follows when it fires.
+    /// When the timer fires: at or before both deadlines. A heartbeat only moves the deadlines, and the timer is set
+    /// anew when it fires.
     pub(super) timer_ms: Option<i64>,
 }
 
@@ -62,7 +63,7 @@ impl Sessions {
         shrink(&mut self.0);
     }
 
-    /// Puts a member where it is when the timer of a session that has run out fires.
+    /// Lets a member's session run out now and cancels its timer. The caller then handles it as if the timer had fired.
     pub(super) fn expire(
         &mut self,
         key: &(GroupId, MemberId),

@@ -78,7 +78,7 @@ impl StoredGroup {
         Part::streams(record, replaced)
     }
 
-    /// Consumer or Streams. A share group is told by where it is kept.
+    /// Consumer or Streams. A share group looks like a consumer group here, and is known by the map that holds it.
     pub(in crate::state) fn group_type(&self) -> GroupType {
         if self.is_streams() {
             GroupType::Streams
@@ -107,7 +107,8 @@ impl StoredGroup {
         *self != Self::default()
     }
 
-    /// A replica that missed a tombstone may have an assignment without its member. As a member, that times out.
+    /// Makes a member of each assignment that has none, as a replica that missed a tombstone may load it. The member's
+    /// session then times out, which frees its partitions.
     pub(in crate::state) fn adopt_orphans(&mut self) {
         for member_id in self.currents.keys().chain(self.targets.keys()) {
             self.members.entry(member_id.clone()).or_default();

@@ -61,7 +61,7 @@ impl Change<'_> {
             0 => interval_ms,
             timestamp_ms => self.now.wall_ms.saturating_sub(timestamp_ms),
         };
-        // A timestamp from the future, of another clock, holds nothing up.
+        // A timestamp in the future, written by a coordinator with another clock, does not delay the assignment.
         let is_recent = (0..interval_ms).contains(&age_ms);
         let due_in_ms = if is_recent { interval_ms - age_ms } else { 0 };
         (stored.assignment_epoch() < stored.epoch()).then_some(due_in_ms)
@@ -97,7 +97,8 @@ impl Change<'_> {
         ));
     }
 
-    /// Of targets in the order of the members' ids, those that differ from the stored ones.
+    /// The records for those of `targets` that differ from the stored ones. `targets` is in the order of the members'
+    /// ids.
     fn new_targets(&self, targets: Vec<Partitions>) -> Vec<Part> {
         let stored = &self.group.stored;
         (stored.members.keys().zip(targets))
@@ -106,7 +107,7 @@ impl Change<'_> {
             .collect()
     }
 
-    /// In the order of the members' ids.
+    /// Runs the assignor of a consumer group. Returns the targets in the order of the members' ids.
     fn consumer_targets(&self) -> Vec<Partitions> {
         let (stored, image) = (&self.group.stored, &self.cluster.image);
         // Most members subscribe to the same, which is looked up once.

@@ -48,7 +48,8 @@ impl Change<'_> {
         deadlines.arm(now_ms, deadlines.first_ms(), &key, &mut self.shard.timers);
     }
 
-    /// Begins a member's session again after a heartbeat. Its time to give up what it owns begins with each step.
+    /// Renews a member's session after a heartbeat. Its rebalance timeout runs while it has partitions to revoke, and
+    /// starts again with each step of its reconciliation.
     pub(in crate::state) fn keep_alive_after(
         &mut self,
         member_id: &MemberId,
@@ -82,7 +83,7 @@ impl Change<'_> {
         current.state == MemberState::UnrevokedPartitions && current.epoch != LEAVE_FOR_A_WHILE
     }
 
-    /// Sets the timer that fired again, and says why the member has to go, if it has to.
+    /// Handles a member's timer: sets it again, and returns why the member must be removed if it has missed a deadline.
     fn on_member_timer(&mut self, member_id: &MemberId) -> Option<&'static str> {
         let key = (self.id.clone(), member_id.clone());
         let may_be_late = self.is_classic_member(member_id) || self.is_revoking(member_id);
@@ -94,7 +95,7 @@ impl Change<'_> {
             deadlines.arm(now_ms, deadlines.first_ms(), &key, &mut self.shard.timers);
             return None;
         }
-        // Without the member, its removal waits for its commit, which ends the session.
+        // If the member is gone, its removal is appended already, and the commit of that ends the session.
         self.group.stored.members.get(member_id)?;
         deadlines.arm(now_ms, now_ms + RETRY_MS, &key, &mut self.shard.timers);
         Some(if deadlines.session_ms <= now_ms {

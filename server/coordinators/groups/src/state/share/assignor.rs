@@ -55,14 +55,16 @@ pub(super) fn assign(members: &[Subscriber<'_>], partitions: &Partitions) -> Vec
     targets
 }
 
-/// Changes what each member holds of the partitions `0..partitions` until it is even.
+/// Evens out the partitions `0..partitions`. `hands` has the partitions of each member: first its previous ones, in the
+/// end its new ones. Each partition has the same number of slots for members, and a member keeps a partition as long as
+/// its quota and the partition's slots allow.
 fn deal(partitions: usize, hands: &mut [Vec<usize>]) {
     let sharers = hands.len().div_ceil(partitions);
-    let seats = sharers * partitions;
-    let (share, rest) = (seats / hands.len(), seats % hands.len());
+    let slots = sharers * partitions;
+    let (share, rest) = (slots / hands.len(), slots % hands.len());
     let quota = |rank: usize| share + usize::from(rank < rest);
 
-    // Those who have most get the larger quotas.
+    // The members that have the most partitions get the larger quotas, so that the fewest move.
     let mut hands = Vec::from_iter(hands);
     hands.sort_by_key(|hand| Reverse(hand.len()));
     let mut free = vec![sharers; partitions];
@@ -78,21 +80,21 @@ fn deal(partitions: usize, hands: &mut [Vec<usize>]) {
 
     // A partition is shared only if there are more members than partitions, and then no quota is above two. So the only
     // free partition that a member may have already is its first.
-    let mut free = VecDeque::from_iter((0..).zip(free).filter(|(_, seats)| *seats > 0));
+    let mut free = VecDeque::from_iter((0..).zip(free).filter(|(_, slots)| *slots > 0));
     for rank in 0..hands.len() {
         while hands[rank].len() < quota(rank) {
             let held = hands[rank].first().copied();
             if free.front().map(|(partition, _)| *partition) == held {
                 free.rotate_left(free.len().min(1));
             }
-            let Some((mut partition, seats)) = free.pop_front() else {
+            let Some((mut partition, slots)) = free.pop_front() else {
                 return;
             };
-            if seats > 1 {
-                free.push_back((partition, seats - 1));
+            if slots > 1 {
+                free.push_back((partition, slots - 1));
             }
             if Some(partition) == held {
-                // All others are full, so one of them has a member who lacks this one.
+                // All other partitions are full. Swap with a member that does not have this partition.
                 let mut others = hands.iter_mut().filter(|hand| !hand.contains(&partition));
                 let Some(given) = others.find_map(|hand| hand.last_mut()) else {
                     return;

@@ -11,7 +11,9 @@ use crate::records::consumer::CurrentAssignment;
 use crate::records::share;
 use crate::state::change::Change;
 use crate::state::consumer::{JOIN, LEAVE, is_blank, merged};
-use crate::state::{ConsumerHeartbeat, Effects, GroupShard, HeartbeatReply, Now, Refusal, ReplyToken};
+use crate::state::{
+    ConsumerHeartbeat, Effects, GroupShard, HeartbeatReply, Now, Refusal, ReplyToken,
+};
 
 /// The length of a UUID as text.
 const MAX_MEMBER_ID_CHARS: usize = 36;
@@ -50,7 +52,12 @@ impl GroupShard {
     ) -> Effects {
         let mut effects = Effects::default();
         let change = self.change_of(GroupType::Share, &request.group_id, now, &mut effects);
-        change.serve_heartbeat("ShareGroupHeartbeat", request, token, Change::share_heartbeat);
+        change.serve_heartbeat(
+            "ShareGroupHeartbeat",
+            request,
+            token,
+            Change::share_heartbeat,
+        );
         effects
     }
 }

@@ -98,7 +98,7 @@ impl GroupShard {
             || self.unserved.get(group_id) == Some(&GroupType::Share)
     }
 
-    /// The log has been replayed.
+    /// Makes the share groups that were loaded ready for requests, and starts the sessions of their members.
     pub(super) fn resume_share_groups(&mut self, now: Now, effects: &mut Effects) {
         for (group_id, stored) in &mut self.shares.committed {
             stored.adopt_orphans();

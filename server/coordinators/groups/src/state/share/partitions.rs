@@ -30,7 +30,7 @@ impl PartitionStates {
         Self::decode(group.partition_metadata.as_deref()).unwrap_or_default()
     }
 
-    /// The share coordinator drops the state of deleted topics by itself.
+    /// Leaves out deleted topics, whose state the share coordinator drops by itself.
     fn without_deleted_topics(mut self, image: &ClusterImage) -> Self {
         let mut topics = self.topics();
         topics.retain(|topic_id| image.topic_by_id(TopicId(*topic_id)).is_none());
@@ -38,7 +38,7 @@ impl PartitionStates {
         self
     }
 
-    /// All that may have state.
+    /// The ids of all topics that may have state at the share coordinator.
     pub(super) fn topics(&self) -> BTreeSet<Uuid> {
         let mut topics = self.deleting.clone();
         for partitions in [&self.initializing, &self.initialized] {
@@ -64,7 +64,7 @@ impl PartitionStates {
         of_topic(&self.initialized, topic_id).next().is_some()
     }
 
-    /// The partitions whose state no call of this group can still begin anew.
+    /// The partitions that may be assigned: initialized, and with no Initialize of this group still to come.
     pub(super) fn assignable(&self) -> Partitions {
         &self.initialized - &self.initializing
     }
@@ -93,12 +93,12 @@ impl GroupShard {
 }
 
 impl Change<'_> {
-    /// Of the topics that exist.
+    /// The stored states, without those of deleted topics.
     pub(super) fn partition_states(&self) -> PartitionStates {
         PartitionStates::of(&self.group.stored).without_deleted_topics(&self.cluster.image)
     }
 
-    /// Stores them, unless they are stored.
+    /// Puts a record with `states`, unless they equal the stored ones.
     pub(super) fn put_partition_states(&mut self, states: &PartitionStates) {
         if *states != PartitionStates::of(&self.group.stored) {
             let topic = |topic_id| self.cluster.image.topic_by_id(TopicId(topic_id));
@@ -118,7 +118,7 @@ impl Change<'_> {
             .collect()
     }
 
-    /// In the order of the members' ids.
+    /// Runs the assignor of a share group. Returns the targets in the order of the members' ids.
     pub(in crate::state) fn share_targets(&self) -> Vec<Partitions> {
         let stored = &self.group.stored;
         // Most members subscribe to the same, which is looked up once.
@@ -136,7 +136,7 @@ impl Change<'_> {
         assignor::assign(&Vec::from_iter(members), &partitions)
     }
 
-    /// Makes a new target at once if a partition that members want has state and is in none.
+    /// Makes a new target assignment at once if a subscribed partition has state and is assigned to no member.
     pub(super) fn assign_new_partitions(&mut self, states: &PartitionStates) {
         let (stored, topics) = (
             &self.group.stored,

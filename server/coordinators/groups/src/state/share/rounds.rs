@@ -93,7 +93,8 @@ impl Rounds {
         }
     }
 
-    /// An earlier coordinator may have used the group's epoch, and may have left a Delete on its way.
+    /// For a group that was just loaded. An earlier coordinator may have used its epoch as a state epoch, and may have
+    /// a Delete still on its way, so a check is due at once.
     pub(super) fn after_load(group_epoch: i32, now: Now) -> Self {
         Rounds {
             check_at_ms: Some(now.monotonic_ms),
@@ -101,7 +102,7 @@ impl Rounds {
         }
     }
 
-    /// The group has changed in a way that its epoch does not tell.
+    /// Makes a round due although the group epoch is the same, after a change that the epoch does not show.
     pub(in crate::state) fn look_again(&mut self) {
         self.followed_epoch = None;
     }
@@ -176,7 +177,7 @@ impl GroupShard {
         let mut change = self.change_of(GroupType::Share, &round.group_id, now, &mut effects);
         // The share coordinators have done their part, and a round that is not recorded would be repeated for ever.
         change.is_admitted = true;
-        // A group that was undone has taken its round with it.
+        // The round is not running if the append that created its group was refused and undone.
         let result = match change.group.rounds.running.take_if(|id| *id == round.id) {
             Some(_) => change.end_round(round, intent, outcome),
             None => Err(ResponseError::CoordinatorNotAvailable.into()),
@@ -217,7 +218,8 @@ impl Change<'_> {
             let call = if states.initialized.contains(&partition) {
                 (states.initializing.contains(&partition)).then_some(Call::Reinitialize)?
             } else if states.knows(partition.0) {
-                // What was written to a new partition is as new to the group as the latest records of the others.
+                // A partition that was added to a topic which the group reads starts at 0, so that none of its records
+                // is skipped.
                 Call::Initialize(0)
             } else {
                 Call::Initialize(UNKNOWN_OFFSET)
@@ -274,7 +276,8 @@ impl Change<'_> {
         self.put_partition_states(states);
     }
 
-    /// Of these topics, or of all. Every partition is deleted: calls that have failed may have left state in any.
+    /// Marks these topics, or all, as being deleted, and returns a Delete for each of their partitions: calls that have
+    /// failed may have left state in any.
     fn delete_topics(&mut self, wanted: Option<&BTreeSet<Uuid>>) -> Calls {
         let mut states = self.partition_states();
         let mut topics = states.topics();

@@ -36,13 +36,13 @@ pub struct StreamsReply {
     pub task_offset_interval_ms: i32,
     /// The lag at which a warm-up task has caught up.
     pub acceptable_recovery_lag: Option<i64>,
-    /// All that it should know of the group.
+    /// The conditions of the group that the member should know of.
     pub statuses: Vec<StreamsStatus>,
-    /// All that it shall own. `None` is "no news".
+    /// All tasks that it shall own. `None` means "as before".
     pub tasks: Option<TasksByRole>,
     /// What it shall send as its endpoint epoch.
     pub endpoint_epoch: i32,
-    /// Each member that has an endpoint. `None` is "no news".
+    /// Each member that has an endpoint. `None` means "as before".
     pub endpoints: Option<Arc<[EndpointPartitions]>>,
     /// The internal topics that the broker shall make for it.
     pub missing_topics: Arc<[TopicInfo]>,
@@ -65,7 +65,6 @@ impl StreamsStatus {
 /// The partitions whose state can be queried at one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndpointPartitions {
-    /// Where.
     pub endpoint: Endpoint,
     /// The source and repartition partitions of its active tasks, by topic.
     pub active: Vec<(Arc<str>, Vec<i32>)>,
@@ -91,8 +90,8 @@ impl Change<'_> {
         let owns_other_tasks = request.owned.as_ref().map(|owned| owned != assigned);
         // A client names its tasks when they have changed, and when it may have missed an answer.
         let tells_tasks = joins || progress.has_new_partitions || owns_other_tasks == Some(true);
-        // Its acknowledgement comes at once. A heartbeat before that could name too little, and release what it is
-        // just taking up.
+        // A member that is given tasks acknowledges them at once, so it gets no shortened interval: a heartbeat before
+        // that acknowledgement could name too few tasks, and so release those that it is just taking up.
         let is_taking_up = tells_tasks && !assigned.is_empty() && owns_other_tasks != Some(false);
         let statuses = self.statuses(request, settings, configured, delay);
         // Kafka Streams gives up on a source topic two intervals after the first answer that misses it.
@@ -121,7 +120,7 @@ impl Change<'_> {
         }
     }
 
-    /// In Kafka's order.
+    /// The statuses of a response, in the order in which Apache Kafka lists them.
     fn statuses(
         &self,
         request: &StreamsHeartbeat,

@@ -175,7 +175,8 @@ impl Change<'_> {
         }
     }
 
-    /// A member may name the tasks of the topology, and those that it was given when the topics were larger.
+    /// Checks that the tasks which a member names exist in the topology, or were given to it when the topics were
+    /// larger.
     fn require_existing_tasks(
         &self,
         member_id: &str,
@@ -202,8 +203,9 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Static members stay in the group when they have stopped. If they counted, an application that is restarted within
-    /// its session timeout would be shut down again each time.
+    /// Whether a shutdown of the application was requested and all members have stopped. Static members stay in the
+    /// group when they stop. If they counted as running, an application that is restarted within its session timeout
+    /// would be shut down again each time.
     fn is_shutdown_over(&self) -> bool {
         let stored = &self.group.stored;
         let has_stopped = |id: &MemberId| stored.current(id).epoch == LEAVE_FOR_A_WHILE;

@@ -46,8 +46,8 @@ pub struct ReportedOffsets {
 }
 
 impl Live {
-    /// Members still have endpoint epochs of the last coordinator. Starting from the clock, this one repeats none of
-    /// them, unless that one has had more than one a millisecond.
+    /// For a group that was just loaded. Members still have endpoint epochs of the previous coordinator, so the epoch
+    /// starts from the clock. It then repeats none of them, unless that coordinator used more than one per millisecond.
     pub(in crate::state) fn after_load(now: Now) -> Self {
         Live {
             endpoint_epoch: now.wall_ms as i32 & i32::MAX,

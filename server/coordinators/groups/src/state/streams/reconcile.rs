@@ -137,8 +137,9 @@ impl Reconciliation<'_> {
         Ok(Some(self.towards_target(revoking_epoch)))
     }
 
-    /// Silence is no acknowledgement. A member that has missed its promotion names the task in its old role, so one
-    /// that it does not keep must be gone in every role.
+    /// Whether the heartbeat shows that the member has given up `revoked`. One that names no tasks shows nothing. A
+    /// member that has missed a change of a task's role names the task in its old role, so a task that it does not keep
+    /// must be absent in every role.
     fn has_released(&self, revoked: &TasksByRole, kept: &TasksByRole) -> bool {
         self.owned.is_some_and(|owned| {
             revoked.iter().all(|(task, role)| match kept.role_of(task) {
@@ -167,7 +168,8 @@ impl Reconciliation<'_> {
             assigned,
             pending_revocation: revoked,
         };
-        // While nothing else changes, the epoch before stays: the answer that ended it may have been lost.
+        // While nothing changes, `previous_epoch` is kept: the member may still use it, if the response with its new
+        // epoch was lost.
         let current = self.current;
         let is_same = (current.epoch, current.state) == (epoch, state) && tasks == *self.tasks;
         let next = CurrentAssignment {

@@ -65,7 +65,7 @@ pub(super) fn assign(
     assigned
 }
 
-/// A task with its past and its future. Members are named by their places.
+/// A task, with who had it and who gets it. Members are named by their index.
 struct Task<'a> {
     subtopology: &'a SubtopologyId,
     partition: i32,
@@ -212,14 +212,14 @@ struct Loads {
     of_member: Vec<usize>,
     process_of: Vec<usize>,
     processes: Vec<Process>,
-    /// Each process behind its load.
+    /// The load and the index of each process, least loaded first.
     by_load: BTreeSet<(u64, usize)>,
 }
 
 #[derive(Default)]
 struct Process {
     tasks: u64,
-    /// Each member behind its number of tasks.
+    /// The number of tasks and the index of each member, least loaded first.
     members: BTreeSet<(usize, usize)>,
 }
 

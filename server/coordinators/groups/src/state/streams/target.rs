@@ -38,19 +38,19 @@ pub(super) enum Delay {
     Memory,
 }
 
-/// The most that the next target has.
+/// Upper bounds for the next target assignment.
 struct TaskCounts {
     /// Active and standby tasks.
     all: usize,
-    /// Of each stateful task.
+    /// The standbys of each stateful task.
     standbys: usize,
-    /// More standbys would be too many tasks.
+    /// Whether the limit on tasks allows fewer standbys than the settings ask for.
     lacks_standbys: bool,
 }
 
 impl GroupShard {
-    /// All tasks of a group are assigned in one step, so its memory and its time bound them. An operator who lets requests
-    /// weigh more has accepted that much of both.
+    /// The most tasks that a group may have. All are assigned in one step, so the memory and the time of that step
+    /// bound them. Raising `queued.max.request.bytes` raises the limit.
     fn max_tasks(&self) -> usize {
         match (self.charge.max_working_bytes(), self.charge.max_weight()) {
             (Some(bytes), Some(weight)) => (bytes / WORKING_TASK_BYTES)
@@ -77,7 +77,7 @@ pub(super) fn partition_count(image: &ClusterImage, topic: &str) -> Option<i32> 
         .map(|topic| topic.partitions.len() as i32)
 }
 
-/// Under the names that Apache Kafka stores.
+/// The settings that the assignment depends on, under the names that Apache Kafka stores them with.
 fn assignor_settings(settings: &StreamsGroupSettings) -> BTreeMap<Arc<str>, Arc<str>> {
     let standbys = settings.standby_replicas.to_string();
     let mut named = BTreeMap::from([("num.standby.replicas".into(), standbys.into())]);
@@ -181,7 +181,7 @@ impl Change<'_> {
             self.heartbeat = Some(self.state_key());
             let (topics, settings) = (self.check_topics(&topology), self.streams_settings());
             self.update_epoch(false, topology.epoch, &topics, &settings);
-            // Otherwise the next heartbeat makes it, and is told why it is refused.
+            // Without room, the next heartbeat makes the assignment, and its member is told why that is refused.
             let bytes = self.tasks_to_assign(&settings).all * TASK_BYTES;
             if self.shard.charge.has_room(bytes, Growth::New) {
                 self.update_task_target(&settings);

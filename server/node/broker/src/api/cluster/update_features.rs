@@ -9,10 +9,10 @@ use highwater_replication::cluster::features::{
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
+use crate::api::kraft_version;
 use crate::api::metadata_change::{ChangeError, submit_within, unless_validating};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
-use crate::api::kraft_version;
 
 /// From this version on the direction of a change is named by a number.
 const UPGRADE_TYPE_FROM: i16 = 1;

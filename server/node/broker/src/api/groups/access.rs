@@ -9,7 +9,10 @@ use kafka_protocol::ResponseError;
 use crate::node::GroupsPart;
 
 /// Checks that the settings and the features of the cluster allow groups of this type.
-pub(super) fn require_served(part: &GroupsPart, group_type: GroupType) -> Result<(), ResponseError> {
+pub(super) fn require_served(
+    part: &GroupsPart,
+    group_type: GroupType,
+) -> Result<(), ResponseError> {
     let is_served = match group_type {
         GroupType::Classic => true,
         GroupType::Consumer => part.groups.serves_consumer_protocol(),

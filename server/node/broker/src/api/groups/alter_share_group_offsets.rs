@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_authorizer::Resource;
+use highwater_groups::GroupType;
 use highwater_groups::TopicIdPartition;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;
@@ -14,12 +15,11 @@ use kafka_protocol::messages::alter_share_group_offsets_response::{
 };
 use kafka_protocol::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 use uuid::Uuid;
-use highwater_groups::GroupType;
 
+use super::access::admit;
 use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
-use super::access::admit;
 
 /// Partitions that do not exist are refused one by one. Of a partition that is named twice, the last offset counts.
 pub(super) fn handle(

@@ -1,6 +1,7 @@
 //! ConsumerGroupDescribe (key 69): the epochs of consumer groups, and what their members own and shall own.
 
 use highwater_authorizer::Resource;
+use highwater_groups::GroupType;
 use highwater_groups::state::{
     ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions, Refusal,
 };
@@ -14,11 +15,10 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use highwater_groups::GroupType;
 
+use super::access::{require_served, require_topics};
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
-use super::access::{require_served, require_topics};
 
 /// From this version on a member's protocol is reported (KIP-1099).
 const MEMBER_TYPE: i16 = 1;

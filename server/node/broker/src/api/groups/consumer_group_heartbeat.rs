@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_authorizer::{Purpose, Resource};
+use highwater_groups::GroupType;
 use highwater_groups::MemberId;
 use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal, VisibleTopics};
 use highwater_host::random;
@@ -11,11 +12,10 @@ use highwater_storage::TopicId;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
-use highwater_groups::GroupType;
 
+use super::access::{admit, require_topics};
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
-use super::access::{admit, require_topics};
 
 /// From this version on the client makes its member id (KIP-1082).
 const CLIENT_MEMBER_ID: i16 = 1;
@@ -38,7 +38,6 @@ pub(super) fn handle(
         .consumer_heartbeat(heartbeat(part, ctx, request));
     reply(ctx, answer, respond)
 }
-
 
 fn visible_topics(part: &GroupsPart, ctx: &RequestContext) -> VisibleTopics {
     if !part.authorizer.is_enabled() {

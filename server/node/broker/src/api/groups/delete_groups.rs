@@ -39,7 +39,6 @@ pub(super) fn handle(
     })
 }
 
-
 fn respond(ctx: &RequestContext, names: Vec<StrBytes>, results: Vec<GroupResult>) -> ResponseBody {
     let results = names
         .into_iter()

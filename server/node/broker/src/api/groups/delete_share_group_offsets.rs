@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_authorizer::Resource;
+use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
@@ -10,12 +11,11 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
 use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 use uuid::Uuid;
-use highwater_groups::GroupType;
 
+use super::access::admit;
 use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
-use super::access::admit;
 
 /// Topics that do not exist, or that the group has not read, are refused one by one.
 pub(super) fn handle(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::{FutureExt, join_all};
 use highwater_authorizer::{Purpose, Resource};
+use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_groups::{Partitions, by_topic};
 use highwater_network::{Draft, RequestContext};
@@ -23,12 +24,11 @@ use highwater_wire::messages::{
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
-use highwater_groups::GroupType;
 
+use super::access::admit;
 use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, text};
 use crate::node::GroupsPart;
-use super::access::admit;
 
 /// From this version on the lag is reported.
 const LAG: i16 = 1;
@@ -189,7 +189,8 @@ async fn look_up(
     found.collect()
 }
 
-/// An administrator may have set the start beyond the end.
+/// The records up to `end_offset` that are not done. Never negative, although an administrator may have set the start
+/// beyond the end.
 fn lag(summary: &StateSummary, end_offset: i64) -> i64 {
     let done = (summary.start_offset).saturating_add(summary.delivery_complete_count.into());
     end_offset.saturating_sub(done).max(0)

@@ -1,6 +1,7 @@
 //! ShareGroupDescribe (key 77): the epochs of share groups, and the partitions of their members.
 
 use highwater_authorizer::Resource;
+use highwater_groups::GroupType;
 use highwater_groups::state::{ConsumerGroupDescription, ConsumerMemberDescription, Refusal};
 use highwater_network::{Draft, RequestContext};
 use highwater_wire::java::sort_as_coordinator;
@@ -10,12 +11,11 @@ use kafka_protocol::messages::share_group_describe_response::{
 };
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use highwater_groups::GroupType;
 
+use super::access::admit;
 use super::consumer_group_describe::{NAME_BYTES, require_described_topics};
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
-use super::access::admit;
 
 /// Describes groups one by one.
 pub(super) fn handle(
@@ -25,7 +25,8 @@ pub(super) fn handle(
 ) -> Reply {
     let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let described = request.group_ids.into_iter().map(|group_id| {
-        let admitted = admit(part, ctx, GroupType::Share, &group_id).and_then(|()| repeats.admit(group_id.0.clone()));
+        let admitted = admit(part, ctx, GroupType::Share, &group_id)
+            .and_then(|()| repeats.admit(group_id.0.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
         let described = match found.and_then(|group| describe(draft.begin_entry(), group)) {
             Ok(group) if request.include_authorized_operations => {

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use highwater_groups::GroupType;
 use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal};
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
-use highwater_groups::GroupType;
 
+use super::access::{admit, require_topics};
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
-use super::access::{admit, require_topics};
 
 /// The reply is parked until the records that it rests on are committed.
 pub(super) fn handle(
@@ -39,7 +39,6 @@ pub(super) fn handle(
     };
     reply(ctx, part.groups.share_heartbeat(&heartbeat), respond)
 }
-
 
 fn respond(ctx: &RequestContext, answer: Result<HeartbeatReply, Refusal>) -> ResponseBody {
     let response = ShareGroupHeartbeatResponse::default();

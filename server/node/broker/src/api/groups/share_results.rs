@@ -8,7 +8,6 @@ use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, error_message};
 
-
 pub(super) fn refusal(failure: Failure) -> Refusal {
     Refusal {
         error: failure.error,

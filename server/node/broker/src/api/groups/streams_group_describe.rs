@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use highwater_authorizer::Resource;
 use highwater_config::streams::STICKY_ASSIGNOR;
+use highwater_groups::GroupType;
 use highwater_groups::state::{
     self, Refusal, StreamsGroupDescription, StreamsMemberDescription, TaskOffsets, Tasks,
     TasksByRole, by_subtopology,
@@ -18,11 +19,10 @@ use highwater_wire::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, encoded_bytes,
 };
 use highwater_wire::{Repeats, Reply};
-use highwater_groups::GroupType;
 
+use super::access::{admit, require_topics};
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
-use super::access::{admit, require_topics};
 
 /// The status of a topology description that was asked for. Only a plugin of Apache Kafka stores one.
 const DESCRIPTION_NOT_STORED: i8 = 1;
@@ -35,7 +35,8 @@ pub(super) fn handle(
 ) -> Reply {
     let (mut repeats, draft) = (Repeats::default(), Draft::new(ctx));
     let groups = request.group_ids.into_iter().map(|group_id| {
-        let admitted = admit(part, ctx, GroupType::Streams, &group_id).and_then(|()| repeats.admit(group_id.clone()));
+        let admitted = admit(part, ctx, GroupType::Streams, &group_id)
+            .and_then(|()| repeats.admit(group_id.clone()));
         let found = (admitted.map_err(Refusal::from)).and_then(|()| find(part, ctx, &group_id));
         let described = found.and_then(|group| describe(ctx, draft.begin_entry(), &group));
         let mut described = match described {

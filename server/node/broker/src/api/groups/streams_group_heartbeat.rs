@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use highwater_groups::GroupType;
 use highwater_groups::state::{
     ConsumerHeartbeat, CopartitionGroup, Endpoint, EndpointPartitions, MAX_SUBTOPOLOGY_ID_BYTES,
     Refusal, StreamsHeartbeat, StreamsReply, StreamsStatus, Subtopology, TaskOffsets, Tasks,
@@ -15,12 +16,11 @@ use highwater_wire::messages::{
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
-use highwater_groups::GroupType;
 
+use super::access::{admit, require_topics};
 use super::streams_topics::make_missing;
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
-use super::access::{admit, require_topics};
 
 /// From this version on a client knows the status of missing tags.
 const MISSING_TAGS: i16 = 1;
@@ -49,7 +49,6 @@ pub(super) fn handle(
         respond(ctx, answer)
     })
 }
-
 
 fn checked(
     part: &GroupsPart,
@@ -118,7 +117,7 @@ fn invalid(message: String) -> Refusal {
     }
 }
 
-/// Tasks are sorted by this id, so each byte of it is compared many times for each of them.
+/// Refuses a long id: tasks are sorted by it, so each of its bytes is compared many times.
 fn subtopology_id(id: &str) -> Result<Arc<str>, Refusal> {
     if id.len() > MAX_SUBTOPOLOGY_ID_BYTES {
         return Err(invalid(format!(

@@ -2,17 +2,17 @@
 //!
 //! There are no plugins, so no heartbeat asks for it, and it is refused as Apache Kafka refuses it without one.
 
+use highwater_groups::GroupType;
 use highwater_network::RequestContext;
 use highwater_wire::Reply;
 use highwater_wire::messages::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
 use kafka_protocol::ResponseError;
-use highwater_groups::GroupType;
 
+use super::access::admit;
 use crate::api::coordinator_answer::{code, text};
 use crate::node::GroupsPart;
-use super::access::admit;
 
 const NO_PLUGIN: &str = "The broker has no streams group topology description plugin configured.";
 

@@ -116,4 +116,3 @@ fn map<T, U>(topics: ByTopic<T>, mut into: impl FnMut(Uuid, i32, T) -> U) -> ByT
     });
     topics.collect()
 }
-

@@ -133,7 +133,6 @@ fn add(
     added.map(move |added| vec![added; count])
 }
 
-
 fn topic_results(
     ctx: &RequestContext,
     topics: Vec<AddPartitionsToTxnTopic>,

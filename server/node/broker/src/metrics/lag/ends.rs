@@ -11,13 +11,13 @@ use highwater_console::offsets::{TopicPartitions, readable};
 use highwater_host::task;
 use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
-use highwater_storage::{BrokerId};
+use highwater_storage::BrokerId;
 use tokio::time::timeout;
 
-use crate::console::Peers;
-use crate::node::Broker;
 use super::SCRAPE_TIMEOUT;
 use super::offsets::Group;
+use crate::console::Peers;
+use crate::node::Broker;
 
 /// How long a call goes on without the scrape, so that a slow login still leaves a connection for the next.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -79,7 +79,10 @@ impl Ends {
         let elsewhere = std::mem::take(&mut self.elsewhere).into_iter();
         let calls = elsewhere.filter_map(|(leader, partitions)| {
             let client = leaders.client(image, leader)?;
-            let call = task::spawn(async move { timeout(CALL_TIMEOUT, readable(&client, &partitions)).await });
+            let call =
+                task::spawn(
+                    async move { timeout(CALL_TIMEOUT, readable(&client, &partitions)).await },
+                );
             Some(async move { (leader, timeout(SCRAPE_TIMEOUT, call).await) })
         });
         for (leader, answer) in join_all(Vec::from_iter(calls)).await {

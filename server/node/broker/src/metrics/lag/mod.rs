@@ -38,7 +38,10 @@ impl Lags {
     }
 
     /// Also asks the share coordinators and the other leaders. The steps that take locks run on blocking threads.
-    pub(super) async fn of_cluster(broker: &Arc<Broker>, leaders: &Peers) -> Result<Self, JoinError> {
+    pub(super) async fn of_cluster(
+        broker: &Arc<Broker>,
+        leaders: &Peers,
+    ) -> Result<Self, JoinError> {
         let image = broker.image();
         let (own, at) = (Arc::clone(broker), Arc::clone(&image));
         let mut offsets = task::spawn_blocking(move || GroupOffsets::read(&own, &at)).await?;

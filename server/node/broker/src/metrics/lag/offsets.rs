@@ -11,11 +11,11 @@ use highwater_groups::{GroupId, Partitions, by_topic};
 use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_share::{Persister, SharePartitionKey};
-use highwater_storage::{TopicId};
+use highwater_storage::TopicId;
 use tokio::time::timeout;
 
-use crate::node::Broker;
 use super::SCRAPE_TIMEOUT;
+use crate::node::Broker;
 
 /// The longest id of a group that is shown. An id may have 32 KiB, and each of the group's series repeats it.
 const MAX_ID_BYTES: usize = 255;
@@ -72,7 +72,11 @@ impl GroupOffsets {
     }
 
     /// Asks for the offsets of share groups, and leaves out the partitions that a group has not begun to read.
-    pub(super) async fn ask_share_offsets(&mut self, image: &ClusterImage, persister: &dyn Persister) {
+    pub(super) async fn ask_share_offsets(
+        &mut self,
+        image: &ClusterImage,
+        persister: &dyn Persister,
+    ) {
         const NOT_BEGUN: Option<i64> = Some(-1);
         let calls = FuturesUnordered::new();
         for Group { id, topics, .. } in &mut self.groups {

@@ -3,15 +3,19 @@
 use std::fmt;
 
 use highwater_console::lag;
-use highwater_console::offsets::{readable};
+use highwater_console::offsets::readable;
 use highwater_peer::share::end_for_consumers;
 
+use super::Lags;
 use crate::metrics::families::{Families, number};
 use crate::node::Broker;
-use super::Lags;
 
 impl Lags {
-    pub(in crate::metrics) fn encode(&self, families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    pub(in crate::metrics) fn encode(
+        &self,
+        families: &mut Families<'_>,
+        broker: &Broker,
+    ) -> fmt::Result {
         // The labels, the committed offset and the lag: of partitions, and of whole topics.
         let (mut partitions, mut sums) = (Vec::new(), Vec::new());
         let (mut readable_sums, mut unknown) = (Vec::new(), 0);
@@ -84,7 +88,8 @@ impl Lags {
         families.gauges(
             "kafka_consumergroup_members",
             "Members of a group.",
-            self.offsets.groups
+            self.offsets
+                .groups
                 .iter()
                 .map(|group| ([("consumergroup", &*group.id)], number(group.members))),
         )?;

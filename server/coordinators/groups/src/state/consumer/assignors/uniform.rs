@@ -37,7 +37,8 @@ fn partitions_of(topic_id: Uuid, partitions: i32) -> impl Iterator<Item = TopicI
     (0..partitions).map(move |index| (topic_id, index))
 }
 
-/// Sizes differ by at most one, and those who have most get the larger ones: no fewer partitions can move.
+/// For members with the same subscription. Their numbers of partitions differ by at most one, and the members that have
+/// the most get the larger numbers, which moves the fewest partitions.
 fn share_equally(topics: &Topics, targets: &mut [Partitions], mut taken: Partitions) {
     let total: usize = topics.values().map(|partitions| *partitions as usize).sum();
     let (share, rest) = (total / targets.len(), total % targets.len());
@@ -63,7 +64,7 @@ fn share_equally(topics: &Topics, targets: &mut [Partitions], mut taken: Partiti
 
 fn share_by_topic(members: &[Subscriber<'_>], targets: &mut [Partitions], taken: &Partitions) {
     let mut topics = Vec::from_iter(subscribers_by_topic(members, 0..members.len()));
-    // Topics that load their subscribers most come first, while there is room to make up for them.
+    // Topics with the most partitions per subscriber come first, while the other topics can still even out the load.
     topics.sort_by(|(_, (a_size, a)), (_, (b_size, b))| {
         let load = |size: i32, other: &[usize]| size as usize * other.len();
         let by_load = load(*b_size, a).cmp(&load(*a_size, b));
@@ -90,7 +91,7 @@ fn share_by_topic(members: &[Subscriber<'_>], targets: &mut [Partitions], taken:
     }
 }
 
-/// These members' numbers of partitions with their places, fewest first.
+/// For each member in `places`, its number of partitions and its index; the least loaded first.
 fn by_load(places: &[usize], targets: &[Partitions]) -> BTreeSet<(usize, usize)> {
     let load = |place: &usize| (targets[*place].len(), *place);
     places.iter().map(load).collect()
@@ -105,7 +106,8 @@ fn even_out(
 ) -> bool {
     let least = subscribers.iter().map(|place| targets[*place].len()).min();
     let least = least.unwrap_or(0);
-    // What each could give, last first: a partition that is new to it costs no revocation.
+    // The partitions that each overloaded member could give away. Those that are new to it come last and are given
+    // first, because moving them costs no revocation.
     let mut spare: BTreeMap<usize, Vec<TopicIdPartition>> = BTreeMap::new();
     for place in subscribers
         .iter()
@@ -135,7 +137,7 @@ fn even_out(
         targets[taker].insert(partition);
         has_moved = true;
         givers.insert((most - 1, giver));
-        // One who takes has too few to give in this pass.
+        // The taker had the fewest partitions, so it gives none away for the rest of this pass.
         givers.remove(&(fewest, taker));
         takers.remove(&(most, giver));
         takers.remove(&(fewest, taker));

@@ -36,7 +36,7 @@ pub(crate) struct Active<S: StateMachine> {
     shareable_at_ms: Option<i64>,
     /// In the order of the log.
     uncommitted: VecDeque<(Option<Commit>, AfterCommit<S>)>,
-    /// Of the last append, if it was refused. Clients try again many times a second, and one warning is enough.
+    /// Why the last append was refused, if it was. Clients try again many times a second, and one warning is enough.
     refusal: Option<ResponseError>,
 }
 
@@ -134,7 +134,7 @@ impl<S: StateMachine> Active<S> {
                 }
             }
         }
-        // Theirs is the first commit in the queue.
+        // The commit of the loaded records is the first in the queue.
         self.is_load_committed = true;
         Ok(self.uncommitted.pop_front().map(|(_, then)| then))
     }
@@ -168,7 +168,7 @@ impl<S: StateMachine> Active<S> {
         Ok(())
     }
 
-    /// If the log refuses them together, as for their size, each gets its own verdict.
+    /// Writes the gathered appends as one batch. If the log refuses that, as for its size, each is tried alone.
     fn write_gathered(&mut self, now: Now, actions: &mut Vec<S::Action>) -> Result<(), Diverged> {
         self.gathered_bytes = 0;
         let gathered = mem::take(&mut self.gathered);
@@ -226,7 +226,8 @@ impl<S: StateMachine> Active<S> {
                 .push_back((None, AfterCommit::Reply(replies)));
             return;
         };
-        // While the high watermark stands still, requests time out and come again: those that nobody waits for go.
+        // While the high watermark stands still, requests time out and are sent again. Replies that nobody waits for
+        // any more are dropped, so that they do not pile up.
         if earlier.len() == earlier.capacity() {
             let waiting = &mut self.waiting;
             earlier.retain(|(token, _)| {

@@ -13,7 +13,7 @@ use crate::log::Appended;
 /// The most that a record takes in a batch besides its key and its value.
 const RECORD_OVERHEAD_BYTES: usize = 32;
 const BATCH_HEADER_BYTES: usize = 61;
-/// What is so many times the limit is refused without being built, whatever a codec could make of it.
+/// A batch of so many times the limit is refused without being built, however well it might compress.
 const MAX_COMPRESSION_RATIO: usize = 8;
 
 /// The result of an append that has left a part of its records in the log. No client is sent it.

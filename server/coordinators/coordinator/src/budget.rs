@@ -23,7 +23,8 @@ pub struct StateBudget {
     limit: usize,
     max_weight: usize,
     loan: Option<Box<dyn Loan>>,
-    /// What the state has used of the loan. That is not taken back, or those at work would lose their reserve.
+    /// What the state has used of the loan. It is not taken back, or existing groups and producers would lose their
+    /// reserve.
     borrowed: AtomicUsize,
     used: AtomicUsize,
     /// What the shards have [set aside](Charge::set_aside).
@@ -67,8 +68,8 @@ impl StateBudget {
     }
 }
 
-/// What a request does to the state. The end of the budget is kept for those who are at work, so that a flood of new
-/// names stops no group and no producer.
+/// What a request does to the state. The last part of the budget is kept for existing groups and producers, so that a
+/// flood of new ids does not stop them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Growth {
@@ -85,11 +86,11 @@ pub enum Growth {
 pub struct Charge {
     budget: Option<Arc<StateBudget>>,
     measured: usize,
-    /// The estimates since then.
+    /// The sum of the estimates since the last measurement.
     changed: usize,
     /// What the operation under way has [set aside](Self::set_aside).
     working: usize,
-    /// When to measure in any case, since what ends by itself has no estimate.
+    /// When to measure in any case, because state that expires is not covered by any estimate.
     measure_at_ms: Option<i64>,
 }
 
@@ -143,8 +144,8 @@ impl Charge {
         Some(budget.limit / 4 + budget.loan.as_ref().map_or(0, |loan| loan.most() / 3 * 2))
     }
 
-    /// Counts so many bytes until the end of this operation, which is about to work something out in them. False if there
-    /// is no room. A [change](Growth::Change) needs none while no other shard is at such work, so it gets its turn however
+    /// Reserves working memory until the end of this operation, such as for an assignment. False if there is no room. A
+    /// [change](Growth::Change) needs no room while no other shard has working memory, so it gets its turn however
     /// large the state is.
     pub fn set_aside(&mut self, bytes: usize, growth: Growth) -> bool {
         let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
@@ -171,7 +172,7 @@ impl Charge {
         self.budget.as_ref().map(|budget| budget.max_weight)
     }
 
-    /// The shard's memory, from above.
+    /// An upper bound of the shard's memory.
     #[doc(hidden)]
     pub fn estimate(&self) -> usize {
         self.measured.saturating_add(self.changed)

@@ -310,7 +310,7 @@ impl<S: StateMachine> Coordinator<S> {
 
     async fn try_load(&self, shard: &Arc<Shard<S>>) -> Result<(), ResponseError> {
         let started = clock::now();
-        // Before reading: only the log of a leader stands still.
+        // Leadership is checked before reading, because a follower's log may be truncated meanwhile.
         let mut commit = self
             .shared
             .log
@@ -321,7 +321,7 @@ impl<S: StateMachine> Coordinator<S> {
             let replayed = task::spawn_blocking(move || shard.replay()).await;
             replayed.unwrap_or(Err(ResponseError::UnknownServerError))?
         };
-        // And after it: what was read is that log only if the leadership lasted.
+        // Checked again after reading: what was read is valid only if the leadership lasted.
         self.shared
             .log
             .commit_of_end(shard.partition(), shard.leader_epoch())?;

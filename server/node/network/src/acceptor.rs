@@ -41,7 +41,8 @@ pub(super) async fn accept(
 ) {
     let mut reserve = Reserve::new();
     let held = Arc::new(Semaphore::new(MAX_HELD));
-    // Left in the kernel's queue, the sockets of one address would hide the clients behind them, for whom there is room.
+    // Sockets without room wait here. In the kernel's queue, those of one address would block the clients behind them,
+    // for which there is room.
     let mut waiting: VecDeque<(Stream, SocketAddr)> = VecDeque::new();
     let admit_from = |stream, peer| {
         let ctx = context(peer, &listener, &shared);
@@ -126,7 +127,7 @@ fn next_waiting(
     if !shared.has_login(listener) {
         return Some(with_room(0));
     }
-    // Places for logins come free every second, also in a flood, and the oldest clients have given up by then.
+    // Newest first: even in a flood some logins end every second, but the oldest clients have given up by then.
     Some(with_room(newest).or_else(|no_room| {
         // That address may only have used up its own share.
         let other = (0..newest).rfind(|at| ip(*at) != ip(newest));

@@ -41,7 +41,7 @@ struct Counted {
 }
 
 impl Census {
-    /// Has a listener shown before its first connection.
+    /// Makes a listener appear in the metrics before its first connection.
     pub(crate) fn on_listening(&self, listener: &Listener) {
         self.0
             .lock()

@@ -54,8 +54,8 @@ impl PieceWriter for Channel {
         ready!(tls.poll_send(cx))?;
         let _call = highwater_host::read_errors::begin_sending(slices);
         let taken = tls.encrypt(slices)?;
-        // It is this thread that reads the map, and finds zeros in place of a page that fails. An error ends the
-        // connection with the encrypted bytes unsent.
+        // With TLS this thread reads the mapped file itself, and gets zeros in place of a page that cannot be read.
+        // Returning an error ends the connection before the encrypted bytes are sent.
         let mut slices = slices.iter();
         slices.try_for_each(|slice| highwater_host::read_errors::check_intact(slice))?;
         Poll::Ready(Ok(taken))
@@ -85,7 +85,7 @@ impl Channel {
         matches!(self, Self::Tls(tls) if tls.has_unsent())
     }
 
-    /// Hands those to the socket.
+    /// Hands the unsent bytes to the socket.
     #[inline]
     pub(crate) fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {

@@ -284,8 +284,8 @@ impl Connection {
         if !self.queue.has_outgoing() {
             return self.poll_send(cx);
         }
-        // The connections of a killed process end together. What one of them releases can reach the parked fetch of the
-        // next before that one's task has seen its own end.
+        // When a client is killed, its connections end together. Records that one of them releases could be acquired by
+        // the parked fetch of another, whose task has not yet seen that its socket is closed.
         if std::mem::take(&mut self.queue.has_new_guard) && self.stream.socket().has_peer_closed() {
             self.ctx.session.closed().set();
         }
@@ -371,7 +371,7 @@ impl Connection {
             return false;
         }
         let (reader, holdings) = (&mut self.frames, &mut self.holdings);
-        // Of the last frame, the only one whose handler may still be running, with the buffer that it lies in.
+        // The size of the last frame, with the buffer that it lies in. Only its handler may still be running.
         let mut bytes = 0;
         let mut frames = (0..count).map_while(|_| {
             let frame = reader.next_frame().ok()??;
@@ -410,7 +410,7 @@ impl Connection {
             api_key: self.ctx.api_key,
             received_at: self.last_active,
             handled_at: self.ctx.metrics.times_stages().then(clock::now),
-            // Those who fetch from a controller follow the metadata log.
+            // A fetch on a controller's listener is a node's fetch of the metadata log.
             is_of_follower: self.ctx.session.is_follower()
                 || self.ctx.listener.kind == ListenerKind::Controller,
             bytes: weight,
@@ -480,7 +480,7 @@ impl Connection {
     /// Ends a connection on which nothing moved for the limit. As for Kafka, a request whose response is parked keeps
     /// none open: a client that is gone without a word would stay for as long as it asked to wait.
     fn poll_idle(&mut self, cx: &mut Context<'_>) -> Poll<End> {
-        // A handler that runs is let to its end, since it may be changing things, and wakes the task then.
+        // A running handler may be changing things, so it may finish. It wakes the task when it has.
         let Some(limit) = self
             .idle_limit
             .filter(|_| self.running.is_none() && self.muted.is_none())

@@ -9,7 +9,7 @@ use highwater_quotas::{Rate, Window};
 
 use crate::listener::Listener;
 
-/// Below so many addresses none is looked at to be forgotten.
+/// Idle addresses are swept out only when at least so many are remembered.
 const MIN_ADDRESSES_TO_SWEEP: usize = 1024;
 
 /// The quota `connection_creation_rate`.
@@ -21,7 +21,7 @@ pub struct AddressRates {
     pub by_address: BTreeMap<IpAddr, f64>,
 }
 
-/// What a new connection means.
+/// What the rates demand for a new connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pace {
     /// It is served after this pause, in which the listener accepts no other.

@@ -35,7 +35,8 @@ pub struct RequestContext {
     pub connection_id: u64,
     /// The counters of this node.
     pub metrics: Arc<NetworkMetrics>,
-    /// Set when the request is answered with NOT_CONTROLLER; who hands the request on looks at it.
+    /// Set when the request is answered with NOT_CONTROLLER, so that the code that forwarded it can try another
+    /// controller.
     pub not_controller: Option<Arc<AtomicBool>>,
 }
 
@@ -59,7 +60,7 @@ impl RequestContext {
     /// Puts the wait for the request quota into an encoded response, unless that has a longer one, and mutes the
     /// connection for the time that the response then has.
     pub fn throttle_response(&self, body: &mut ResponseBody) {
-        // Their handlers see to it.
+        // The handlers of these APIs set the throttle time themselves.
         let own = [ApiKey::Produce, ApiKey::Fetch, ApiKey::ApiVersions];
         if own.iter().any(|key| *key as i16 == self.api_key) {
             return;

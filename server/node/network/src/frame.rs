@@ -7,6 +7,7 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafka_protocol::messages::ApiKey;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// Bytes of the length prefix.
@@ -29,8 +30,8 @@ const MAX_PREALLOCATED_BYTES: usize = 1024 * 1024;
 const MAX_COPIED_BYTES: usize = 16 * 1024;
 /// After so many reads in a row that filled little of the buffer, the next buffer is half as large.
 const SMALL_READS_TO_SHRINK: u8 = 32;
-/// Api key 0, Produce: the one request whose bytes are worth sharing with the read buffer.
-const PRODUCE: [u8; 2] = [0, 0];
+/// The api key of the one request whose bytes are worth sharing with the read buffer.
+const PRODUCE: [u8; 2] = (ApiKey::Produce as i16).to_be_bytes();
 
 /// The length prefix is negative, zero or above the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -43,7 +44,7 @@ pub(crate) struct InvalidFrameLength {
 }
 
 impl InvalidFrameLength {
-    /// What a client is that sends this in place of a length.
+    /// The kind of client that is likely to send these bytes in place of a length.
     pub(crate) fn likely_client(self) -> Option<&'static str> {
         match &self.length.to_be_bytes() {
             [0x16, 0x03, ..] => Some("a TLS client on a listener without TLS"),

@@ -76,7 +76,7 @@ pub struct NetworkMetrics {
     /// Requests that had to wait for memory.
     pub memory_waits: AtomicU64,
     pub(crate) shortages: [AtomicU64; Shortage::NAMES.len()],
-    /// That of the node's socket server, which handlers reach through here.
+    /// The memory of the node's socket server. Handlers reach it through the metrics.
     pub(crate) memory: OnceLock<std::sync::Arc<Memory>>,
 }
 

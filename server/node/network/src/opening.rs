@@ -48,9 +48,9 @@ impl Opening {
         self.is_prolonged = false;
     }
 
-    /// Ready when its time is over, which is counted and logged. If the client `has_sent` what the broker has yet to
-    /// look at, the broker is the one who is late, and the time begins again. That is so once for a step: the broker may
-    /// have no memory for what was sent.
+    /// Ready when the time for the present step is over, which is counted and logged. If the client `has_sent` bytes
+    /// that the broker has not looked at, the delay is the broker's, and the time begins again. That happens only once
+    /// per step, because the broker may never have memory for what was sent.
     pub(crate) fn poll_timed_out(
         &mut self,
         ctx: &RequestContext,
@@ -86,7 +86,7 @@ impl Opening {
             if let Some(reason) = open.cut() {
                 audit::displaced(ctx, reason);
             }
-            // What wakes a handshake is its client.
+            // A handshake is only woken by bytes from its client.
             if (1..=HANDSHAKE_STEPS).contains(&wakes) {
                 open.note_step(clock::now());
             }

@@ -39,7 +39,8 @@ pub(super) struct Shared {
     security: ArcSwap<BTreeMap<String, ListenerSecurity>>,
     rates: Mutex<ConnectionRates>,
     memory: Arc<Memory>,
-    /// The most strangers of a listener without a login: a quarter of the process's file descriptors.
+    /// The most connections that have sent no request yet, on a listener without TLS and SASL: a quarter of the
+    /// process's file descriptors.
     max_silent: usize,
     began: Instant,
     stopping: AtomicBool,
@@ -57,7 +58,8 @@ struct OpenConnections {
     by_listener: BTreeMap<String, ListenerCounts>,
     /// Brokers and controllers each have `max.connections` for themselves.
     by_kind: [usize; 2],
-    /// For whom no silent stranger was found last, and until when that answer stands for its logins.
+    /// The address for which the last search for a silent connection to close found none, and until when that result is
+    /// reused.
     last_search: Option<(IpAddr, Instant)>,
 }
 

@@ -54,7 +54,7 @@ pub(crate) struct ResponseFailed;
 pub(crate) struct ResponseQueue {
     slots: VecDeque<(RequestStamp, Slot)>,
     /// The id of the first slot.
-    first_place: u64,
+    first_slot: u64,
     /// The last piece of a response has the memory of the response, which is free when that piece has left.
     outgoing: VecDeque<(Bytes, usize)>,
     outgoing_bytes: usize,
@@ -94,7 +94,7 @@ impl ResponseQueue {
     /// The api key of the latest request that is parked.
     pub(crate) fn parked_api_key(&self) -> Option<i16> {
         let (SlotId(place), api_key) = self.last_parked?;
-        (place >= self.first_place).then_some(api_key)
+        (place >= self.first_slot).then_some(api_key)
     }
 
     /// Whether a request is parked whose api key `is_meant` accepts.
@@ -131,7 +131,7 @@ impl ResponseQueue {
     fn push(&mut self, stamp: RequestStamp, slot: Slot) -> SlotId {
         self.request_bytes += stamp.bytes;
         self.slots.push_back((stamp, slot));
-        SlotId(self.first_place + self.slots.len() as u64 - 1)
+        SlotId(self.first_slot + self.slots.len() as u64 - 1)
     }
 
     /// Adds a response that comes later.
@@ -160,7 +160,7 @@ impl ResponseQueue {
     /// `bytes`, if given, is what the request takes from now on.
     fn fill(&mut self, id: SlotId, slot: Slot, bytes: Option<usize>) {
         let index =
-            id.0.checked_sub(self.first_place)
+            id.0.checked_sub(self.first_slot)
                 .and_then(|index| usize::try_from(index).ok());
         if let Some((stamp, reserved)) = index.and_then(|index| self.slots.get_mut(index)) {
             debug_assert!(matches!(reserved, Slot::Reserved), "a id is filled once");
@@ -237,13 +237,13 @@ impl ResponseQueue {
                     match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
                         Ok(Poll::Ready(body)) => Some(body),
                         Ok(Poll::Pending) => break,
-                        // The panic hook has logged the message and the slot.
+                        // The panic hook has logged the message and its location.
                         Err(_) => return Err(ResponseFailed),
                     }
                 }
             };
             self.slots.pop_front();
-            self.first_place += 1;
+            self.first_slot += 1;
             self.request_bytes -= stamp.bytes;
             if let Some(body) = body {
                 self.send(stamp, body, metrics)?;
@@ -257,7 +257,7 @@ impl ResponseQueue {
 
     /// Drops every response that is not on its way.
     pub(crate) fn abandon_waiting(&mut self) {
-        self.first_place += self.slots.len() as u64;
+        self.first_slot += self.slots.len() as u64;
         self.slots.clear();
         (self.waiting_bytes, self.request_bytes) = (0, 0);
     }

@@ -144,8 +144,8 @@ impl Session {
         &self.produce_state
     }
 
-    /// Set when the connection ends, or the client has closed its side. Responses are still sent, but a process that was
-    /// killed looks the same, so none may hand over what would be lost with it.
+    /// Set when the connection ends, or the client has closed its side. Responses are still sent. But a killed client
+    /// looks the same, so no response may hand over what would be lost with it, such as acquired records.
     #[doc(hidden)]
     pub fn closed(&self) -> &StopFlag {
         &self.closed

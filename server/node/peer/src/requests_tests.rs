@@ -88,8 +88,10 @@ async fn producer_ids_come_from_the_controllers_blocks_each_once() {
 #[tokio::test]
 async fn without_a_block_there_is_no_producer_id() {
     let fixture = fixture(|received| {
-        // STALE_BROKER_EPOCH
-        received.answer(&AllocateProducerIdsResponse::default().with_error_code(77))
+        received.answer(
+            &AllocateProducerIdsResponse::default()
+                .with_error_code(ResponseError::StaleBrokerEpoch.code()),
+        )
     })
     .await;
     let ids = ProducerIdManager::new(fixture.channel.clone(), fixture.handle.clone());

@@ -23,11 +23,12 @@ use crate::registry::MAX_SILENCE;
 
 /// A request up to this weight is handled without asking: there is at most one for each worker.
 const MAX_LIGHT_WEIGHT: usize = 1024 * 1024;
-/// A client is silent if it moves less than this within [`MAX_SILENCE`], or less than that share of what it holds: a
-/// trickle must not keep megabytes. At such a pace a request takes five minutes, ten times what clients wait for it.
+/// A client counts as silent if, within [`MAX_SILENCE`], it sends or reads less than this, or less than a fixed share
+/// of the memory that it holds: a trickle must not keep megabytes. At that pace a request takes five minutes, ten times
+/// as long as clients wait for it.
 const PROGRESS_BYTES: usize = 4 * 1024;
 const PROGRESS_DIVISOR: usize = 64;
-/// How often a holder looks whether its memory is wanted.
+/// How often a connection that holds memory checks whether others wait for it.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a complete request looks whether it may be handled.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -39,11 +40,11 @@ const MAX_WAIT_FOR_READERS: Duration = Duration::from_secs(20);
 pub(super) struct Holdings {
     /// For the rest of the frame in front.
     frame: Reservation,
-    /// For its handling.
+    /// For handling that frame.
     work: Reservation,
-    /// Its weight, once it is complete.
+    /// The weight of that frame, once it is complete.
     weight: Option<usize>,
-    /// Since when it waits for other clients to read.
+    /// Since when that frame waits for other clients to read their responses.
     postponed_at: Option<Instant>,
     /// The bytes and the grant of the last frame, while its handler runs.
     running: (usize, Option<Grant>),
@@ -51,7 +52,7 @@ pub(super) struct Holdings {
     is_held_back: bool,
     /// The socket has taken bytes since the last pause.
     pub(super) has_written: bool,
-    /// What its send queue had at the last look.
+    /// The bytes in the socket's send queue at the last check.
     unacknowledged: usize,
     /// The socket has not taken the last response at once.
     had_large_response: bool,
@@ -63,7 +64,7 @@ pub(super) struct Holdings {
 }
 
 impl Holdings {
-    /// The frame in front goes to its handler. With its buffer it has so many bytes.
+    /// Notes that the frame in front goes to its handler. `bytes` is its size with its buffer.
     pub(super) fn on_handled(&mut self, bytes: usize) {
         self.running = (bytes, self.frame.take(bytes > MAX_BATCH_BYTES));
         (self.weight, self.postponed_at, self.had_large_response) = (None, None, false);
@@ -104,7 +105,7 @@ impl Connection {
         if self.is_exempt() {
             return Poll::Ready(usize::MAX);
         }
-        // It takes no memory from others before it can be handled.
+        // A large frame takes no memory from others while it could not be handled anyway.
         if is_large && !self.may_handle() && self.holdings.frame.granted().is_none() {
             self.holdings.is_held_back = true;
             return Poll::Pending;
@@ -256,8 +257,8 @@ impl Connection {
         let is_follower = self.ctx.session.is_follower();
         if responses > unread && memory.responses.is_above(6) {
             memory.responses.wanted.set(now_ms);
-            // Its size was not known beforehand, and every worker may have made one at the same time. The older ones
-            // stay, so somebody always finishes.
+            // The size of a response is not known beforehand, and every worker may have made a large one at the same
+            // time. The older responses are kept, so one of them always finishes.
             let of_others = memory
                 .responses
                 .used
@@ -318,7 +319,8 @@ impl Connection {
         }
     }
 
-    /// Follows how long it has been the client's turn. The time in which the broker has it wait does not count.
+    /// Tracks how long the connection has waited for its client. Time in which the broker holds the client back does
+    /// not count.
     fn note_progress(&mut self, bytes: usize, least: usize) {
         let is_reading = self.has_room() && !self.holdings.is_held_back && !self.frames.has_frame();
         if !(is_reading && !self.frames.is_empty() || self.queue.has_outgoing()) {

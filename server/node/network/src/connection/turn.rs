@@ -75,7 +75,7 @@ impl Turn {
     }
 }
 
-/// Has the task woken after the worker has run its other tasks and polled the sockets.
+/// Wakes the task again after the worker has run its other tasks and polled the sockets.
 pub(super) fn give_way(cx: &mut Context<'_>) {
     let _pending = pin!(tokio::task::yield_now()).poll(cx);
 }

@@ -122,12 +122,18 @@ fn nothing_is_served_before_the_login_and_everything_after() {
 #[test]
 fn a_wrong_password_and_a_wrong_mechanism_are_answered() {
     let answer = Client::new(None).log_in("a", "2");
-    assert_eq!(answer.error_code, 58);
+    assert_eq!(
+        answer.error_code,
+        ResponseError::SaslAuthenticationFailed.code()
+    );
     let Verdict::Failed(failure) = Client::new(None).send(handshake("GSSAPI", 1)) else {
         panic!("not refused");
     };
     let answer: SaslHandshakeResponse = response(&failure.response.unwrap(), 1);
-    assert_eq!(answer.error_code, 33);
+    assert_eq!(
+        answer.error_code,
+        ResponseError::UnsupportedSaslMechanism.code()
+    );
     let expected = ["PLAIN", "SCRAM-SHA-256"].map(StrBytes::from_static_str);
     assert_eq!(answer.mechanisms, expected);
 }

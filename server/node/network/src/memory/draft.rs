@@ -21,7 +21,7 @@ const STEP_BYTES: usize = 256 * 1024;
 /// The bytes of a part are in its struct and in up to two buffers of the encoder.
 const COPIES: usize = 3;
 
-/// What a client can do with a part of a response.
+/// What a client can do with an incomplete response.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     /// It asks again for the entries that were refused.
@@ -39,9 +39,10 @@ pub struct Draft {
     api: (i16, i16),
     kind: Kind,
     bytes: Cell<usize>,
-    /// Those that it had when the present entry began.
+    /// The bytes that were counted when the present entry began.
     before_entry: Cell<usize>,
-    /// It has [`Memory::has_large_draft`], and nothing of the account.
+    /// This is the one draft that may exceed the account ([`Memory::has_large_draft`]). It then holds nothing of the
+    /// account.
     is_large: Cell<bool>,
     has_warned: Cell<bool>,
 }
@@ -139,7 +140,7 @@ impl Draft {
             if used.fetch_update(Relaxed, Relaxed, change).is_ok() {
                 return true;
             }
-            // An unread response may be the last large one.
+            // Responses that wait to be read count too: one of them may be the previous large draft.
             if !self.is_undivided()
                 || memory.responses.used.load(Relaxed) > memory.responses.size()
                 || memory.has_large_draft.swap(true, Relaxed)

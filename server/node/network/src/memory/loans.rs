@@ -20,7 +20,7 @@ const KEPT_DIVISOR: usize = 8;
 #[derive(Default)]
 pub(super) struct Loans {
     bytes: AtomicUsize,
-    /// Held while that changes, so that the limits follow its last value.
+    /// Held while the total changes, so that the limits follow its last value.
     changing: Mutex<()>,
 }
 
@@ -29,7 +29,7 @@ impl Memory {
         self.loans.bytes.load(Relaxed)
     }
 
-    /// Takes note that the borrower who has held `drawn` holds `bytes` now.
+    /// Sets a borrower's loan, `drawn`, to `bytes`.
     pub(super) fn lend(&self, drawn: &AtomicUsize, bytes: usize) {
         if drawn.load(Relaxed) == bytes {
             return;

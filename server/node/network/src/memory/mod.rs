@@ -30,7 +30,8 @@ pub(crate) use self::pool::{Grant, Pool, Reservation};
 const MIB: usize = 1024 * 1024;
 /// Memory that is set aside for each connection: its task, its TLS session and what it holds without reporting it.
 const CONNECTION_BYTES: usize = 32 * 1024;
-/// What a connection beyond those borrows: its task and socket, and [`CROWDED_UNREPORTED_BYTES`] of two kinds.
+/// What each connection beyond `max.connections` borrows: its task and socket, and [`CROWDED_UNREPORTED_BYTES`] in two
+/// accounts.
 const BORROWED_CONNECTION_BYTES: usize = 7 * 1024;
 /// A TLS handshake may hold 128 KiB, and all of a listener together a quarter of the memory.
 const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
@@ -39,12 +40,12 @@ pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
 /// The same for a [crowd](Memory::is_crowded).
 const CROWDED_UNREPORTED_BYTES: usize = 1024;
 
-/// Something that holds for a while after it was last said. Times are in ms since the server began.
+/// A flag that stays set for a while after it was last set. Times are in ms since the server began.
 #[derive(Default)]
 pub(crate) struct Mark(AtomicU64);
 
 impl Mark {
-    /// Longer than the time between two looks of a holder.
+    /// Longer than the interval at which connections check the mark.
     const LASTS_MS: u64 = 1_500;
 
     pub(crate) fn set(&self, now_ms: u64) {
@@ -64,7 +65,7 @@ pub(crate) struct Account {
     /// Its size less what is lent.
     pub(crate) limit: AtomicUsize,
     pub(crate) used: AtomicUsize,
-    /// Somebody has had to do without it.
+    /// Set when a connection has had to wait for this account.
     pub(crate) wanted: Mark,
 }
 
@@ -109,7 +110,8 @@ pub(crate) enum Shortage {
 }
 
 impl Shortage {
-    /// Each as a metric label and log field. No connection is closed for the last any more, but monitors may ask for it.
+    /// The reasons as metric labels and log fields. No connection is closed for the last one any more, but monitors may
+    /// ask for it.
     pub(crate) const NAMES: [&str; 4] = [
         "request_too_heavy",
         "request_stalled",
@@ -136,11 +138,11 @@ pub(crate) struct Memory {
     being_read: Box<[Mark]>,
     /// Responses that describe state, while they are [made](Draft).
     drafts: Account,
-    /// One of them exceeds that account.
+    /// One draft exceeds the account `drafts`.
     has_large_draft: AtomicBool,
     loans: Loans,
     connections: AtomicUsize,
-    /// What they have borrowed.
+    /// What connections beyond `max.connections` have borrowed.
     of_connections: AtomicUsize,
     /// What is lent leaves too little for the connections' unreported bytes, or did until lately.
     is_crowded: AtomicBool,

@@ -42,9 +42,9 @@ impl Lane {
     }
 }
 
-/// The memory of all connections. Unusually large requests may have three eighths of it, and so may the first requests
-/// of connections, and one client half. So none of these, however many wait, keeps another client's producer that is at
-/// work from its next request.
+/// Memory that all connections share. Unusually large requests may hold three eighths of it, the first requests of
+/// connections another three eighths, and a single client half. So however many of one such kind wait, a producer of
+/// another client that is already sending gets memory for its next request.
 pub(crate) struct Pool {
     all: Lane,
     unusual: Lane,
@@ -152,8 +152,8 @@ impl Reservation {
         self.granted.as_ref()
     }
 
-    /// The memory of the request that is handled now, if it has needed any. A connection counts as at work once it has
-    /// completed one that `is_large`.
+    /// Takes the memory of the request that is handled now, if it needed any. Once a connection has completed a request
+    /// that `is_large`, its requests no longer count as first ones.
     pub(crate) fn take(&mut self, is_large: bool) -> Option<Grant> {
         self.has_used_one |= is_large;
         self.leave_queue();

@@ -1,8 +1,8 @@
 //! What an open connection was let in with, and whether that still holds.
 //!
-//! A connection leaves its admission here once, at its login. Whoever changes users, tokens, keys or a trust store has
-//! all of them reviewed, and a connection that fails is told through the flag that it looks at anyway. So requests pay
-//! nothing for it.
+//! A connection stores its credentials here once, at its login. A change of users, tokens, keys or a trust store has
+//! all of them checked again. A connection that fails is told through the stop flag, which it checks anyway, so this
+//! costs requests nothing.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -38,13 +38,13 @@ impl StopSignal {
         }
     }
 
-    /// Judges the client's certificates again if the listener has other stores than those that accepted them.
+    /// Checks the client's certificates again if the listener has other stores than those that accepted them.
     pub(super) fn review_chain(&self, shared: &Shared) {
-        let Some((chain, judge)) = self.admission.lock().chain.clone() else {
+        let Some((chain, accepted_by)) = self.admission.lock().chain.clone() else {
             return;
         };
         let tls = shared.security(&self.listener).and_then(|now| now.tls);
-        let Some(tls) = tls.filter(|tls| Arc::as_ptr(tls) != judge.as_ptr()) else {
+        let Some(tls) = tls.filter(|tls| Arc::as_ptr(tls) != accepted_by.as_ptr()) else {
             return;
         };
         match tls.still_trusts(&chain) {

@@ -19,7 +19,7 @@ use crate::listener::{Listener, ListenerKind};
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 /// The same for a client that has sent nothing at all.
 const MAX_FIRST_SILENCE: Duration = Duration::from_secs(1);
-/// A flood from one address has all strangers looked at only so often.
+/// During a flood from one address, the strangers are searched at most so often.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
 /// Accepted sockets that wait for room, at the least.
 const MIN_WAITING: usize = 128;
@@ -28,7 +28,8 @@ const MIN_WAITING: usize = 128;
 pub(crate) struct NoRoom(pub(crate) Option<Instant>);
 
 impl OpenConnections {
-    /// The quietest client of the address that has most, if that would still have no fewer than `ip` without it.
+    /// The longest idle connection of the address that has the most, unless closing it would leave that address with
+    /// fewer than `ip`.
     fn client_of_largest(
         &self,
         ip: IpAddr,
@@ -156,7 +157,7 @@ impl Shared {
             self.displace_silent(&mut open, (ip, reason), |other| helps(&other.listener))
         {
             let client = open.client_of_largest(ip, &config, helps);
-            // Nobody tells when more can be borrowed.
+            // Nothing signals when more memory can be borrowed, so the caller tries again after a while.
             let again = (may_borrow && !is_at_own).then(|| clock::now() + MAX_FIRST_SILENCE);
             client
                 .ok_or(NoRoom(until.into_iter().chain(again).min()))?

@@ -8,6 +8,7 @@ use highwater_client::Backoff;
 use highwater_client::fake_node::{FakeNode, Received};
 use highwater_network::{ListenerKind, NetworkMetrics, RequestContext, RequestHandler};
 use highwater_wire::{CloseReason, Dispatched, Reply};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::{
     ApiKey, BrokerHeartbeatRequest, BrokerHeartbeatResponse, CreateTopicsRequest,
@@ -17,7 +18,6 @@ use kafka_protocol::messages::{
 use super::*;
 
 const OWN_ID: i32 = 101;
-const NOT_CONTROLLER: i16 = 41;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn controller(id: i32, epoch: i32, port: u16) -> Option<ControllerNode> {
@@ -67,8 +67,8 @@ fn heartbeat_answer(received: &Received, error_code: i16) -> Option<Vec<u8>> {
 #[tokio::test]
 async fn a_request_moves_on_to_the_controller_that_becomes_active() {
     let (asked_former, asked_new) = (Arc::default(), Arc::default());
-    let former = heartbeat_node(NOT_CONTROLLER, &asked_former).await;
-    let new = heartbeat_node(7, &asked_new).await;
+    let former = heartbeat_node(ResponseError::NotController.code(), &asked_former).await;
+    let new = heartbeat_node(ResponseError::RequestTimedOut.code(), &asked_new).await;
     let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, former.port));
     let channel = fixture.channel.clone();
@@ -78,7 +78,10 @@ async fn a_request_moves_on_to_the_controller_that_becomes_active() {
         tokio::task::yield_now().await;
     }
     fixture.active.send_replace(controller(2, 2, new.port));
-    assert_eq!(calling.await.unwrap().unwrap().error_code, 7);
+    assert_eq!(
+        calling.await.unwrap().unwrap().error_code,
+        ResponseError::RequestTimedOut.code()
+    );
     assert_eq!(asked_new.load(Ordering::Relaxed), 1);
 }
 
@@ -89,7 +92,7 @@ async fn a_request_does_not_wait_for_a_controller_that_is_not_active_any_more() 
     })
     .await;
     let asked = Arc::default();
-    let new = heartbeat_node(7, &asked).await;
+    let new = heartbeat_node(ResponseError::RequestTimedOut.code(), &asked).await;
     let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, silent.port));
     let channel = fixture.channel.clone();
@@ -104,7 +107,10 @@ async fn a_request_does_not_wait_for_a_controller_that_is_not_active_any_more() 
     }
     assert!(!calling.is_finished(), "it may still answer");
     fixture.active.send_replace(controller(2, 2, new.port));
-    assert_eq!(calling.await.unwrap().unwrap().error_code, 7);
+    assert_eq!(
+        calling.await.unwrap().unwrap().error_code,
+        ResponseError::RequestTimedOut.code()
+    );
 }
 
 #[tokio::test]
@@ -155,7 +161,7 @@ async fn a_timeout_reports_what_happened_last() {
     assert!(nobody.contains("BrokerHeartbeat"), "{nobody}");
     assert!(nobody.contains("no controller is active"), "{nobody}");
     let asked = Arc::default();
-    let node = heartbeat_node(NOT_CONTROLLER, &asked).await;
+    let node = heartbeat_node(ResponseError::NotController.code(), &asked).await;
     fixture.active.send_replace(controller(3, 1, node.port));
     let max_wait = Duration::from_secs(1);
     let request = BrokerHeartbeatRequest::default();
@@ -170,8 +176,8 @@ async fn any_topic_that_is_refused_by_an_inactive_controller_counts() {
     let count = Arc::clone(&asked);
     let node = FakeNode::serving(&[(ApiKey::CreateTopics, 2, 7)], move |received| {
         let error_code = match count.fetch_add(1, Ordering::Relaxed) {
-            0 => NOT_CONTROLLER,
-            _ => 36,
+            0 => ResponseError::NotController.code(),
+            _ => ResponseError::TopicAlreadyExists.code(),
         };
         let topic = CreatableTopicResult::default().with_error_code(error_code);
         ready(received.answer(&CreateTopicsResponse::default().with_topics(vec![topic])))
@@ -180,7 +186,10 @@ async fn any_topic_that_is_refused_by_an_inactive_controller_counts() {
     let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, node.port));
     let answered = fixture.channel.call(&CreateTopicsRequest::default()).await;
-    assert_eq!(answered.unwrap().topics[0].error_code, 36);
+    assert_eq!(
+        answered.unwrap().topics[0].error_code,
+        ResponseError::TopicAlreadyExists.code()
+    );
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use highwater_replication::cluster::records::{Endpoint, RegisterBrokerRecord};
 use highwater_replication::runtime::leader_endpoint::{FetchPartition, FetchedRecords};
 use highwater_replication::state::follower::FetchPosition;
 use highwater_storage::{BrokerEpoch, TopicId, TopicPartition};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::{
     EpochEndOffset, FetchableTopicResponse, PartitionData,
 };
@@ -137,7 +138,7 @@ async fn a_fetch_says_who_asks_and_reports_each_answer() {
                 .with_diverging_epoch(EpochEndOffset::default().with_epoch(1).with_end_offset(4));
             let refused = PartitionData::default()
                 .with_partition_index(0)
-                .with_error_code(74);
+                .with_error_code(ResponseError::FencedLeaderEpoch.code());
             let topic = |id: u128, partitions| {
                 FetchableTopicResponse::default()
                     .with_topic_id(Uuid::from_u128(id))

@@ -293,7 +293,7 @@ mod tests {
         assert_eq!(Vec::from_iter(entries), [[(5, 6)], [(9, 9)]]);
 
         let fenced = PartitionResult {
-            error_code: 74,
+            error_code: ResponseError::FencedLeaderEpoch.code(),
             ..PartitionResult::default()
         };
         let results = vec![WriteStateResult {

@@ -128,7 +128,10 @@ mod tests {
             ]
         );
         assert_eq!(
-            VerificationCall::outcomes(&calls, &response.with_error_code(31)),
+            VerificationCall::outcomes(
+                &calls,
+                &response.with_error_code(ResponseError::ClusterAuthorizationFailed.code())
+            ),
             vec![Err(ResponseError::ClusterAuthorizationFailed); 2]
         );
     }

@@ -44,7 +44,7 @@ pub(super) async fn handle(
     let controller_epoch = active_epoch(&part.controller)?;
     let reports = decode_reports(log_ends).map_err(|_| ResponseError::InvalidRequest)?;
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
-    // At once: a controller that is busy must not take its brokers for dead.
+    // Renews the session before the heartbeat is queued, so that a busy controller does not take its brokers for dead.
     with_sessions(part, |liveness, image, now_ms| {
         let offset = heartbeat.current_metadata_offset;
         liveness.on_heartbeat(image, id, epoch, offset, now_ms);
@@ -64,7 +64,8 @@ pub(super) async fn handle(
         .map_err(|error| refuse(part, error, "a heartbeat", id))?;
     part.broker_sessions
         .on_heartbeat_over(ctx.connection_id, id, epoch);
-    // Another controller that took over meanwhile finds out by itself.
+    // This fails if another controller has taken over meanwhile, which then learns the broker's state from its next
+    // heartbeat.
     let _ = with_sessions(part, |liveness, _, _| {
         if let Some(offset) = reply.controlled_shutdown_offset {
             liveness.on_controlled_shutdown(id, epoch, offset);

@@ -53,9 +53,10 @@ async fn register(
             }
             let registered = register_broker(image, &defaults, liveness, registration, now_ms);
             if let Ok((_, broker_epoch)) = &registered {
-                // At once: the next process with this id is validated while this one waits for the others to agree.
+                // The session starts before the record is committed, so that it counts when another process registers
+                // with this id meanwhile.
                 liveness.on_registered(id, *broker_epoch, now_ms);
-                // Nobody asks for it unless the registration fails.
+                // The epoch is only read if the registration fails.
                 let _ = decided.send(*broker_epoch);
             }
             registered

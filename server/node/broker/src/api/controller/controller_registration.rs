@@ -1,5 +1,5 @@
-//! ControllerRegistration (KIP-919): a controller says where it is reached and what it supports. Only voters are: every
-//! registered controller has a say in which features the cluster may use.
+//! ControllerRegistration (KIP-919): a controller says where it is reached and what it supports. Only voters may
+//! register, because every registered controller limits which features the cluster may use.
 
 use highwater_network::RequestContext;
 use highwater_replication::cluster::records::{Endpoint, FeatureRange};

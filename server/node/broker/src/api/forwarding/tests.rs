@@ -105,10 +105,14 @@ async fn the_envelope_says_who_asks_and_its_response_goes_to_the_client_as_it_is
 
 #[tokio::test]
 async fn what_is_wrong_with_the_envelope_is_not_sent_to_the_client() {
-    // CLUSTER_AUTHORIZATION_FAILED: the controller does not trust this broker.
-    let refused =
-        forwarded(|received, _| received.answer(&EnvelopeResponse::default().with_error_code(31)))
-            .await;
+    // The controller does not trust this broker.
+    let refused = forwarded(|received, _| {
+        received.answer(
+            &EnvelopeResponse::default()
+                .with_error_code(ResponseError::ClusterAuthorizationFailed.code()),
+        )
+    })
+    .await;
     assert_eq!(refused, Err(ResponseError::UnknownServerError));
     let mixed_up = forwarded(|received, _| {
         let response = EnvelopeResponse::default().with_response_data(Some(inside(1)));
@@ -120,9 +124,12 @@ async fn what_is_wrong_with_the_envelope_is_not_sent_to_the_client() {
 
 #[tokio::test]
 async fn a_request_that_no_controller_takes_times_out() {
-    let refused =
-        forwarded(|received, _| received.answer(&EnvelopeResponse::default().with_error_code(41)))
-            .await;
+    let refused = forwarded(|received, _| {
+        received.answer(
+            &EnvelopeResponse::default().with_error_code(ResponseError::NotController.code()),
+        )
+    })
+    .await;
     assert_eq!(refused, Err(ResponseError::RequestTimedOut));
 }
 

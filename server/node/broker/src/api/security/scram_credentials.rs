@@ -216,7 +216,7 @@ impl Screened for AlterUserScramCredentialsRequest {
         part: &ClusterPart,
         ctx: &RequestContext,
     ) -> Option<AlterUserScramCredentialsResponse> {
-        // Who may not change users must not learn which there are. The controller refuses it.
+        // A client that may not change users must not learn which exist. The controller refuses its request.
         if !(part.authorizer).allows_quietly(
             ctx,
             Operation::Alter,

@@ -1,4 +1,5 @@
 use super::*;
+use crate::validate_group_settings;
 
 fn validate(settings: &str, previous: &str) -> Result<(), String> {
     let entries = |text: &str| {

@@ -76,7 +76,7 @@ fn call(link: &Queue, number: i64) -> oneshot::Receiver<Vec<i64>> {
 
 #[test]
 fn stuck_requests_time_out_before_the_connections_are_used_up() {
-    let until_used_up: Duration = (0..MAX_CONNECTIONS).map(patience).sum();
+    let until_used_up: Duration = (0..MAX_CONNECTIONS).map(hold_time).sum();
     assert!(until_used_up > Duration::from_secs(25));
 }
 

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_groups::{GroupId, Partitions, by_topic};
-use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_share::{Persister, SharePartitionKey};
 use highwater_storage::TopicId;

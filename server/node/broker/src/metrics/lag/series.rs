@@ -3,8 +3,6 @@
 use std::fmt;
 
 use highwater_console::lag;
-use highwater_console::offsets::readable;
-use highwater_peer::share::end_for_consumers;
 
 use super::Lags;
 use crate::metrics::families::{Families, number};

@@ -38,7 +38,7 @@ def test_the_curl_example_kills_a_broker(tmp_path):
     assert [broker["state"] for broker in state["brokers"]] == ["running", "stopped", "running"]
 
 
-def test_the_page_lists_every_call():
-    listed = re.findall(r"^\| `(\w+)\(", PAGE.read_text(), re.MULTILINE)
+def test_the_page_and_the_readme_list_every_method():
+    listed = re.findall(r"^\| `(\w+)\(", PAGE.read_text() + README.read_text(), re.MULTILINE)
     methods = [name for name, _ in inspect.getmembers(Cluster, inspect.isfunction) if not name.startswith("_")]
     assert sorted(listed) == methods

@@ -170,7 +170,7 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/transactions.md", "$transactions list", After(BROKER_WITH_ORDERS)),
     ("docs/transactions.md", "$transactions list",
-        After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -X transactional.id=orders-1")),
+        After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -m 60 -X transactional.id=orders-1")),
     // No transaction hangs on a healthy broker. The `tools` suite aborts one that does.
     ("docs/transactions.md", "$transactions abort ", FailsWith("Could not find any open transactions")),
 

@@ -61,7 +61,7 @@ fn every_link_names_a_file_and_a_heading_that_exist() {
 /// Comments, log messages, `--help`, the alerts and the chart name a page by its path from the root of the project.
 #[test]
 fn every_page_and_section_that_another_file_names_exists() {
-    let reference = Regex::new(r"\b(docs/[\w-]+\.md)(?:#([\w-]+))?").unwrap();
+    let reference = Regex::new(r"(?-u:\b)(docs/[\w-]+\.md)(?:#([\w-]+))?").unwrap();
     let mut broken = Vec::new();
     for (path, text) in text_files().iter().filter(|it| !it.0.ends_with(".md")) {
         for found in reference.captures_iter(text) {

@@ -16,7 +16,7 @@
 //!
 //! | counter | grows when | protects against |
 //! |---|---|---|
-//! | leader epoch | a leader is elected, or a replica is removed | a deposed leader |
+//! | leader epoch | the leader changes, or a replica is removed | a deposed leader |
 //! | partition epoch | the partition's metadata changes in any way | an ISR change based on old metadata |
 //! | broker epoch | a broker registers after a start | crediting a restarted broker with what it had before |
 //!

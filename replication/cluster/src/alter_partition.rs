@@ -97,7 +97,7 @@ pub fn alter_partition(
                 ));
             }
             let before = records.len();
-            let result = judge(image, defaults, broker_id, proposal, &mut records);
+            let result = decide_proposal(image, defaults, broker_id, proposal, &mut records);
             if records.len() > before {
                 changed.insert(key);
             }
@@ -110,7 +110,7 @@ pub fn alter_partition(
 /// Validates one proposal and adds its record to `records`, unless it changes nothing. Returns the
 /// partition as it will be. A change that completes a reassignment and moves the leadership is made
 /// too, but answered with NEW_LEADER_ELECTED.
-fn judge(
+fn decide_proposal(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
     sender: BrokerId,

@@ -180,14 +180,14 @@ impl ClusterImage {
         };
         let broker = self.broker_mut(RECORD, record.broker_id, record.broker_epoch, delta)?;
         match record.fenced {
-            -1 => broker.fenced = false,
+            UNFENCE => broker.fenced = false,
             0 => {}
-            1 => broker.fenced = true,
+            FENCE => broker.fenced = true,
             other => return Err(invalid("fenced", other)),
         }
         match record.in_controlled_shutdown {
             0 => {}
-            1 => broker.in_controlled_shutdown = true,
+            BEGIN_SHUTDOWN => broker.in_controlled_shutdown = true,
             other => return Err(invalid("in_controlled_shutdown", other)),
         }
         if !record.log_dirs.is_empty() {

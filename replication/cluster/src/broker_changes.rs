@@ -7,11 +7,14 @@
 use highwater_types::{BrokerEpoch, BrokerId};
 use uuid::Uuid;
 
-use super::brokers::check_broker_epoch;
+use super::brokers::{check_broker_epoch, registered};
 use super::error::ClusterError;
 use super::image::{BrokerRegistration, ClusterImage, PartitionImage};
 use super::partition_change::PartitionChangeBuilder;
-use super::records::{BrokerRegistrationChangeRecord, MetadataRecord, UnregisterBrokerRecord};
+use super::records::{
+    BEGIN_SHUTDOWN, BrokerRegistrationChangeRecord, FENCE, MetadataRecord, UNFENCE,
+    UnregisterBrokerRecord,
+};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// A change of a broker's state, as far as it affects partitions.
@@ -80,7 +83,7 @@ pub fn fence_broker(
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     let broker = registered(image, id)?;
     let mut records = departures(image, defaults, id);
-    records.push(registration_change(broker, |change| change.fenced = 1));
+    records.push(registration_change(broker, |change| change.fenced = FENCE));
     Ok(records)
 }
 
@@ -94,7 +97,9 @@ pub fn unfence_broker(
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     check_broker_epoch(image, id, epoch)?;
     let broker = registered(image, id)?;
-    let mut records = vec![registration_change(broker, |change| change.fenced = -1)];
+    let mut records = vec![registration_change(broker, |change| {
+        change.fenced = UNFENCE
+    })];
     let has_no_leader = |partition: &PartitionImage| partition.leader.is_none();
     partition_changes(
         image,
@@ -117,7 +122,7 @@ pub fn begin_controlled_shutdown(
     let mut records = Vec::new();
     if !broker.in_controlled_shutdown {
         records.push(registration_change(broker, |change| {
-            change.in_controlled_shutdown = 1
+            change.in_controlled_shutdown = BEGIN_SHUTDOWN
         }));
     }
     records.extend(departures(image, defaults, id));
@@ -182,14 +187,6 @@ pub fn take_directories_offline(
 /// A filter for the partitions that have broker `id` in their ISR.
 pub(super) fn in_isr(id: BrokerId) -> impl Fn(&PartitionImage) -> bool {
     move |partition| partition.isr.contains(&id)
-}
-
-/// The registration of broker `id`, or BROKER_ID_NOT_REGISTERED.
-fn registered(image: &ClusterImage, id: BrokerId) -> Result<&BrokerRegistration, ClusterError> {
-    let broker = image.broker(id).ok_or_else(|| {
-        ClusterError::BrokerIdNotRegistered(format!("Broker ID {id} is not currently registered"))
-    })?;
-    Ok(broker)
 }
 
 /// A record that changes the registration of `broker`, with the fields that `set` fills in.

@@ -4,7 +4,7 @@
 use highwater_types::{BrokerEpoch, BrokerId};
 
 use super::error::ClusterError;
-use super::image::ClusterImage;
+use super::image::{BrokerRegistration, ClusterImage};
 
 /// Refuses with STALE_BROKER_EPOCH unless broker `id` is registered with exactly this `epoch`.
 pub fn check_broker_epoch(
@@ -22,4 +22,15 @@ pub fn check_broker_epoch(
         ))),
         Some(_) => Ok(()),
     }
+}
+
+/// The registration of broker `id`, or BROKER_ID_NOT_REGISTERED.
+pub(super) fn registered(
+    image: &ClusterImage,
+    id: BrokerId,
+) -> Result<&BrokerRegistration, ClusterError> {
+    let broker = image.broker(id).ok_or_else(|| {
+        ClusterError::BrokerIdNotRegistered(format!("Broker ID {id} is not currently registered"))
+    })?;
+    Ok(broker)
 }

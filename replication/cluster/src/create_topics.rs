@@ -6,7 +6,7 @@ use highwater_types::{BrokerId, TopicId};
 
 use super::configs::{ConfigOperation, ConfigRules, alter_new_resource};
 use super::error::{AdmitPartitions, ClusterError, check_record_count};
-use super::image::{ClusterImage, ConfigResource, PartitionImage, has_collision_chars};
+use super::image::{ClusterImage, ConfigResource, PartitionImage};
 use super::observers::{check_first_replica, check_observers};
 use super::placement::{
     PlacementRequest, Placer, new_partition, place, validate_manual_assignment,
@@ -202,10 +202,7 @@ fn validate_new_name(image: &ClusterImage, name: &str) -> Result<(), ClusterErro
         return Err(ClusterError::TopicAlreadyExists(name.to_owned()));
     }
     topic_name::validate(name)?;
-    match image
-        .colliding_topic(name)
-        .filter(|_| has_collision_chars(name))
-    {
+    match image.colliding_topic(name) {
         Some(other) => Err(ClusterError::InvalidTopic(format!(
             "Topic '{name}' collides with existing topic: {other}"
         ))),

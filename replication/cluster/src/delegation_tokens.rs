@@ -49,7 +49,7 @@ pub struct NewToken {
 
 /// The end of a period that begins at `now_ms` and lasts for `asked` ms, but at most `limit`. An
 /// `asked` of 0 or less means `limit`.
-fn after(now_ms: i64, asked: i64, limit: i64) -> i64 {
+fn end_of_period(now_ms: i64, asked: i64, limit: i64) -> i64 {
     now_ms.saturating_add(if asked > 0 { asked.min(limit) } else { limit })
 }
 
@@ -79,7 +79,7 @@ pub fn create_token(
     {
         return Err(TokenError::PrincipalTooLong);
     }
-    let max_timestamp = after(now_ms, token.max_lifetime_ms, times.max_lifetime_ms);
+    let max_timestamp = end_of_period(now_ms, token.max_lifetime_ms, times.max_lifetime_ms);
     Ok(DelegationTokenRecord {
         owner: token.owner,
         requester: token.requester,
@@ -104,7 +104,7 @@ pub fn renew_token(
 ) -> Result<(MetadataRecord, i64), TokenError> {
     token.check_alive(now_ms)?;
     token.check_renewer(principal)?;
-    Ok(token.expiring_at(after(now_ms, period_ms, times.expiry_time_ms)))
+    Ok(token.expiring_at(end_of_period(now_ms, period_ms, times.expiry_time_ms)))
 }
 
 /// The record by which `principal` lets `token` expire after `period_ms`, and the new expiry. A negative period removes it.

@@ -92,7 +92,7 @@ pub fn update_features(
             continue;
         }
         if update.name == ELR_FEATURE && update.level > 0 {
-            records.extend(settle_min_isr(image, defaults));
+            records.extend(unify_min_isr(image, defaults));
         }
         records.push(
             FeatureLevelRecord {
@@ -194,22 +194,17 @@ fn why_not_supported(
     name: &str,
     level: i16,
 ) -> Option<String> {
-    let local = controllers
-        .supported
-        .iter()
-        .find(|range| range.name == name);
-    let local = local.map(|range| (range.min_supported_version, range.max_supported_version));
-    if let Some(reason) = why_outside(
-        &format!("Local controller {}", controllers.node_id),
-        local,
-        level,
-    ) {
-        return Some(reason);
-    }
     let range_of = |features: &[FeatureRange]| {
         let range = features.iter().find(|range| range.name == name)?;
         Some((range.min_supported_version, range.max_supported_version))
     };
+    if let Some(reason) = why_outside(
+        &format!("Local controller {}", controllers.node_id),
+        range_of(controllers.supported),
+        level,
+    ) {
+        return Some(reason);
+    }
     for broker in image.brokers().values() {
         let reason = why_outside(
             &format!("Broker {}", broker.id),
@@ -256,7 +251,7 @@ fn why_outside(who: &str, range: Option<(i16, i16)>, level: i16) -> Option<Strin
 
 /// The records that give the cluster one default `min.insync.replicas` and remove those of single
 /// brokers. Eligible leader replicas need leaders and controller to agree on the value (KIP-966).
-fn settle_min_isr(image: &ClusterImage, defaults: &ReplicationDefaults) -> Vec<MetadataRecord> {
+fn unify_min_isr(image: &ClusterImage, defaults: &ReplicationDefaults) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     let cluster = ConfigResource::default_broker();
     let is_set = image

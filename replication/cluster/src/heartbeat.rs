@@ -19,7 +19,7 @@ use uuid::Uuid;
 use super::broker_changes::{
     begin_controlled_shutdown, fence_broker, take_directories_offline, unfence_broker,
 };
-use super::brokers::check_broker_epoch;
+use super::brokers::{check_broker_epoch, registered};
 use super::error::ClusterError;
 use super::image::{BrokerRegistration, ClusterImage};
 use super::liveness::BrokerLiveness;
@@ -93,11 +93,7 @@ pub fn broker_heartbeat(
 ) -> Result<(Vec<MetadataRecord>, HeartbeatReply), ClusterError> {
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     check_broker_epoch(image, id, epoch)?;
-    let Some(broker) = image.broker(id) else {
-        return Err(ClusterError::BrokerIdNotRegistered(format!(
-            "Broker ID {id} is not currently registered"
-        )));
-    };
+    let broker = registered(image, id)?;
     let is_caught_up = heartbeat.current_metadata_offset >= epoch.0;
     let state = next_state(image, liveness, broker, heartbeat, is_caught_up);
     let mut records = match (current_state(broker), state) {

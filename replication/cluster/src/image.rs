@@ -161,6 +161,14 @@ pub struct PartitionImage {
     pub partition_epoch: PartitionEpoch,
 }
 
+impl PartitionImage {
+    /// The replicas that count as load: those that a reassignment does not remove.
+    pub(super) fn staying_replicas(&self) -> impl Iterator<Item = BrokerId> {
+        let replicas = self.replicas.iter().copied();
+        replicas.filter(|id| !self.removing_replicas.contains(id))
+    }
+}
+
 /// A topic and its partitions. A topic that is deleted and created again has the same name and a
 /// new id.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -236,8 +236,8 @@ impl BrokerLiveness {
 
     /// Whether the broker has a session in this `epoch` that has not expired.
     pub fn has_live_session(&self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) -> bool {
-        let session = self.sessions.get(&id);
-        session.is_some_and(|session| session.epoch == epoch && !self.is_over(session, now_ms))
+        self.session(id, epoch)
+            .is_some_and(|session| !self.has_expired(session, now_ms))
     }
 
     /// Until when a fenced broker may be alive without this new controller knowing: one session
@@ -263,7 +263,7 @@ impl BrokerLiveness {
         in_service
             .filter_map(|broker| Some((self.sessions.get(&broker.id)?, broker)))
             .filter(|(session, broker)| {
-                session.epoch == broker.epoch && self.is_over(session, now_ms)
+                session.epoch == broker.epoch && self.has_expired(session, now_ms)
             })
             .min_by_key(|(session, _)| session.last_contact_ms)
             .map(|(_, broker)| broker.id)
@@ -282,29 +282,19 @@ impl BrokerLiveness {
 
     /// The offset from which on this broker in controlled shutdown leads nothing, if it is known.
     pub fn controlled_shutdown_offset(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<i64> {
-        let session = self.sessions.get(&id)?;
-        session
-            .controlled_shutdown_offset
-            .filter(|_| session.epoch == epoch)
+        self.session(id, epoch)?.controlled_shutdown_offset
     }
 
     /// The metadata offset that a broker has last reported as applied; `None` before its first
     /// heartbeat.
     pub fn metadata_offset(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<i64> {
-        let session = self
-            .sessions
-            .get(&id)
-            .filter(|session| session.epoch == epoch)?;
+        let session = self.session(id, epoch)?;
         (session.metadata_offset >= 0).then_some(session.metadata_offset)
     }
 
     /// Whether a broker has sent heartbeats for a whole session without applying any of the metadata that it lacks.
     pub(super) fn is_stalled(&self, id: BrokerId, epoch: BrokerEpoch) -> bool {
-        let session = self
-            .sessions
-            .get(&id)
-            .filter(|session| session.epoch == epoch);
-        session.is_some_and(|session| {
+        self.session(id, epoch).is_some_and(|session| {
             let behind_ms = session
                 .behind_since_ms
                 .map(|since| session.last_contact_ms.saturating_sub(since));
@@ -330,6 +320,13 @@ impl BrokerLiveness {
     }
 
     /// The broker's session, if it is of this `epoch`.
+    fn session(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<&Session> {
+        self.sessions
+            .get(&id)
+            .filter(|session| session.epoch == epoch)
+    }
+
+    /// The broker's session, if it is of this `epoch`.
     fn session_mut(&mut self, id: BrokerId, epoch: BrokerEpoch) -> Option<&mut Session> {
         self.sessions
             .get_mut(&id)
@@ -337,7 +334,7 @@ impl BrokerLiveness {
     }
 
     /// Whether `session` has ended: by silence, or earlier because its connection has closed.
-    fn is_over(&self, session: &Session, now_ms: i64) -> bool {
+    fn has_expired(&self, session: &Session, now_ms: i64) -> bool {
         let silent_ms = now_ms.saturating_sub(session.last_contact_ms);
         if silent_ms > self.config.session_timeout_ms {
             return true;

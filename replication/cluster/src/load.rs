@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use highwater_types::BrokerId;
 
-use super::image::PartitionImage;
-
 /// The counts of one broker.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Load {
@@ -36,19 +34,12 @@ impl Loads {
     pub(super) fn remove(&mut self, replicas: impl IntoIterator<Item = BrokerId>) {
         for (position, broker) in replicas.into_iter().enumerate() {
             let load = self.0.entry(broker).or_default();
+            debug_assert!(load.replicas > 0, "only a counted partition is removed");
             load.leaders -= usize::from(position == 0);
             load.replicas -= 1;
             if load.replicas == 0 {
                 self.0.remove(&broker);
             }
         }
-    }
-}
-
-impl PartitionImage {
-    /// The replicas that count as load: those that a reassignment does not remove.
-    pub(super) fn staying_replicas(&self) -> impl Iterator<Item = BrokerId> {
-        let replicas = self.replicas.iter().copied();
-        replicas.filter(|id| !self.removing_replicas.contains(id))
     }
 }

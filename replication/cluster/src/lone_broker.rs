@@ -8,7 +8,9 @@ use highwater_types::BrokerEpoch;
 use super::error::ClusterError;
 use super::image::ClusterImage;
 use super::partition_change::PartitionChangeBuilder;
-use super::records::{BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord};
+use super::records::{
+    BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord, UNFENCE,
+};
 use super::registration::{BrokerRegistrationRequest, check_registration, registration_record};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
@@ -34,7 +36,7 @@ pub fn register_lone_broker(
         ..BrokerRegistrationChangeRecord::default()
     };
     let unfenced = BrokerRegistrationChangeRecord {
-        fenced: -1,
+        fenced: UNFENCE,
         cordoned_log_dirs: None,
         ..directories_take_replicas.clone()
     };

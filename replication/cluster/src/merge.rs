@@ -58,6 +58,11 @@ pub(super) fn broker_ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 
+/// Broker ids as the plain numbers that records hold.
+pub(super) fn raw_ids(ids: &[BrokerId]) -> Vec<i32> {
+    ids.iter().map(|id| id.0).collect()
+}
+
 /// The `leader` field of a record as a broker id; `None` for -1.
 pub(super) fn leader(id: i32) -> Option<BrokerId> {
     (id != NO_LEADER).then_some(BrokerId(id))

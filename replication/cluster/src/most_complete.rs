@@ -54,7 +54,6 @@ fn may_be_committed(
     let last_led = partition.leader_epoch.0 - 1;
     let mut epochs = others().filter_map(|(_, log)| log.epoch());
     let replicas = &partition.replicas;
-    let voters = replicas.iter().filter(|id| !rules.is_observer(**id));
     epochs.all(|epoch| epoch.0 < last_led)
-        && voters.count() >= others().count() + rules.effective_min_isr(replicas)
+        && rules.potential_isr(replicas) >= others().count() + rules.effective_min_isr(replicas)
 }

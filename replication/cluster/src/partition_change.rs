@@ -43,10 +43,9 @@ use uuid::Uuid;
 
 use super::directories::LOST_DIRECTORY;
 use super::image::{BrokerRegistration, ClusterImage, PartitionImage};
+use super::merge::raw_ids;
 use super::placement::default_directory;
-use super::reassign::is_cancelled;
 use super::records::{NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord};
-use super::to_records::raw_ids;
 use super::topic_rules::TopicRules;
 
 /// The kind of election, which says in what order replicas are considered.
@@ -204,11 +203,12 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// broker finds there, usually an empty log.
     pub(super) fn build_or_begin_anew(mut self) -> Option<PartitionChangeRecord> {
         let partition = self.partition;
-        let is_voter = |id: &&BrokerId| !self.rules.is_observer(**id);
-        let voters = || partition.replicas.iter().filter(is_voter);
-        if self.election == Election::Unclean && voters().all(|id| !self.has_online_directory(*id))
+        let is_electable = |id: &&BrokerId| !self.rules.is_observer(**id);
+        let electable = || partition.replicas.iter().filter(is_electable);
+        if self.election == Election::Unclean
+            && electable().all(|id| !self.has_online_directory(*id))
         {
-            let mut candidates = partition.last_known_elr.iter().chain(voters()).copied();
+            let mut candidates = partition.last_known_elr.iter().chain(electable()).copied();
             self.begins_anew = candidates.find(|id| self.may_serve(*id));
         }
         if let Some(broker) = self.begins_anew {
@@ -344,6 +344,10 @@ impl<'a> PartitionChangeBuilder<'a> {
             self.target_isr = vec![leader];
             self.target_elr.retain(|id| *id != leader);
         }
+        debug_assert!(
+            elected.unclean || self.target_isr.contains(&leader),
+            "a cleanly elected leader is in the ISR"
+        );
     }
 
     /// Chooses the leader. It tries the preferred replica (in a preferred election), the current
@@ -487,6 +491,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         if is_unclean || !self.rules.is_elr_enabled {
             self.target_elr.clear();
         }
+        debug_assert!(
+            !self
+                .target_elr
+                .iter()
+                .any(|id| self.target_isr.contains(id)),
+            "no replica is both in the ISR and in the ELR"
+        );
         if self.target_elr != self.partition.eligible_leader_replicas {
             record.eligible_leader_replicas = Some(raw_ids(&self.target_elr));
         }
@@ -581,4 +592,12 @@ impl<'a> PartitionChangeBuilder<'a> {
             _ => default_directory(self.image, broker),
         }
     }
+}
+
+/// Whether a reassignment has been cancelled and waits for its original replicas: it removes
+/// exactly what it was adding.
+pub(super) fn is_cancelled(adding: &[BrokerId], removing: &[BrokerId]) -> bool {
+    !adding.is_empty()
+        && adding.len() == removing.len()
+        && adding.iter().all(|id| removing.contains(id))
 }

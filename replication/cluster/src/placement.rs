@@ -79,9 +79,9 @@ pub(super) fn place(
             ));
         }
     };
-    let Some(voters) = replicas
+    let Some(electable) = replicas
         .checked_sub(observers.len())
-        .filter(|voters| *voters > 0)
+        .filter(|electable| *electable > 0)
     else {
         return refuse(format!(
             "The replication factor of {replication_factor} leaves no replica that can lead beside {} observer(s).",
@@ -92,8 +92,8 @@ pub(super) fn place(
         let brokers = image.brokers().values();
         brokers.filter(|broker| !is_cordoned(broker))
     };
-    let voting = || usable().filter(|broker| !observers.contains(&broker.id));
-    if !voting().any(|broker| broker.is_active()) {
+    let non_observers = || usable().filter(|broker| !observers.contains(&broker.id));
+    if !non_observers().any(|broker| broker.is_active()) {
         return refuse(
             "All brokers are currently fenced, or have all their log directories cordoned."
                 .to_owned(),
@@ -105,7 +105,7 @@ pub(super) fn place(
             "Broker {id} is an observer, but all its log directories are cordoned."
         ));
     }
-    if voters > voting().count() {
+    if electable > non_observers().count() {
         let registered = usable().count();
         return refuse(format!(
             "The target replication factor of {replication_factor} cannot be reached because only {registered} \
@@ -119,9 +119,9 @@ pub(super) fn place(
     // A broker that is shutting down or has shut down is expected back. Such brokers take replicas
     // only as far as the others are too few.
     let (mut stopped, running): (Vec<_>, Vec<_>) =
-        voting().partition(|it| it.in_controlled_shutdown);
+        non_observers().partition(|it| it.in_controlled_shutdown);
     stopped.sort_by_key(|broker| placer.loads.of(broker.id).replicas);
-    stopped.truncate(voters.saturating_sub(running.len()));
+    stopped.truncate(electable.saturating_sub(running.len()));
     let chosen = running.into_iter().chain(stopped);
     let candidates = Vec::from_iter(chosen.map(|broker| Candidate {
         id: broker.id,
@@ -131,8 +131,9 @@ pub(super) fn place(
         total: placer.loads.of(broker.id),
     }));
     let partitions = request.partition_count.max(0) as usize;
-    let mut placed = spread(&candidates, partitions, voters, &mut placer.random);
+    let mut placed = spread(&candidates, partitions, electable, &mut placer.random);
     for replicas in &mut placed {
+        debug_assert_eq!(replicas.len(), electable, "there were enough candidates");
         replicas.extend(observers);
     }
     Ok(placed)

@@ -26,7 +26,7 @@ use highwater_types::{BrokerId, TopicId};
 use super::error::{ClusterError, EntryResult, check_record_count};
 use super::image::{ClusterImage, PartitionImage};
 use super::observers::check_first_replica;
-use super::partition_change::PartitionChangeBuilder;
+use super::partition_change::{PartitionChangeBuilder, is_cancelled};
 use super::placement::validate_manual_assignment;
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
@@ -103,7 +103,7 @@ fn reassign(
             }
             let target: Vec<BrokerId> = target.iter().copied().map(BrokerId).collect();
             check_first_replica(&target, &rules.observers)?;
-            change(builder, partition, target)
+            retarget(builder, partition, target)
         }
     };
     Ok(builder.build().map(MetadataRecord::from))
@@ -111,7 +111,7 @@ fn reassign(
 
 /// Sets `builder` up to reassign `partition` to `target`: the replicas become the target followed
 /// by those to be removed.
-fn change<'a>(
+fn retarget<'a>(
     builder: PartitionChangeBuilder<'a>,
     partition: &PartitionImage,
     target: Vec<BrokerId>,
@@ -133,14 +133,6 @@ fn change<'a>(
         .target_replicas(replicas)
         .target_removing(removing)
         .target_adding(adding)
-}
-
-/// Whether a reassignment has been cancelled and waits for its original replicas: it removes
-/// exactly what it was adding.
-pub(super) fn is_cancelled(adding: &[BrokerId], removing: &[BrokerId]) -> bool {
-    !adding.is_empty()
-        && adding.len() == removing.len()
-        && adding.iter().all(|id| removing.contains(id))
 }
 
 /// Sets `builder` up to cancel the reassignment, by marking the added replicas for removal. They

@@ -20,6 +20,12 @@ const FRAME_VERSION: u32 = 1;
 pub const NO_LEADER_CHANGE: i32 = -2;
 /// The leader id of a partition without one.
 pub const NO_LEADER: i32 = -1;
+/// `BrokerRegistrationChangeRecord::fenced` when the record fences the broker.
+pub(crate) const FENCE: i8 = 1;
+/// `BrokerRegistrationChangeRecord::fenced` when the record unfences the broker.
+pub(crate) const UNFENCE: i8 = -1;
+/// `BrokerRegistrationChangeRecord::in_controlled_shutdown` when a controlled shutdown begins.
+pub(crate) const BEGIN_SHUTDOWN: i8 = 1;
 /// `ConfigRecord::resource_type` of a topic.
 pub const RESOURCE_TYPE_TOPIC: i8 = 2;
 

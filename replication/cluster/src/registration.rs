@@ -125,6 +125,11 @@ pub fn register_broker(
     let cordoned = existing.and_then(|broker| broker.cordoned_log_dirs.clone());
     record.cordoned_log_dirs = cordoned.filter(|dirs| !dirs.is_empty());
     records.push(record.into());
+    debug_assert_eq!(
+        new_epoch.0,
+        image.offset() + records.len() as i64,
+        "a new broker epoch is the offset of its registration record"
+    );
     Ok((records, epoch))
 }
 

@@ -70,10 +70,10 @@ impl Draw<'_> {
     /// Chooses the brokers of each partition, the leader first: leaders, then followers, then
     /// exchanges until none improves the balance.
     fn place(&mut self, partitions: usize, replicas: usize) -> Vec<Vec<usize>> {
-        let mut placed = Vec::from_iter((0..partitions).map_while(|_| self.deal_leader()));
+        let mut placed = Vec::from_iter((0..partitions).map_while(|_| self.choose_leader()));
         let mut successions = BTreeMap::new();
         for partition in &mut placed {
-            self.deal_followers(partition, replicas, &mut successions);
+            self.choose_followers(partition, replicas, &mut successions);
         }
         // This ends, because each exchange lowers the sum of the squared counts, or keeps it and
         // raises the sum of `leaders * replicas`.
@@ -93,7 +93,7 @@ impl Draw<'_> {
 
     /// Starts a new partition on the unfenced broker that leads the fewest. Returns its replica
     /// list, with only that leader.
-    fn deal_leader(&mut self) -> Option<Vec<usize>> {
+    fn choose_leader(&mut self) -> Option<Vec<usize>> {
         let leader = self.best(&[], |_, it| {
             let Candidate { topic, total, .. } = it;
             (it.is_fenced, topic.leaders, total.leaders, total.replicas)
@@ -106,7 +106,7 @@ impl Draw<'_> {
     /// Adds followers to `partition` until it has `replicas` brokers, preferring new racks and
     /// unfenced brokers. `successions` counts how often each broker is the first follower of each
     /// leader, and the one with the lowest count is taken.
-    fn deal_followers(
+    fn choose_followers(
         &mut self,
         partition: &mut Vec<usize>,
         replicas: usize,

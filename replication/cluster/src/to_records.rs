@@ -9,6 +9,7 @@ use super::image::{
     BrokerRegistration, ClusterImage, ControllerRegistration, METADATA_VERSION_FEATURE,
     PartitionImage,
 };
+use super::merge::raw_ids;
 use super::records::*;
 
 impl ClusterImage {
@@ -134,9 +135,4 @@ impl PartitionImage {
             last_known_elr: unless_empty(&self.last_known_elr),
         }
     }
-}
-
-/// Broker ids as the plain numbers that records hold.
-pub(crate) fn raw_ids(ids: &[BrokerId]) -> Vec<i32> {
-    ids.iter().map(|id| id.0).collect()
 }

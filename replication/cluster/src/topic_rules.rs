@@ -86,8 +86,12 @@ impl TopicRules {
 
     /// `min.insync.replicas`, capped by the number of `replicas` that are no observers.
     pub fn effective_min_isr(&self, replicas: &[BrokerId]) -> usize {
-        let voters = replicas.iter().filter(|id| !self.is_observer(**id)).count();
-        self.min_insync_replicas.min(voters)
+        self.min_insync_replicas.min(self.potential_isr(replicas))
+    }
+
+    /// How many of `replicas` can be in sync: all but the observers.
+    pub(super) fn potential_isr(&self, replicas: &[BrokerId]) -> usize {
+        replicas.iter().filter(|id| !self.is_observer(**id)).count()
     }
 }
 

@@ -160,7 +160,7 @@ impl UncleanRecovery {
             let rules = TopicRules::of(image, topic, defaults);
             let change =
                 PartitionChangeBuilder::new(image, &rules, key.1, partition).election_of_topic();
-            let Some(choice) = recovery.choice_of_topic(presence, &rules, partition, &change)
+            let Some(choice) = recovery.automatic_choice(presence, &rules, partition, &change)
             else {
                 recovery.wait = None;
                 continue;
@@ -272,7 +272,7 @@ impl Recovery {
     /// The best candidate so far for an automatic election. `None` while there must be no election:
     /// the topic forbids unclean ones and the last leader has not reported a log, or no replica can
     /// lead.
-    fn choice_of_topic(
+    fn automatic_choice(
         &self,
         presence: Presence<'_>,
         rules: &TopicRules,
@@ -309,8 +309,7 @@ impl Recovery {
         partition: &PartitionImage,
     ) -> bool {
         let (replicas, named) = (&partition.replicas, &partition.last_known_elr);
-        let voters = replicas.iter().filter(|id| !rules.is_observer(**id));
-        let needed = voters.count() + 1 - rules.effective_min_isr(replicas);
+        let needed = rules.potential_isr(replicas) + 1 - rules.effective_min_isr(replicas);
         let reports = named
             .iter()
             .filter_map(|id| self.report(image, partition, *id));

@@ -11,8 +11,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::alter_partition::AlterPartitionQueue;
+use super::flush_queues::FlushQueues;
 use super::metrics::ReplicationMetrics;
-use super::partition::flush::FlushQueues;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
 use super::traffic::TrafficByTopic;

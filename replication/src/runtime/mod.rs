@@ -44,6 +44,7 @@ pub mod commit_wait;
 pub mod context;
 pub mod error;
 pub mod fetcher;
+mod flush_queues;
 pub mod leader_endpoint;
 pub mod low_watermark_wait;
 pub mod metrics;

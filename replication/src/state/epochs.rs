@@ -26,7 +26,7 @@ impl FollowerLog for Epochs {
             return Some((epoch, self.2));
         }
         let later = self.0.iter().position(|(known, _)| *known > epoch.0)?;
-        let floor = later.checked_sub(1).map(|at| LeaderEpoch(self.0[at].0));
-        Some((floor.unwrap_or(epoch), self.0[later].1))
+        let previous = later.checked_sub(1).map(|at| LeaderEpoch(self.0[at].0));
+        Some((previous.unwrap_or(epoch), self.0[later].1))
     }
 }

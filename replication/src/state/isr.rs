@@ -130,6 +130,10 @@ impl IsrState {
     /// pending.
     pub fn expand(&mut self, candidate: BrokerId, proposal: IsrProposal) {
         debug_assert!(self.pending.is_none(), "one change at a time");
+        debug_assert!(
+            !self.committed.contains(&candidate),
+            "a member is not proposed again"
+        );
         self.pending = Some((Change::Expand(candidate), proposal));
     }
 
@@ -137,6 +141,10 @@ impl IsrState {
     /// pending.
     pub fn shrink(&mut self, leaving: Vec<BrokerId>, proposal: IsrProposal) {
         debug_assert!(self.pending.is_none(), "one change at a time");
+        debug_assert!(
+            leaving.iter().all(|id| self.committed.contains(id)),
+            "only members leave"
+        );
         self.pending = Some((Change::Shrink(leaving), proposal));
     }
 

@@ -164,11 +164,11 @@ impl LeaderState {
                 current: self.leader_epoch,
             });
         }
-        let standing = moment.brokers.standing(fetch.replica);
+        let registration = moment.brokers.standing(fetch.replica);
         let progress = self
             .follower_mut(fetch.replica)
             .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
-        let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, standing)?;
+        let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
         let proposal = self.maybe_expand_isr(fetch.replica, log, moment);
         let isr_changed = proposal.is_some();
         let high_watermark = if moved || isr_changed {
@@ -259,6 +259,11 @@ impl LeaderState {
         let Some(pending) = self.isr.pending().filter(|pending| *pending == proposal) else {
             return (ProposalOutcome::Ignored, LeaderEffects::default());
         };
+        debug_assert_eq!(
+            (pending.leader_epoch, pending.partition_epoch),
+            (self.leader_epoch, self.partition_epoch),
+            "a proposal is pending only in the epochs in which it was made"
+        );
         let outcome = match reply {
             Ok(altered) => {
                 if altered.leader_epoch != self.leader_epoch

@@ -8,7 +8,7 @@
 
 /// Why the broker has no log for the replica, as far as it can tell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Cause {
     /// The replica never had a log on this broker.
     New,
     /// It may be in a log directory that could not be used at start, or has moved to one that is not there.
@@ -22,11 +22,11 @@ pub(crate) enum Fate {
 
 /// The replica's role in its partition, which decides what an empty log would cost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum Role {
     /// There is no other replica.
     Only,
     /// As [`Self::Only`], of `__consumer_offsets` in a cluster of several brokers.
-    OnlyOfGroups,
+    OnlyOfOffsetsTopic,
     /// Another replica leads, and the log can be copied from it.
     Follower,
     /// This replica has been elected.
@@ -56,18 +56,18 @@ pub(crate) enum Verdict {
 }
 
 /// Decides whether a replica without a log begins with an empty one or stays offline.
-pub(crate) fn decide(fate: Fate, standing: Standing) -> Verdict {
-    match (fate, standing) {
-        (Fate::New, _) => Verdict::Create,
-        (Fate::MayBeElsewhere, _) => Verdict::WaitForDirectory,
-        (_, Standing::Follower) => Verdict::Copy,
+pub(crate) fn decide(cause: Cause, role: Role) -> Verdict {
+    match (cause, role) {
+        (Cause::New, _) => Verdict::Create,
+        (Cause::MayBeElsewhere, _) => Verdict::WaitForDirectory,
+        (_, Role::Follower) => Verdict::Copy,
         // An unclean election could take the empty log, and the other replicas would truncate to it.
-        (_, Standing::Behind) => Verdict::WaitForLeader,
+        (_, Role::Behind) => Verdict::WaitForLeader,
         // Consumer groups go on without their committed offsets, as in Kafka, rather than stop.
-        (_, Standing::OnlyOfGroups)
+        (_, Role::OnlyOfOffsetsTopic)
         // Nothing can bring the records back, or an unclean election has given them up.
-        | (Fate::Removed, Standing::Only | Standing::Leader) => Verdict::BeginAnew,
-        (_, Standing::Electable) | (Fate::DirectoryGone, Standing::Only | Standing::Leader) => {
+        | (Cause::Removed, Role::Only | Role::Leader) => Verdict::BeginAnew,
+        (_, Role::Electable) | (Cause::DirectoryGone, Role::Only | Role::Leader) => {
             Verdict::WaitForOperator
         }
     }
@@ -82,24 +82,24 @@ mod tests {
 
     #[test]
     fn every_case_is_as_the_manual_says() {
-        for (standing, if_removed, if_directory_gone) in [
-            (Standing::Follower, Copy, Copy),
-            (Standing::Behind, WaitForLeader, WaitForLeader),
-            (Standing::Electable, WaitForOperator, WaitForOperator),
-            (Standing::Leader, BeginAnew, WaitForOperator),
-            (Standing::Only, BeginAnew, WaitForOperator),
-            (Standing::OnlyOfGroups, BeginAnew, BeginAnew),
+        for (role, if_removed, if_directory_gone) in [
+            (Role::Follower, Copy, Copy),
+            (Role::Behind, WaitForLeader, WaitForLeader),
+            (Role::Electable, WaitForOperator, WaitForOperator),
+            (Role::Leader, BeginAnew, WaitForOperator),
+            (Role::Only, BeginAnew, WaitForOperator),
+            (Role::OnlyOfOffsetsTopic, BeginAnew, BeginAnew),
         ] {
-            let fates = [
-                Fate::New,
-                Fate::MayBeElsewhere,
-                Fate::Removed,
-                Fate::DirectoryGone,
+            let causes = [
+                Cause::New,
+                Cause::MayBeElsewhere,
+                Cause::Removed,
+                Cause::DirectoryGone,
             ];
             assert_eq!(
-                fates.map(|fate| decide(fate, standing)),
+                causes.map(|cause| decide(cause, role)),
                 [Create, WaitForDirectory, if_removed, if_directory_gone],
-                "{standing:?}"
+                "{role:?}"
             );
         }
     }

@@ -102,9 +102,9 @@ impl ReplicaProgress {
         fetch: &FollowerFetch,
         leader_log_end_offset: i64,
         now_ms: i64,
-        standing: Option<BrokerStanding>,
+        registration: Option<BrokerStanding>,
     ) -> Result<bool, StaleBrokerEpoch> {
-        if let Some(BrokerStanding { broker_epoch, .. }) = standing
+        if let Some(BrokerStanding { broker_epoch, .. }) = registration
             && fetch.broker_epoch != UNSPECIFIED_BROKER_EPOCH
             && broker_epoch > fetch.broker_epoch
         {
@@ -145,12 +145,12 @@ impl ReplicaProgress {
     /// Whether the follower's broker may be in the ISR: it is neither fenced nor shutting down, and
     /// has not restarted since its last fetch (KIP-841, KIP-903).
     #[must_use]
-    pub fn is_isr_eligible(&self, standing: Option<BrokerStanding>) -> bool {
-        match (self.broker_epoch, standing) {
-            (Some(fetched_as), Some(standing)) => {
-                standing.is_active
+    pub fn is_isr_eligible(&self, registration: Option<BrokerStanding>) -> bool {
+        match (self.broker_epoch, registration) {
+            (Some(fetched_as), Some(registration)) => {
+                registration.is_active
                     && (fetched_as == UNSPECIFIED_BROKER_EPOCH
-                        || fetched_as == standing.broker_epoch)
+                        || fetched_as == registration.broker_epoch)
             }
             _ => false,
         }

@@ -3,18 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::clock;
-use highwater_storage::{LeaderEpoch, StorageError};
+use highwater_storage::StorageError;
 
-use super::errands::Errand;
-use super::followed::Followed;
+use super::answered::{Answered, SlowStep, append};
 use super::session::FetchSession;
 use super::task::Fetcher;
 use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords};
-use crate::runtime::partition::{FollowError, FollowerAppend, Partition};
+use crate::runtime::partition::{FollowError, FollowerAppend};
 use crate::state::epoch_gaps::epoch_gaps;
 use crate::state::follower::{
-    FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
+    FetchAnswer, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
 };
 
 /// After appending this many bytes, the fetcher yields its thread to other tasks.
@@ -22,16 +20,8 @@ const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
 /// A fetcher waits at least this long for its flushes, however small `replica.fetch.wait.max.ms`
 /// is.
 const MIN_FLUSH_WAIT: Duration = Duration::from_millis(200);
-/// The error code with which a leader refuses a replica that has no right to be one.
+/// The error with which a leader refuses a fetcher that is not authorized to replicate.
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
-
-/// The partition that an answer is for, with its state when the answer came and the position that
-/// was fetched.
-pub(super) struct Answered {
-    pub(super) followed: Arc<Followed>,
-    pub(super) state: FollowerState,
-    pub(super) sent: FetchPosition,
-}
 
 impl Fetcher {
     /// Carries out the answer for each partition of a fetch response. Then waits, for a limited
@@ -42,7 +32,7 @@ impl Fetcher {
         answers: Vec<FetchedPartition>,
     ) {
         let (mut unyielded, mut flushing) = (0, Vec::new());
-        let mut has_begun_errand = false;
+        let mut has_begun_slow_step = false;
         for answer in answers {
             let key = (answer.topic_id, answer.partition);
             let Some(sent) = session.sent(&key) else {
@@ -58,9 +48,9 @@ impl Fetcher {
             };
             unyielded += answer.answer.as_ref().map_or(0, |it| it.records.len());
             let partition = &answered.followed.partition;
-            if let Some(errand) = self.on_answer(&answered, answer.answer) {
-                self.begin_errand(answered, errand);
-                has_begun_errand = true;
+            if let Some(slow_step) = self.on_answer(&answered, answer.answer) {
+                self.begin_slow_step(answered, slow_step);
+                has_begun_slow_step = true;
             } else if partition.log().is_flush_owed() {
                 partition.flush_soon();
                 flushing.push(Arc::clone(partition));
@@ -70,8 +60,8 @@ impl Fetcher {
                 tokio::task::yield_now().await;
             }
         }
-        if has_begun_errand {
-            self.until_errands_keep_little().await;
+        if has_begun_slow_step {
+            self.until_slow_steps_hold_little().await;
         }
         if !flushing.is_empty() {
             let all = async {
@@ -92,7 +82,7 @@ impl Fetcher {
         &self,
         answered: &Answered,
         answer: Result<FetchedRecords, LeaderError>,
-    ) -> Option<Errand> {
+    ) -> Option<SlowStep> {
         let log = answered.followed.partition.followed_log();
         let told = match &answer {
             Err(error) => FetchAnswer::Error(*error),
@@ -112,17 +102,17 @@ impl Fetcher {
             FollowerStep::Append { .. } => {
                 let fetched = answer.ok()?;
                 if log.hole.is_some() {
-                    return Some(Errand::ResolveHole(fetched));
+                    return Some(SlowStep::ResolveHole(fetched));
                 }
                 let (partition, sent) = (&answered.followed.partition, answered.sent);
                 let gaps = epoch_gaps(sent, &fetched.records);
                 if !gaps.is_empty() || partition.has_to_restart_for(sent.leader_epoch, &fetched) {
-                    return Some(Errand::Append(fetched, gaps));
+                    return Some(SlowStep::Append(fetched, gaps));
                 }
                 self.on_appended(answered, &fetched, append(partition, sent, &fetched, &[]));
             }
-            FollowerStep::Truncate(cut) => return Some(Errand::Truncate(cut.offset)),
-            FollowerStep::FindOffset => return Some(Errand::FindOffset),
+            FollowerStep::Truncate(cut) => return Some(SlowStep::Truncate(cut.offset)),
+            FollowerStep::FindOffset => return Some(SlowStep::FindOffset),
             FollowerStep::BackOff => self.on_refusal(answered, answer.err()?),
             FollowerStep::Fail => self.fence(answered),
         }
@@ -237,21 +227,4 @@ impl Fetcher {
     fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
         self.followed.update(&answered.followed, change);
     }
-}
-
-/// Appends the `fetched` records of the fetch at `sent` to `partition`, without a flush.
-pub(super) fn append(
-    partition: &Partition,
-    sent: FetchPosition,
-    fetched: &FetchedRecords,
-    starts_in_gaps: &[(LeaderEpoch, i64)],
-) -> Result<FollowerAppend, FollowError> {
-    partition.append_fetched(
-        sent,
-        &fetched.records,
-        starts_in_gaps,
-        fetched.high_watermark,
-        fetched.log_start_offset,
-        clock::now_ms(),
-    )
 }

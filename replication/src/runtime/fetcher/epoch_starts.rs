@@ -4,7 +4,7 @@ use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use highwater_storage::LeaderEpoch;
 
-use super::errands::LookUpError;
+use super::slow_steps::LookUpError;
 use super::task::Fetcher;
 use crate::runtime::partition::Partition;
 use crate::state::epoch_gaps::EpochGap;

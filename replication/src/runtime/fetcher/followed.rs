@@ -69,7 +69,7 @@ struct Entry {
     followed: Arc<Followed>,
     /// `None` until the fetcher has looked at the log.
     state: Option<FollowerState>,
-    is_on_errand: bool,
+    is_in_slow_step: bool,
     /// See [`Wanted::is_joining`].
     is_joining: bool,
 }
@@ -141,7 +141,10 @@ impl FollowedPartitions {
     /// started and is not in a slow step.
     pub(super) fn get(&self, key: &Key) -> Option<(Arc<Followed>, FollowerState)> {
         let inner = self.inner.lock();
-        let entry = inner.entries.get(key).filter(|entry| !entry.is_on_errand)?;
+        let entry = inner
+            .entries
+            .get(key)
+            .filter(|entry| !entry.is_in_slow_step)?;
         Some((Arc::clone(&entry.followed), entry.state.clone()?))
     }
 
@@ -189,17 +192,20 @@ impl FollowedPartitions {
     }
 
     /// Leaves a partition out of fetches until [its slow step ends](Self::on_slow_step_ended).
-    pub(super) fn on_errand_begun(&self, followed: &Followed) {
+    pub(super) fn on_slow_step_begun(&self, followed: &Followed) {
         let mut inner = self.inner.lock();
-        inner.change(followed, |entry| entry.is_on_errand = true);
+        inner.change(followed, |entry| {
+            debug_assert!(!entry.is_in_slow_step, "one slow step at a time");
+            entry.is_in_slow_step = true;
+        });
     }
 
     /// Lets a partition join the fetches again after its slow step, and wakes the fetcher.
-    pub(super) fn on_errand_ended(&self, followed: &Followed) {
+    pub(super) fn on_slow_step_ended(&self, followed: &Followed) {
         {
             let mut inner = self.inner.lock();
             let returned = inner.change(followed, |entry| {
-                entry.is_on_errand = false;
+                entry.is_in_slow_step = false;
                 entry.is_joining = true;
             });
             inner.has_returned |= returned.is_some();
@@ -268,7 +274,7 @@ impl Inner {
                 woken: Arc::default(),
             }),
             state: None,
-            is_on_errand: false,
+            is_in_slow_step: false,
             is_joining: true,
         };
         self.remove(&key);
@@ -339,7 +345,8 @@ impl Inner {
         if !is_flushed && partition.flush_error().is_none() {
             partition.flush_soon();
         }
-        let has_to_wait = entry.is_on_errand || (is_throttled && self.limits.is_throttle_exceeded);
+        let has_to_wait =
+            entry.is_in_slow_step || (is_throttled && self.limits.is_throttle_exceeded);
         (is_flushed && state.is_ready(now_ms) && !has_to_wait).then(|| Wanted {
             partition: FetchPartition {
                 partition: topic_id_partition(partition),

@@ -23,11 +23,12 @@
 //! | second | A at 50; forgets B | nothing new | the leader parks the fetch; when B is done, it is asked to answer |
 //! | third | B at 110 | B: 110 to 129 | B appends |
 
+mod answered;
 mod answers;
 mod epoch_starts;
-mod errands;
 mod followed;
 mod session;
+mod slow_steps;
 mod task;
 
 use std::collections::HashMap;

@@ -74,12 +74,18 @@ impl FetchSession {
                     named.remove(&key);
                     self.rejoining.insert(key);
                 }
-                Some(told) if !is_news(&told, &self.wanted[&key]) => {}
+                Some(told) if !has_changed(&told, &self.wanted[&key]) => {}
                 _ => {
                     named.insert(key);
                 }
             }
         }
+        debug_assert!(
+            self.rejoining
+                .iter()
+                .all(|key| self.wanted.contains_key(key)),
+            "a partition that rejoins is wanted"
+        );
         // A session ends with its last partition.
         if self.wanted.len() == self.rejoining.len() {
             self.next_epoch = 0;
@@ -139,7 +145,7 @@ impl FetchSession {
 
 /// Whether an incremental fetch has to name a partition, because `wanted` differs from what the
 /// leader was `told`. A new high watermark alone is no reason.
-fn is_news(told: &FetchPartition, wanted: &FetchPartition) -> bool {
+fn has_changed(told: &FetchPartition, wanted: &FetchPartition) -> bool {
     told.position != wanted.position
         || told.log_start_offset != wanted.log_start_offset
         || told.max_bytes != wanted.max_bytes

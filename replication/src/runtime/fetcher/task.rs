@@ -26,7 +26,7 @@ use crate::state::follower::FollowerState;
 pub type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
 
 /// How long a fetcher sleeps when all that it could fetch is throttled, in ms.
-const THROTTLE_REST_MS: i64 = 200;
+const THROTTLE_SLEEP_MS: i64 = 200;
 /// The first pause after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -104,7 +104,7 @@ impl Fetcher {
                 if self.followed.end_if_empty() {
                     return;
                 }
-                self.rest().await;
+                self.sleep_until_ready().await;
                 continue;
             };
             match self.fetch(request).await {
@@ -127,7 +127,7 @@ impl Fetcher {
         }
         let started = task::spawn_blocking(move || {
             let start = |new: Arc<Followed>| {
-                let started = catching(|| new.partition.start_following(new.leader_epoch));
+                let started = catch_panic(|| new.partition.start_following(new.leader_epoch));
                 (new, started)
             };
             new_ones.into_iter().map(start).collect::<Vec<_>>()
@@ -255,9 +255,9 @@ impl Fetcher {
 
     /// Sleeps while there is nothing to fetch, until a partition may be ready again, is added or is
     /// removed.
-    async fn rest(&self) {
+    async fn sleep_until_ready(&self) {
         let is_throttled = self.followed.is_any_held_back();
-        let throttled_ms = is_throttled.then(|| self.context.now_ms() + THROTTLE_REST_MS);
+        let throttled_ms = is_throttled.then(|| self.context.now_ms() + THROTTLE_SLEEP_MS);
         let ends_ms = [self.followed.next_joining_ms(), throttled_ms];
         self.until_changed(ends_ms.into_iter().flatten().min())
             .await;
@@ -298,7 +298,7 @@ impl Fetcher {
 
 /// Runs `work` on a log, and turns a panic into [`FollowError::Corrupt`]: the log is in an unknown
 /// state then. The panic hook has logged the cause.
-fn catching<T>(work: impl FnOnce() -> Result<T, FollowError>) -> Result<T, FollowError> {
+fn catch_panic<T>(work: impl FnOnce() -> Result<T, FollowError>) -> Result<T, FollowError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
         Err(FollowError::Corrupt(
             "the work on the log panicked".to_owned(),

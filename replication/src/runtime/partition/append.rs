@@ -157,7 +157,7 @@ impl Partition {
     /// waiters of a partition share one blocking thread.
     #[doc(hidden)]
     pub async fn until_free(self: &Arc<Self>) {
-        let _turn = self.turnstile.lock().await;
+        let _only_waiter = self.role_waiters.lock().await;
         if self.role.is_locked() {
             // Only a leader's wait is shown to the disk watchdog: a follower may hold the lock for
             // long while it truncates.

@@ -7,90 +7,20 @@
 //! Until then a leader holds its high watermark back, so that no consumer sees a record before its
 //! flush. A follower does not fetch, because its next fetch would acknowledge all that it has.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::task;
 use highwater_storage::StorageError;
-use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
 use super::role::Partition;
+use crate::runtime::flush_queues::{Flushable, Flushing};
 
-/// Flushes take at most this many blocking threads, plus one for each log directory that would
-/// otherwise have none.
-const MAX_THREADS: usize = 8;
 /// The pause after a flush that has failed but left the log online, as for lack of file descriptors
 /// or space.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
-
-/// The partitions of a broker that wait for a flush, in one queue for each log directory, so that a
-/// slow disk delays no other.
-#[derive(Debug, Default)]
-pub(in crate::runtime) struct FlushQueues(Mutex<BTreeMap<PathBuf, Queue>>);
-
-#[derive(Debug, Default)]
-struct Queue {
-    waiting: VecDeque<Weak<Partition>>,
-    threads: usize,
-}
-
-/// The state of one partition's queued flushes.
-#[derive(Debug, Default)]
-pub(super) struct Flushing {
-    /// The partition is queued, is being flushed, or pauses before a retry.
-    is_under_way: bool,
-    /// Another flush was requested since the last one began.
-    is_wanted: bool,
-    /// Why the last flush has failed.
-    error: Option<StorageError>,
-}
-
-impl FlushQueues {
-    /// Queues `partition` for a flush, and starts another thread for its log directory if the limit
-    /// allows.
-    fn push(self: &Arc<Self>, partition: &Arc<Partition>) {
-        let log_dir = partition.log.log_dir();
-        let mut queues = self.0.lock();
-        let threads: usize = queues.values().map(|queue| queue.threads).sum();
-        let queue = queues.entry(log_dir.clone()).or_default();
-        queue.waiting.push_back(Arc::downgrade(partition));
-        if queue.threads == 0 || threads < MAX_THREADS {
-            queue.threads += 1;
-            drop(queues);
-            let this = Arc::clone(self);
-            match Handle::try_current() {
-                Ok(_) => drop(task::spawn_blocking(move || this.work(&log_dir))),
-                // Without a Tokio runtime there is no blocking pool, so the caller flushes.
-                Err(_) => this.work(&log_dir),
-            }
-        }
-    }
-
-    /// The loop of a flush thread: flushes the queued partitions of `log_dir` in turn, until none
-    /// is left.
-    fn work(&self, log_dir: &Path) {
-        let mut again = None;
-        while let Some(next) = self.next(log_dir, again) {
-            let needs_another = next.upgrade().is_some_and(|next| next.take_flush_turn());
-            again = needs_another.then_some(next);
-        }
-    }
-
-    /// Puts `again` at the back of the queue of `log_dir`, and takes the partition at its front.
-    /// After `None` the calling thread no longer counts as working on the queue, and must end.
-    fn next(&self, log_dir: &Path, again: Option<Weak<Partition>>) -> Option<Weak<Partition>> {
-        let mut queues = self.0.lock();
-        let queue = queues.get_mut(log_dir)?;
-        queue.waiting.extend(again);
-        let next = queue.waiting.pop_front();
-        queue.threads -= usize::from(next.is_none());
-        next
-    }
-}
 
 impl Partition {
     /// Queues the partition for a flush that begins after this call. The turn takes place even if
@@ -101,26 +31,13 @@ impl Partition {
         flushing.is_wanted = true;
         if !std::mem::replace(&mut flushing.is_under_way, true) {
             drop(flushing);
-            self.context.flushes().push(self);
+            self.queue_for_flush();
         }
     }
 
-    /// Flushes the partition once, on a flush thread. Returns whether it has to be queued again.
-    fn take_flush_turn(self: &Arc<Self>) -> bool {
-        self.flushing.lock().is_wanted = false;
-        if let Err(error) = self.flush_now() {
-            self.on_flush_error(error);
-            return false;
-        }
-        let mut flushing = self.flushing.lock();
-        // A flush does not count if retention or compaction has taken one of its segments meanwhile.
-        let is_wanted = flushing.is_wanted || self.log.is_flush_owed();
-        *flushing = Flushing {
-            is_under_way: is_wanted,
-            is_wanted,
-            error: None,
-        };
-        is_wanted
+    fn queue_for_flush(self: &Arc<Self>) {
+        let partition = Arc::<Self>::downgrade(self);
+        self.context.flushes().push(self.log.log_dir(), partition);
     }
 
     /// Records a failed flush and wakes the waiting requests, which then fail. Schedules a retry
@@ -141,7 +58,7 @@ impl Partition {
         task::spawn(async move {
             tokio::time::sleep(RETRY_BACKOFF).await;
             if let Some(this) = this.upgrade() {
-                this.context.flushes().push(&this);
+                this.queue_for_flush();
             }
         });
     }
@@ -174,9 +91,33 @@ impl Partition {
     /// `flush.messages` asks for a flush. `None` if the high watermark cannot advance then. Needs
     /// the role lock.
     pub(super) fn committable(&self, offset: i64) -> Option<i64> {
+        debug_assert!(self.role.is_locked(), "the role lock is held");
         if !self.log.is_flush_owed() {
             return Some(offset);
         }
         Some(offset.min(self.log.synced_offset())).filter(|next| *next > self.log.high_watermark())
+    }
+}
+
+impl Flushable for Partition {
+    fn take_flush_turn(self: Arc<Self>) -> bool {
+        debug_assert!(
+            self.flushing.lock().is_under_way,
+            "only a queued partition gets a turn"
+        );
+        self.flushing.lock().is_wanted = false;
+        if let Err(error) = self.flush_now() {
+            self.on_flush_error(error);
+            return false;
+        }
+        let mut flushing = self.flushing.lock();
+        // A flush does not count if retention or compaction has taken one of its segments meanwhile.
+        let is_wanted = flushing.is_wanted || self.log.is_flush_owed();
+        *flushing = Flushing {
+            is_under_way: is_wanted,
+            is_wanted,
+            error: None,
+        };
+        is_wanted
     }
 }

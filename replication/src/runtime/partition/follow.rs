@@ -236,6 +236,7 @@ impl Partition {
         starts_in_gaps: &[(LeaderEpoch, i64)],
         now_ms: i64,
     ) -> Result<FollowerAppend, FollowError> {
+        debug_assert!(self.role.is_locked(), "the role lock is held");
         if records.is_empty() {
             return Ok(FollowerAppend {
                 log_end_offset: self.log.log_end_offset(),

@@ -6,48 +6,14 @@
 //! the first append after a long pause would make the follower look late.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
-use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
 use highwater_storage::BrokerId;
 
+use super::idle_follower::{FetchClock, IdleFollower};
 use super::role::Partition;
 use crate::runtime::offset_watch::Registration;
 use crate::runtime::read::{PartitionRead, ReadIsolation};
 use crate::state::leader::LeaderState;
-
-/// When the latest fetch of a session began, by [`ReplicaContext::now_ms`](crate::runtime::context::ReplicaContext::now_ms).
-#[doc(hidden)]
-#[derive(Debug, Clone, Default)]
-pub struct FetchClock(Arc<AtomicI64>);
-
-impl FetchClock {
-    /// Records that a fetch of the session begins. The [`IdleWatch`](super::IdleWatch) of each
-    /// partition that has changed must be dropped first, or this fetch would count as caught up
-    /// there.
-    pub fn set(&self, now_ms: i64) {
-        self.0.store(now_ms, Release);
-    }
-}
-
-/// A follower that had all records when its session began to leave the partition out.
-#[derive(Debug)]
-pub(super) struct IdleFollower {
-    replica: BrokerId,
-    clock: FetchClock,
-    /// The session's clock when the partition stopped being skipped; `i64::MAX` until then.
-    ended_ms: AtomicI64,
-}
-
-impl IdleFollower {
-    /// The time of the session's last fetch that skipped the partition. The follower was caught up
-    /// then.
-    fn caught_up_ms(&self) -> i64 {
-        // Acquire pairs with `FetchClock::set`: a thread that sees a fetch also sees the watches
-        // that ended before it, so the fetch does not count for them.
-        self.clock.0.load(Acquire).min(self.ended_ms.load(Relaxed))
-    }
-}
 
 /// Watches a partition that a fetch session skips, see [`Partition::watch_idle`]. Dropping it ends
 /// the watch.
@@ -69,7 +35,7 @@ impl IdleWatch {
 impl Drop for IdleWatch {
     fn drop(&mut self) {
         if let Some(follower) = &self.follower {
-            follower.ended_ms.store(follower.caught_up_ms(), Relaxed);
+            follower.end();
         }
     }
 }
@@ -106,11 +72,7 @@ impl Partition {
         on_change: impl FnOnce() + Send + 'static,
     ) -> IdleWatch {
         let follower = follower.map(|(replica, clock)| {
-            let follower = Arc::new(IdleFollower {
-                replica,
-                clock: clock.clone(),
-                ended_ms: AtomicI64::new(i64::MAX),
-            });
+            let follower = Arc::new(IdleFollower::new(replica, clock));
             let mut followers = self.idle_followers.lock();
             // A session that the follower has abandoned may still watch, and must not displace the
             // one in use.

@@ -7,7 +7,7 @@ use highwater_host::aside;
 use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
 
 use super::role::{Partition, Role};
-use super::view::{PartitionView, RoleView};
+use super::view::PartitionView;
 use crate::runtime::alter_partition::Proposer;
 use crate::runtime::error::PartitionError;
 use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
@@ -57,7 +57,7 @@ impl Partition {
         let checked_in = view.leader_epoch;
         let log_end_offset = self.log.log_end_offset();
         let is_throttled = self.is_leader_throttled.load(Ordering::Relaxed);
-        let mut read = if is_throttled && self.has_to_wait(&view, replica) {
+        let mut read = if is_throttled && self.is_held_back_by_throttle(&view, replica) {
             self.read_log(PartitionReadRequest {
                 max_bytes: 0,
                 at_least_one_batch: false,
@@ -81,7 +81,7 @@ impl Partition {
 
     /// Whether the leader's throttle holds back the records for `replica` now. A member of the ISR
     /// is never held back.
-    fn has_to_wait(&self, view: &PartitionView, replica: BrokerId) -> bool {
+    fn is_held_back_by_throttle(&self, view: &PartitionView, replica: BrokerId) -> bool {
         !view.isr.contains(&replica)
             && self
                 .context
@@ -287,15 +287,9 @@ impl Partition {
         self.finish(deferred);
     }
 
+    /// Whether this broker leads the partition, and the partition has other replicas.
     pub(in crate::runtime) fn leads_followers(&self) -> bool {
-        let view = self.view.load();
-        matches!(
-            view.role,
-            RoleView::Leader {
-                has_followers: true,
-                ..
-            }
-        )
+        self.view.load().leads_followers()
     }
 
     /// The leader's state in `role`, or [`PartitionError::NotLeader`].

@@ -18,9 +18,10 @@
 //! [`NotLeader`](super::error::PartitionError::NotLeader) however late it checks.
 
 mod append;
-pub(super) mod flush;
+mod flush;
 mod follow;
 mod idle;
+mod idle_follower;
 mod lead;
 mod preferred_replica;
 pub(super) mod role;
@@ -28,7 +29,8 @@ pub(super) mod view;
 
 pub use append::Appended;
 pub use follow::{FollowError, FollowerAppend};
-pub use idle::{FetchClock, IdleWatch};
+pub use idle::IdleWatch;
+pub use idle_follower::FetchClock;
 pub use lead::FollowerRead;
 pub use role::{FetcherChange, Partition};
 pub use view::{PartitionView, RoleView};

@@ -8,11 +8,11 @@ use highwater_host::aside;
 use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
-use super::flush::Flushing;
-use super::idle::IdleFollower;
+use super::idle_follower::IdleFollower;
 use super::view::{PartitionView, RoleView, role_view};
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
+use crate::runtime::flush_queues::Flushing;
 use crate::runtime::offset_watch::OffsetWatch;
 use crate::runtime::topic_settings::TopicSettings;
 use crate::runtime::traffic::TopicTraffic;
@@ -43,7 +43,7 @@ pub struct Partition {
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
     /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
     /// held over disk I/O.
-    pub(super) turnstile: tokio::sync::Mutex<()>,
+    pub(super) role_waiters: tokio::sync::Mutex<()>,
     /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
@@ -127,7 +127,7 @@ impl Partition {
             flush_watch: Arc::default(),
             flushing: Mutex::default(),
             idle_followers: Mutex::default(),
-            turnstile: tokio::sync::Mutex::default(),
+            role_waiters: tokio::sync::Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),
@@ -396,14 +396,7 @@ impl Partition {
         &self,
         view: &PartitionView,
     ) -> Result<(), PartitionError> {
-        let has_followers = matches!(
-            view.role,
-            RoleView::Leader {
-                has_followers: true,
-                ..
-            }
-        );
-        if has_followers && self.context.is_session_expired() {
+        if view.leads_followers() && self.context.is_session_expired() {
             return Err(view.not_leader());
         }
         Ok(())
@@ -416,6 +409,7 @@ impl Partition {
     /// Carries out the part of a leader's `effects` that needs the role lock, which is to set the
     /// high watermark. Returns the rest, for [`finish`](Self::finish).
     pub(super) fn carry_out(&self, effects: LeaderEffects) -> DeferredEffects {
+        debug_assert!(self.role.is_locked(), "the role lock is held");
         let high_watermark = effects
             .high_watermark
             .and_then(|next| self.committable(next));

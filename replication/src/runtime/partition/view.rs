@@ -54,6 +54,17 @@ impl PartitionView {
         matches!(self.role, RoleView::Leader { .. })
     }
 
+    /// Whether this broker leads the partition, and the partition has other replicas.
+    pub(super) fn leads_followers(&self) -> bool {
+        matches!(
+            self.role,
+            RoleView::Leader {
+                has_followers: true,
+                ..
+            }
+        )
+    }
+
     /// The error for a request that only the leader may serve. It names the leader that this view
     /// knows.
     pub(super) fn not_leader(&self) -> PartitionError {

@@ -123,6 +123,7 @@ impl ReplicaManager {
         now_ms: i64,
         deadline: Option<Instant>,
     ) {
+        debug_assert!(self.changes.is_locked(), "the changes lock is held");
         let step = match deadline {
             Some(_) => deletion_step(logs.len()),
             None => logs.len(),

@@ -24,7 +24,7 @@ use crate::cluster::directories::{
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
 use crate::runtime::partition::Partition;
-use crate::state::missing_log::{Fate, Standing, Verdict, decide};
+use crate::state::missing_log::{Cause, Role, Verdict, decide};
 
 /// A disk that was full counts as having space again when one part in `FREE_SHARE` of it is free,
 /// or `FREE_BYTES`.
@@ -67,7 +67,7 @@ impl ReplicaManager {
                 let place = match replica {
                     Replica::Elsewhere => continue,
                     Replica::Offline { .. } => None,
-                    Replica::Online(online) => self.place_of(online, partition, ids),
+                    Replica::Online(online) => self.directory_to_report(online, partition, ids),
                 };
                 let place = ReplicaLocation {
                     lies_in: place,
@@ -92,7 +92,7 @@ impl ReplicaManager {
 
     /// The id of the log directory to report for an open replica. `None` reports it as lost: its
     /// log has failed, or its disk is full and another replica can lead.
-    fn place_of(
+    fn directory_to_report(
         &self,
         partition: &Partition,
         image: &PartitionImage,
@@ -116,7 +116,7 @@ impl ReplicaManager {
 
     /// Whether the controller needs no report about the directory of this broker's `replica` of
     /// `partition`: the metadata names the right one, or the broker has only one.
-    pub(super) fn is_place_known(&self, partition: &PartitionImage, replica: &Replica) -> bool {
+    pub(super) fn is_directory_known(&self, partition: &PartitionImage, replica: &Replica) -> bool {
         let known = partition.directory_of(self.local_broker());
         self.directory_ids.get().is_none_or(|ids| {
             let need_not = ids.len() == 1 && is_unassigned(known);
@@ -148,8 +148,8 @@ impl ReplicaManager {
             reason: reason.to_owned(),
         };
         let known = partition.directory_of(self.local_broker());
-        let fate = self.fate_of(topic_id, topic_partition, known);
-        match decide(fate, self.standing_in(topic_partition, partition)) {
+        let cause = self.cause_of_missing_log(topic_id, topic_partition, known);
+        match decide(cause, self.role_in(topic_partition, partition)) {
             Verdict::Create => {}
             Verdict::Copy => {
                 tracing::info!(%topic_partition, "the log is missing, copying it from the leader");
@@ -170,8 +170,8 @@ impl ReplicaManager {
                 ));
             }
             Verdict::WaitForOperator => {
-                let cause = match known {
-                    _ if fate == Fate::Removed => "its directory was removed".to_owned(),
+                let reason = match known {
+                    _ if cause == Cause::Removed => "its directory was removed".to_owned(),
                     LOST_DIRECTORY => "it was lost or in a log directory that failed".to_owned(),
                     id => format!(
                         "it was in the log directory with the id {}, which is not there",
@@ -180,7 +180,7 @@ impl ReplicaManager {
                 };
                 let TopicPartition { topic, partition } = topic_partition;
                 return Err(offline(&format!(
-                    "{cause}, and no other replica has all records for certain. Put it back and restart, or go on \
+                    "{reason}, and no other replica has all records for certain. Put it back and restart, or go on \
                      without it: highwater leader-election --bootstrap-server HOST:PORT --election-type unclean \
                      --topic {topic} --partition {partition}"
                 )));
@@ -192,7 +192,12 @@ impl ReplicaManager {
 
     /// Finds out why a replica has no log here. `known` is its directory in the metadata. The cause
     /// is remembered, since the metadata may soon name another directory.
-    fn fate_of(&self, topic_id: TopicId, topic_partition: &TopicPartition, known: Uuid) -> Fate {
+    fn cause_of_missing_log(
+        &self,
+        topic_id: TopicId,
+        topic_partition: &TopicPartition,
+        known: Uuid,
+    ) -> Cause {
         let key = (topic_id, topic_partition.partition);
         let ids = self.directory_ids.get();
         let is_directory_gone =
@@ -202,36 +207,32 @@ impl ReplicaManager {
             && self.logs.has_moved(topic_partition, topic_id)
         {
             self.moved_away.lock().insert(key);
-            return Fate::MayBeElsewhere;
+            return Cause::MayBeElsewhere;
         }
         self.moved_away.lock().remove(&key);
         if is_directory_gone {
             self.missing.lock().insert(key);
             match self.logs.may_be_unusable(topic_partition) {
-                Some(_) => Fate::MayBeElsewhere,
-                None => Fate::DirectoryGone,
+                Some(_) => Cause::MayBeElsewhere,
+                None => Cause::DirectoryGone,
             }
         } else if self.missing.lock().contains(&key) {
-            Fate::Removed
+            Cause::Removed
         } else {
-            Fate::New
+            Cause::New
         }
     }
 
     /// The role of this broker's replica in `partition`, as far as the rules for a missing log
     /// care.
-    fn standing_in(
-        &self,
-        topic_partition: &TopicPartition,
-        partition: &PartitionImage,
-    ) -> Standing {
+    fn role_in(&self, topic_partition: &TopicPartition, partition: &PartitionImage) -> Role {
         let own = self.local_broker();
         if partition.replicas.len() == 1 {
             let is_cluster = self.context.image().brokers().len() > 1;
             return if is_cluster && *topic_partition.topic == *GROUP_METADATA_TOPIC {
-                Standing::OnlyOfGroups
+                Role::OnlyOfOffsetsTopic
             } else {
-                Standing::Only
+                Role::Only
             };
         }
         let electable = [
@@ -240,10 +241,10 @@ impl ReplicaManager {
             &partition.last_known_elr,
         ];
         match partition.leader {
-            Some(leader) if leader == own => Standing::Leader,
-            Some(_) => Standing::Follower,
-            None if electable.iter().any(|ids| ids.contains(&own)) => Standing::Electable,
-            None => Standing::Behind,
+            Some(leader) if leader == own => Role::Leader,
+            Some(_) => Role::Follower,
+            None if electable.iter().any(|ids| ids.contains(&own)) => Role::Electable,
+            None => Role::Behind,
         }
     }
 
@@ -298,8 +299,8 @@ impl ReplicaManager {
     #[doc(hidden)]
     pub fn wants_fence(&self) -> bool {
         let own = self.local_broker();
-        let has_stand_in = |it: &Arc<Partition>| it.view().isr.iter().any(|id| *id != own);
-        self.logs.hangs() && self.partitions().iter().any(has_stand_in)
+        let has_other_in_sync = |it: &Arc<Partition>| it.view().isr.iter().any(|id| *id != own);
+        self.logs.hangs() && self.partitions().iter().any(has_other_in_sync)
     }
 
     /// Subscribes to failures of logs, and returns the task that takes each failed replica offline.
@@ -315,8 +316,9 @@ impl ReplicaManager {
                 let Some(replicas) = replicas.upgrade() else {
                     return;
                 };
-                let retired = task::spawn_blocking(move || replicas.retire(&topic_partition));
-                if let Err(error) = retired.await {
+                let done =
+                    task::spawn_blocking(move || replicas.take_offline_if_failed(&topic_partition));
+                if let Err(error) = done.await {
                     tracing::error!(%error, "cannot retire a replica whose log has failed");
                 }
             }
@@ -325,7 +327,7 @@ impl ReplicaManager {
 
     /// Takes a replica offline if its log has failed, so that the controller is asked for another
     /// leader.
-    fn retire(&self, topic_partition: &TopicPartition) {
+    fn take_offline_if_failed(&self, topic_partition: &TopicPartition) {
         let _changes = self.changes.lock();
         let partition = {
             let hosted = self.hosted.load();
@@ -333,13 +335,14 @@ impl ReplicaManager {
             topic.and_then(|topic| topic.hosted(topic_partition.partition))
         };
         if let Some(partition) = partition.filter(|partition| partition.log().failure().is_some()) {
-            self.retire_failed(&partition);
+            self.take_offline(&partition);
         }
     }
 
     /// Stops a replica with a failed log from leading and following, and has it reported to the
     /// controller as lost. The caller holds the `changes` lock.
-    pub(super) fn retire_failed(&self, partition: &Partition) {
+    pub(super) fn take_offline(&self, partition: &Partition) {
+        debug_assert!(self.changes.is_locked(), "the changes lock is held");
         self.unfollow(partition.topic_id(), partition.topic_partition().partition);
         partition.resign();
         self.failed

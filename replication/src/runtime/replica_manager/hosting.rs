@@ -63,6 +63,7 @@ impl ReplicaManager {
         now_ms: i64,
         deadline: Option<Instant>,
     ) {
+        debug_assert!(self.changes.is_locked(), "the changes lock is held");
         let known = self.hosted.load().by_id.get(&topic.id).cloned();
         // The replicas are copied only if one of them comes or goes, and not for each new leader or ISR.
         let mut hosted = known.unwrap_or_else(|| {
@@ -80,7 +81,7 @@ impl ReplicaManager {
         // Internal topics never go to the backlog: a coordinator needs its partition as soon as the
         // metadata makes this broker the leader.
         let may_wait = !is_internal(&topic.name);
-        let (mut is_place_unknown, mut has_offline) = (false, false);
+        let (mut is_directory_unknown, mut has_offline) = (false, false);
         let (mut given_up, mut later) = (Vec::new(), BTreeSet::new());
         for index in partitions {
             let (Some(partition), Ok(at)) = (topic.partition(*index), usize::try_from(*index))
@@ -94,7 +95,7 @@ impl ReplicaManager {
             } else if may_wait && !matches!(slot, Replica::Online(_)) && is_over(deadline) {
                 later.insert(*index);
             } else {
-                is_place_unknown |= !self.is_place_known(partition, &slot);
+                is_directory_unknown |= !self.is_directory_known(partition, &slot);
                 let leadership = Leadership::from(&**partition);
                 self.take_role(topic, *index, &mut slot, leadership, &settings, now_ms);
             }
@@ -119,7 +120,7 @@ impl ReplicaManager {
                 backlog.roles.insert(Arc::clone(&topic.name), later);
             }
         });
-        if is_place_unknown {
+        if is_directory_unknown {
             self.context.on_places_changed();
         }
     }
@@ -244,7 +245,7 @@ impl ReplicaManager {
     pub(super) fn on_log_failure(&self, partition: &Arc<Partition>, error: StorageError) {
         let _changes = self.changes.lock();
         partition.log().set_failed(error);
-        self.retire_failed(partition);
+        self.take_offline(partition);
     }
 }
 

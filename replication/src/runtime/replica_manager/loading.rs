@@ -33,7 +33,7 @@ impl ReplicaManager {
         let by_id = |log: &TopicPartition| Some((image.topic(&log.topic)?.id, log.partition));
         self.missing.lock().extend(missing.iter().filter_map(by_id));
         for second in duplicates {
-            self.settle(image, &second);
+            self.resolve_duplicate(image, &second);
         }
         let (mut deleted, mut strays) = (Vec::new(), Vec::new());
         for log in self.logs.logs() {
@@ -85,7 +85,7 @@ impl ReplicaManager {
     /// Chooses between two logs of one partition, the one in use and `second`, and sets the other
     /// aside. There are two when a disk returns that was away while the replica was created again.
     /// The right topic id wins, then the directory that the metadata names, then the longer log.
-    fn settle(&self, image: &ClusterImage, second: &Arc<Log>) {
+    fn resolve_duplicate(&self, image: &ClusterImage, second: &Arc<Log>) {
         let topic_partition = second.topic_partition();
         let topic = image.topic(&topic_partition.topic);
         let partition = topic.and_then(|topic| topic.partition(topic_partition.partition));

@@ -223,7 +223,7 @@ async fn questions_are_asked_together_and_hold_up_no_other_partition() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fetcher_pauses_while_its_errands_keep_more_than_one_full_response() {
+async fn a_fetcher_pauses_while_its_slow_steps_keep_more_than_one_full_response() {
     let mut crowd = Crowd::in_session().await;
     let behind_a_gap = || Ok(records(batch(2, 1, 1)));
     crowd.fixture.context.configure(ReplicaSettings {

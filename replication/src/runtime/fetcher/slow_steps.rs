@@ -4,82 +4,54 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use highwater_host::task;
 use highwater_storage::LeaderEpoch;
 
-use super::answers::{Answered, append};
+use super::answered::{Answered, SlowStep, append};
 use super::followed::topic_id_partition;
 use super::task::Fetcher;
-use crate::runtime::leader_endpoint::{FetchedRecords, LeaderEndpointError, ReplicaOffset};
+use crate::runtime::leader_endpoint::{LeaderEndpointError, ReplicaOffset};
 use crate::runtime::partition::{FollowError, Partition};
-use crate::state::epoch_gaps::EpochGap;
 use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep};
 use crate::state::truncation::{EpochEnd, truncation};
-
-/// Work that an answer needs before its partition is fetched again, and that waits for the leader
-/// or the disk.
-pub(super) enum Errand {
-    /// Act on this answer to a fetch at the start of a hole in the log.
-    ResolveHole(FetchedRecords),
-    /// Ask where the epochs in the gaps of these records begin, and append the records. The log may
-    /// have to start afresh for them.
-    Append(FetchedRecords, Vec<EpochGap>),
-    /// Truncate the log to this offset.
-    Truncate(i64),
-    /// Recover from OFFSET_OUT_OF_RANGE: ask where the leader's log begins and ends.
-    FindOffset,
-}
-
-impl Errand {
-    /// Replaces the step's records by a copy, because a slice would keep the whole response in
-    /// memory. Returns their size.
-    fn own_records(&mut self) -> usize {
-        let (Self::ResolveHole(fetched) | Self::Append(fetched, _)) = self else {
-            return 0;
-        };
-        fetched.records = Bytes::copy_from_slice(&fetched.records);
-        fetched.records.len()
-    }
-}
 
 impl Fetcher {
     /// Waits until the unfinished slow steps hold no more than `replica.fetch.response.max.bytes`
     /// of records. This bounds the fetcher's memory.
-    pub(super) async fn until_errands_keep_little(&self) {
+    pub(super) async fn until_slow_steps_hold_little(&self) {
         let most = self.context.settings().replica_fetch_response_max_bytes;
         let is_little = |bytes: &usize| *bytes <= usize::try_from(most).unwrap_or(0);
         // The sender is the fetcher's own, so the channel stays open.
         let _ = self.kept_bytes.subscribe().wait_for(is_little).await;
     }
 
-    /// Starts `step` concurrently with the fetch loop. Its partition is left out of fetches until
+    /// Starts `slow_step` concurrently with the fetch loop. Its partition is left out of fetches until
     /// the step has ended.
-    pub(super) fn begin_errand(self: &Arc<Self>, answered: Answered, mut errand: Errand) {
-        self.followed.on_errand_begun(&answered.followed);
-        let (this, bytes) = (Arc::clone(self), errand.own_records());
+    pub(super) fn begin_slow_step(self: &Arc<Self>, answered: Answered, mut slow_step: SlowStep) {
+        self.followed.on_slow_step_begun(&answered.followed);
+        let (this, bytes) = (Arc::clone(self), slow_step.own_records());
         self.kept_bytes.send_modify(|kept| *kept += bytes);
         self.run_beside(async move {
-            if let Err(error) = this.carry_out(&answered, errand).await {
+            if let Err(error) = this.carry_out(&answered, slow_step).await {
                 this.on_look_up_error(&answered, &error);
             }
             this.kept_bytes.send_modify(|kept| *kept -= bytes);
-            this.followed.on_errand_ended(&answered.followed);
+            this.followed.on_slow_step_ended(&answered.followed);
         });
     }
 
     /// Runs one slow step to its end. Only a failed look-up at the leader is returned; errors of
     /// the log are handled here.
-    async fn carry_out(&self, answered: &Answered, errand: Errand) -> Result<(), LookUpError> {
+    async fn carry_out(&self, answered: &Answered, slow_step: SlowStep) -> Result<(), LookUpError> {
         let sent = answered.sent;
-        match errand {
-            Errand::ResolveHole(fetched) => {
+        match slow_step {
+            SlowStep::ResolveHole(fetched) => {
                 self.change_log(answered, move |partition| {
                     partition.on_answer_at_hole(sent, &fetched)
                 })
                 .await;
             }
-            Errand::Append(fetched, gaps) => {
+            SlowStep::Append(fetched, gaps) => {
                 let partition = &answered.followed.partition;
                 let starts = self.starts_in_gaps(partition, sent.leader_epoch, gaps);
                 let (starts, records) = (starts.await?, fetched.clone());
@@ -88,8 +60,8 @@ impl Fetcher {
                 });
                 self.on_appended(answered, &fetched, appended.await);
             }
-            Errand::Truncate(offset) => self.truncate(answered, offset).await,
-            Errand::FindOffset => self.find_offset(answered).await?,
+            SlowStep::Truncate(offset) => self.truncate(answered, offset).await,
+            SlowStep::FindOffset => self.find_offset(answered).await?,
         }
         Ok(())
     }

@@ -1,0 +1,64 @@
+//! One partition's answer on its way through a fetcher: what the fetch loop and the slow steps share.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use highwater_host::clock;
+use highwater_storage::LeaderEpoch;
+
+use super::followed::Followed;
+use crate::runtime::leader_endpoint::FetchedRecords;
+use crate::runtime::partition::{FollowError, FollowerAppend, Partition};
+use crate::state::epoch_gaps::EpochGap;
+use crate::state::follower::{FetchPosition, FollowerState};
+
+/// The partition that an answer is for, with its state when the answer came and the position that
+/// was fetched.
+pub(super) struct Answered {
+    pub(super) followed: Arc<Followed>,
+    pub(super) state: FollowerState,
+    pub(super) sent: FetchPosition,
+}
+
+/// Work that an answer needs before its partition is fetched again, and that waits for the leader
+/// or the disk.
+pub(super) enum SlowStep {
+    /// Act on this answer to a fetch at the start of a hole in the log.
+    ResolveHole(FetchedRecords),
+    /// Ask where the epochs in the gaps of these records begin, and append the records. The log may
+    /// have to start afresh for them.
+    Append(FetchedRecords, Vec<EpochGap>),
+    /// Truncate the log to this offset.
+    Truncate(i64),
+    /// Recover from OFFSET_OUT_OF_RANGE: ask where the leader's log begins and ends.
+    FindOffset,
+}
+
+impl SlowStep {
+    /// Replaces the step's records by a copy, because a slice would keep the whole response in
+    /// memory. Returns their size.
+    pub(super) fn own_records(&mut self) -> usize {
+        let (Self::ResolveHole(fetched) | Self::Append(fetched, _)) = self else {
+            return 0;
+        };
+        fetched.records = Bytes::copy_from_slice(&fetched.records);
+        fetched.records.len()
+    }
+}
+
+/// Appends the `fetched` records of the fetch at `sent` to `partition`, without a flush.
+pub(super) fn append(
+    partition: &Partition,
+    sent: FetchPosition,
+    fetched: &FetchedRecords,
+    starts_in_gaps: &[(LeaderEpoch, i64)],
+) -> Result<FollowerAppend, FollowError> {
+    partition.append_fetched(
+        sent,
+        &fetched.records,
+        starts_in_gaps,
+        fetched.high_watermark,
+        fetched.log_start_offset,
+        clock::now_ms(),
+    )
+}

@@ -18,8 +18,8 @@
 //! | 41 | `BrokerRegistrationChange` 3, unfenced | broker 3 active |
 //! | 42 | `Topic` orders | a topic without partitions |
 //! | 43 | `Partition` 0, replicas and ISR [3, 1], leader 3 | leader epoch 0, partition epoch 0 |
-//! | 44 | `PartitionChange` ISR [3] | leader epoch 0, partition epoch 1 |
-//! | 45 | `PartitionChange` ISR [3, 1] | leader epoch 0, partition epoch 2 |
+//! | 44 | `PartitionChange` ISR {3} | leader epoch 0, partition epoch 1 |
+//! | 45 | `PartitionChange` ISR {3, 1} | leader epoch 0, partition epoch 2 |
 //! | 46 | `PartitionChange` leader 1 | leader epoch 1, partition epoch 3 |
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -149,8 +149,8 @@ pub struct PartitionImage {
     /// Replicas outside the ISR that still have every committed record, because they left it while
     /// it was below `min.insync.replicas` (KIP-966).
     pub eligible_leader_replicas: Vec<BrokerId>,
-    /// The last leader of a partition whose ISR has become empty (KIP-966). Metadata that was
-    /// rebuilt from the brokers' disks lists every replica that may have led last.
+    /// The last leader of a partition whose ISR has become empty (KIP-966). Metadata that
+    /// `recover-metadata` has rebuilt lists every replica that may have led last.
     pub last_known_elr: Vec<BrokerId>,
     /// The leader, if there is one.
     pub leader: Option<BrokerId>,

@@ -19,8 +19,8 @@ pub(super) fn most_complete(
     mut logs: Vec<(BrokerId, &LogEnd)>,
 ) -> Vec<BrokerId> {
     let is_last_leader = |id: &BrokerId| partition.last_known_elr.contains(id);
-    // Metadata that was rebuilt from the brokers' disks may name several last leaders, and then
-    // none of them is known to have led last.
+    // Metadata that `recover-metadata` has rebuilt may name several last leaders, and then none of
+    // them is known to have led last.
     if partition.last_known_elr.len() == 1
         && let Some(&(_, of_leader)) = logs.iter().find(|(id, _)| is_last_leader(id))
         && may_be_committed(rules, partition, of_leader, &logs)

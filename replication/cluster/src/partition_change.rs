@@ -424,8 +424,8 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// The last leader, if the ISR and the eligible leader replicas are empty and it may lead again
-    /// (KIP-966, KAFKA-19522). Metadata that was rebuilt from the brokers' disks names every
-    /// replica that may have led last.
+    /// (KIP-966, KAFKA-19522). Metadata that `recover-metadata` has rebuilt names every replica
+    /// that may have led last.
     fn last_known_leader(&self) -> Option<BrokerId> {
         if !self.target_isr.is_empty() || !self.target_elr.is_empty() {
             return None;

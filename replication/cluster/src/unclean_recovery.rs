@@ -299,7 +299,7 @@ impl Recovery {
     /// Whether the last leader has reported a log. Without it to compare with, any other log could
     /// be behind.
     ///
-    /// Metadata that was rebuilt from the brokers' disks names all replicas that kept their data
+    /// Metadata that `recover-metadata` has rebuilt names all replicas that kept their data
     /// instead. Enough of those must have reported that every set of `min.insync.replicas` replicas
     /// includes one of them, or else all must.
     fn has_last_known_logs(

@@ -105,7 +105,7 @@ pub struct ConfigResource {
 }
 
 impl ConfigResource {
-    /// The configurations of a topic.
+    /// The resource under which a topic's configuration is stored.
     pub fn topic(name: impl Into<Arc<str>>) -> Self {
         Self {
             resource_type: ResourceType::Topic,
@@ -113,7 +113,7 @@ impl ConfigResource {
         }
     }
 
-    /// The configurations of one broker.
+    /// The resource under which one broker's configuration is stored.
     pub fn broker(id: BrokerId) -> Self {
         Self {
             resource_type: ResourceType::Broker,
@@ -121,7 +121,7 @@ impl ConfigResource {
         }
     }
 
-    /// The configurations that hold for all brokers.
+    /// The resource under which the defaults of all brokers are stored.
     pub fn default_broker() -> Self {
         Self {
             resource_type: ResourceType::Broker,

@@ -165,7 +165,7 @@ impl Partition {
         self.topic_id
     }
 
-    /// The counters of its topic.
+    /// The traffic counters of the partition's topic.
     #[doc(hidden)]
     #[inline]
     pub fn traffic(&self) -> &TopicTraffic {

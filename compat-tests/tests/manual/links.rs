@@ -7,8 +7,8 @@ use std::process::Command;
 use compat_tests::cache::workspace_root;
 use regex::Regex;
 
-/// The path and the text of each text file of the project.
-fn text_files() -> Vec<(String, String)> {
+/// The path and the text of each text file of the project whose path is wanted.
+fn text_files(is_wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
     let mut git = Command::new("git");
     git.args(["ls-files", "-z"]).current_dir(workspace_root());
     let listed = git.output().unwrap();
@@ -18,7 +18,8 @@ fn text_files() -> Vec<(String, String)> {
         let text = fs::read_to_string(workspace_root().join(path)).ok()?;
         Some((path.to_owned(), text))
     };
-    paths.split_terminator('\0').filter_map(read).collect()
+    let wanted = paths.split_terminator('\0').filter(|path| is_wanted(path));
+    wanted.filter_map(read).collect()
 }
 
 /// The anchor that GitHub gives a heading.
@@ -43,7 +44,7 @@ fn exists(file: &Path, wanted: Option<regex::Match<'_>>) -> bool {
 fn every_link_names_a_file_and_a_heading_that_exist() {
     let link = Regex::new(r"\]\(([^):#]*)(?:#([^)]*))?\)").unwrap();
     let mut broken = Vec::new();
-    for (page, text) in text_files().iter().filter(|it| it.0.ends_with(".md")) {
+    for (page, text) in &text_files(|path| path.ends_with(".md")) {
         let path = workspace_root().join(page);
         for found in link.captures_iter(text) {
             let target = match &found[1] {
@@ -61,10 +62,11 @@ fn every_link_names_a_file_and_a_heading_that_exist() {
 /// Comments, log messages, `--help`, the alerts and the chart name a page by its path from the root of the project.
 #[test]
 fn every_page_and_section_that_another_file_names_exists() {
-    let reference = Regex::new(r"(?-u:\b)(docs/[\w-]+\.md)(?:#([\w-]+))?").unwrap();
+    let reference = Regex::new(r"(docs/[A-Za-z0-9_-]+\.md)(?:#([a-z0-9_-]+))?").unwrap();
     let mut broken = Vec::new();
-    for (path, text) in text_files().iter().filter(|it| !it.0.ends_with(".md")) {
-        for found in reference.captures_iter(text) {
+    for (path, text) in &text_files(|path| !path.ends_with(".md")) {
+        let lines = text.lines().filter(|line| line.contains("docs/"));
+        for found in lines.flat_map(|line| reference.captures_iter(line)) {
             if !exists(&workspace_root().join(&found[1]), found.get(2)) {
                 broken.push(format!("{path}: {}", &found[0]));
             }
@@ -101,10 +103,10 @@ fn every_message_that_the_manual_explains_is_in_the_product() {
     let is_product = |path: &str| {
         path.ends_with(".rs") && !path.contains("tests") && !path.contains("simulation")
     };
-    let files = text_files().into_iter().filter(|it| is_product(&it.0));
+    let files = text_files(is_product).into_iter();
     let sources: String = files.map(|(_, text)| text).collect();
-    let continued_line = Regex::new(r"\\\n\s*").unwrap();
-    let sources = continued_line.replace_all(&sources, "");
+    // A string goes on in the next line after a backslash.
+    let sources: String = sources.split("\\\n").map(str::trim_start).collect();
 
     let page = crate::read("docs/troubleshooting.md");
     let table = page.split("\n## ").find(|it| it.starts_with("Messages\n"));

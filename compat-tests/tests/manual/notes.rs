@@ -105,6 +105,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     // A node without a container stands in for the one that is not run.
     ("docs/docker.md", "docker cp ", After("HIGHWATER_TLS=true HIGHWATER_SASL=alice:secret highwater --override log.dirs=/var/lib/highwater")),
     ("docs/docker.md", "docker cp ", As("cp /var/lib/highwater/ca.pem .")),
+    // On a busy machine, the login can take longer than kcat's 5 s.
+    ("docs/docker.md", "kcat ", With("-m 60")),
 
     ("docs/from-apache-kafka.md", "mv bin ", After(SERVER_PROPERTIES)),
     ("docs/from-apache-kafka.md", "mv bin ", After("mkdir bin")),

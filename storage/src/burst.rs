@@ -1,8 +1,8 @@
-//! Leaving the disk alone during a burst of appends.
+//! Pauses background writeback during a burst of appends.
 //!
-//! Writing a byte back takes about as much processor time as appending it. At moderate rates that buys a short disk queue,
-//! but in a burst it halves the rate. So the writes that nobody waits for rest until the burst is over, and the page cache
-//! takes the burst. A burst is found by a leaky bucket, which the appends fill.
+//! Writing a byte back takes about as much processor time as appending it. At moderate rates that buys a short disk
+//! queue, but in a burst it halves the rate. So the writes that nobody waits for pause until the burst is over, and the
+//! page cache absorbs it. A burst is detected by a leaky bucket, which the appends fill.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -18,7 +18,7 @@ const BURST_BYTES: u64 = 16 << 20;
 const BUCKET_BYTES: u64 = 128 << 20;
 /// A longer burst is a steady load. The kernel would soon write back by itself, and less evenly.
 const MAX_REST: Duration = Duration::from_secs(3);
-/// How often a thread that rests looks at the bucket.
+/// How often a paused thread checks the bucket.
 const LOOK_INTERVAL: Duration = Duration::from_millis(25);
 
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ struct Bucket {
 }
 
 impl Bucket {
-    /// Takes the bytes that were appended in `elapsed`, and returns whether writeback rests.
+    /// Adds the `bytes` that were appended in `elapsed`, and returns whether writeback is paused.
     fn on_appended(&mut self, bytes: u64, elapsed: Duration) -> bool {
         let leaked = (elapsed.as_secs_f64() * LEAK_RATE) as u64;
         let level = self.level_bytes.saturating_add(bytes);
@@ -45,13 +45,14 @@ impl Bucket {
 /// Watches the appends to one log directory.
 #[derive(Debug, Default)]
 pub(crate) struct Bursts {
-    /// Appended since the last look.
+    /// The bytes appended since the bucket was last updated.
     new_bytes: AtomicU64,
-    /// With the time of the last look.
+    /// The bucket, and the time of its last update.
     bucket: Mutex<(Bucket, Option<Instant>)>,
 }
 
 impl Bursts {
+    /// Counts appended bytes towards the detection of a burst.
     pub(crate) fn on_appended(&self, bytes: u64) {
         self.new_bytes.fetch_add(bytes, Relaxed);
     }
@@ -64,9 +65,9 @@ impl Bursts {
         bucket.on_appended(self.new_bytes.swap(0, Relaxed), elapsed)
     }
 
-    /// Blocks for as long as [writeback rests](Self::is_resting).
+    /// Blocks for as long as [writeback is paused](Self::pauses_writeback).
     pub(crate) fn rest(&self) {
-        // Counted too, because the clock may be a paused runtime's.
+        // The checks are counted too, because the clock may be that of a paused runtime.
         let mut looks = 0..MAX_REST.as_millis() / LOOK_INTERVAL.as_millis();
         while self.is_resting() && looks.next().is_some() {
             std::thread::sleep(LOOK_INTERVAL);

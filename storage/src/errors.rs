@@ -1,4 +1,5 @@
-//! What can go wrong in a log. One enum per verb group; the server maps each variant to a Kafka error code.
+//! The errors of storage: one enum for files, one for appends and one for reads. The server maps each variant to a
+//! Kafka error code.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,7 +7,7 @@ use std::sync::Arc;
 
 use crate::types::{TopicId, TopicPartition};
 
-/// Trouble with files and directories. Cheap to clone, so that a partition can keep the reason it is offline.
+/// An error with a file or directory. Cheap to clone, so that a partition can keep the reason why it is offline.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StorageError {
     /// A call to the operating system failed.
@@ -14,17 +15,16 @@ pub enum StorageError {
     Io {
         /// What was tried, as a verb ("append to", "open").
         action: &'static str,
-        /// On which file.
+        /// The file or directory of the call.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: Arc<io::Error>,
     },
-    /// A file holds something that cannot be.
+    /// A file's contents are invalid.
     #[error("{path} is corrupt: {reason}", path = path.display())]
     Corrupt {
-        /// Which file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the contents.
         reason: String,
     },
     /// Another process, or another broker in this one, uses the directory.
@@ -36,18 +36,16 @@ pub enum StorageError {
     /// The log was closed or deleted while the caller held on to it.
     #[error("the log of {0} is closed")]
     Closed(TopicPartition),
-    /// The log could not be opened, or a flush failed, so it takes no part until a restart.
+    /// The log could not be opened, read, written or flushed, and serves nothing until a restart.
     #[error("the log of {topic_partition} is offline: {reason}")]
     Offline {
-        /// Which partition.
         topic_partition: TopicPartition,
-        /// Why.
+        /// The text of the error that took the log offline.
         reason: String,
     },
     /// The directory belongs to another incarnation of the topic.
     #[error("the log of {topic_partition} has topic id {found}, not {expected}")]
     InconsistentTopicId {
-        /// Which partition.
         topic_partition: TopicPartition,
         /// The id asked for.
         expected: TopicId,
@@ -57,10 +55,9 @@ pub enum StorageError {
     /// No log of that partition is in any log directory.
     #[error("no log of {0}")]
     UnknownPartition(TopicPartition),
-    /// An offset that a verb cannot take.
+    /// An operation was given an offset outside the range that it accepts.
     #[error("offset {offset} is outside {lowest} to {highest} of {topic_partition}")]
     OffsetOutOfRange {
-        /// Which partition.
         topic_partition: TopicPartition,
         /// The offset asked for.
         offset: i64,
@@ -81,7 +78,7 @@ impl StorageError {
         }
     }
 
-    /// A corrupt file.
+    /// The error for a file at `path` whose contents are invalid.
     pub fn corrupt(path: impl AsRef<Path>, reason: impl Into<String>) -> Self {
         Self::Corrupt {
             path: path.as_ref().to_owned(),
@@ -100,8 +97,8 @@ impl StorageError {
         }
     }
 
-    /// Whether the disk does not do what it must, so that no log can be kept there. A full disk is not meant, nor a
-    /// process that is out of descriptors or memory: there the next try may work.
+    /// Whether the disk itself has failed, so that no log can be kept on it. A full disk is no such failure, nor is a
+    /// process that is out of descriptors or memory: a retry may succeed then.
     pub fn is_disk_failure(&self) -> bool {
         matches!(self, Self::Io { source, .. } if !self.is_storage_full() && !is_transient(source))
     }
@@ -112,13 +109,15 @@ impl StorageError {
         matches!(self, Self::Io { .. }) && !self.is_disk_failure()
     }
 
-    /// Whether a segment has left the log under its reader, who has to look at the log's segments again.
+    /// Whether a segment was deleted or replaced while it was being read. The reader has to load the log's segment list
+    /// again and retry.
     pub(crate) fn is_retired(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.get_ref().is_some_and(|cause| cause.is::<Retired>()))
     }
 }
 
-/// The cause of an error of kind `Interrupted`: a file's path belongs to another file by now.
+/// The cause inside an I/O error of kind `Interrupted`: the file was deleted or replaced, so its path may name another
+/// file by now.
 #[derive(Debug, thiserror::Error)]
 #[error("the segment has been deleted or replaced")]
 pub(crate) struct Retired;
@@ -138,9 +137,9 @@ pub(crate) fn is_transient(error: &io::Error) -> bool {
 /// One record of a refused batch (`record_errors` of Produce v8+).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordError {
-    /// The record's place in the batch, from 0.
+    /// The record's index in the batch, from 0.
     pub batch_index: i32,
-    /// What is wrong with it.
+    /// What is wrong with the record.
     pub message: String,
 }
 
@@ -150,7 +149,7 @@ pub enum AppendError {
     /// CORRUPT_MESSAGE: a CRC, a length or the magic cannot be right.
     #[error("{0}")]
     CorruptMessage(String),
-    /// INVALID_RECORD: not exactly one batch of the present format, which is seen before the log is asked.
+    /// INVALID_RECORD: the request does not hold exactly one batch of message format 2.
     #[error("{0}")]
     NotOneBatch(String),
     /// INVALID_RECORD: the batch or some of its records break a rule.
@@ -207,7 +206,7 @@ pub enum AppendError {
     /// A follower was given offsets that do not continue its log.
     #[error("{0}")]
     UnexpectedOffset(String),
-    /// KAFKA_STORAGE_ERROR: the disk said no.
+    /// KAFKA_STORAGE_ERROR: the log is closed or offline, or a file could not be written.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
@@ -220,7 +219,6 @@ pub enum ReadError {
     OffsetOutOfRange {
         /// The offset asked for.
         fetch_offset: i64,
-        /// The first offset there is.
         log_start_offset: i64,
         log_end_offset: i64,
     },

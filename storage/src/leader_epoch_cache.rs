@@ -10,6 +10,18 @@
 //!
 //! The file begins with the last deleted record, not at the log start. A log without records then still knows the
 //! epoch in which it ends, by which an election compares it with others.
+//!
+//! # Example
+//!
+//! ```text
+//! epoch          3     5     8
+//! start offset   0   100   250      the log ends at 300
+//! ```
+//!
+//! A follower whose last batch has epoch 6 asks where that epoch ends. This leader never had it, so it answers with
+//! epoch 5 and offset 250, and the follower truncates to 250 or to its own end of epoch 5, whichever is lower. If
+//! retention now deletes the offsets below 120, the entries become (5, 120) and (8, 250), and the file begins with (5,
+//! 119).
 
 use std::path::{Path, PathBuf};
 
@@ -74,7 +86,7 @@ impl LeaderEpochCache {
         Ok(cache)
     }
 
-    /// Puts an entry at the end, after dropping what it contradicts.
+    /// Appends `entry`, after dropping the entries whose epoch or start offset is not below its own.
     fn insert(&mut self, entry: EpochEntry) {
         let keep = self.entries.partition_point(|known| {
             known.epoch < entry.epoch && known.start_offset < entry.start_offset
@@ -85,6 +97,7 @@ impl LeaderEpochCache {
             .take_if(|last| last.epoch > entry.epoch || last.start_offset >= entry.start_offset);
     }
 
+    /// Writes the entries, beginning with the last deleted record, as the `leader-epoch-checkpoint` of `dir`.
     fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
         let entries = self.last_deleted.iter().chain(&self.entries);
         let mut entries = Vec::from_iter(entries.map(|entry| (entry.epoch, entry.start_offset)));
@@ -109,12 +122,13 @@ impl LeaderEpochCache {
             .is_none_or(|last| epoch.0 != last.epoch || start_offset < last.start_offset)
     }
 
-    /// Whether a record of `epoch` at `start_offset` must not be appended before [`Self::before_append`].
+    /// Whether [`Self::before_append`] must run before a record of `epoch` is appended at `start_offset`.
     pub(crate) fn is_write_due(&self, epoch: LeaderEpoch, start_offset: i64) -> bool {
         self.file_is_stale || self.is_news(epoch, start_offset)
     }
 
-    /// Notes that `epoch` begins at `start_offset` and writes the file; it survives the end of this process.
+    /// Records that `epoch` begins at `start_offset`, and writes the file if it is out of date. The file is not synced:
+    /// it survives the end of this process, but not a power cut.
     pub(crate) fn before_append(
         &mut self,
         epoch: LeaderEpoch,
@@ -181,8 +195,8 @@ impl LeaderEpochCache {
         (last.start_offset == start_offset - 1).then_some(LeaderEpoch(last.epoch))
     }
 
-    /// The log has lost its tail and begins anew at `start_offset`, up to which its records had been deleted. An
-    /// older file may lack epochs of that tail, so only an entry for the last deleted record itself is believed.
+    /// Resets the epochs for a log that lost its tail and starts again, empty, at its log start offset `start_offset`.
+    /// Only an entry for the last deleted record itself is kept, since an older file may lack epochs of the lost tail.
     pub(crate) fn begin_anew_at(&mut self, start_offset: i64) {
         let is_last_deleted = |entry: &EpochEntry| entry.start_offset == start_offset - 1;
         let last_deleted = self.entries.iter().copied().find(is_last_deleted);
@@ -196,8 +210,8 @@ impl LeaderEpochCache {
         self.entries.clear();
     }
 
-    /// Drops what a log that begins at `start_offset` and ends at `end_offset` cannot have. The file may keep it
-    /// until the next append: a start drops it again.
+    /// Drops the epochs outside a log that spans `start_offset` to `end_offset`. The file may keep them until the next
+    /// append, since a start would drop them again.
     pub(crate) fn trim(&mut self, start_offset: i64, end_offset: i64) {
         self.truncate_from_end(end_offset);
         self.truncate_from_start(start_offset);
@@ -217,7 +231,7 @@ impl LeaderEpochCache {
         Ok(())
     }
 
-    /// As [`Self::flush`]; meanwhile others can read the epochs, as every append does.
+    /// Like [`Self::flush`], but holds only a read lock during the I/O, so that appends can still read the epochs.
     pub(crate) fn flush_shared(epochs: &RwLock<Self>) -> Result<(), StorageError> {
         let epochs = epochs.upgradable_read();
         if epochs.is_flush_due() {
@@ -241,12 +255,14 @@ impl LeaderEpochCache {
         }
     }
 
+    /// Updates the flags after [`Self::sync_file`], which has returned `is_rewritten`.
     fn on_synced(&mut self, is_rewritten: bool) {
         let starts_early = self.file_starts_early && !is_rewritten;
         self.on_written(Durability::Synced);
         self.file_starts_early = starts_early;
     }
 
+    /// Updates the flags after the file was written with this `durability`.
     fn on_written(&mut self, durability: Durability) {
         (self.file_is_stale, self.file_starts_early) = (false, false);
         self.file_is_unsynced = durability == Durability::Cached;

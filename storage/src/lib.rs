@@ -1,6 +1,62 @@
-//! One partition's log on disk, in Apache Kafka's own files, and the manager of all of a broker's logs.
+//! Partition logs on disk, in Apache Kafka's own file formats.
 //!
-//! Knows files, bytes, offsets and epochs. Knows no sockets, brokers, ISR or requests; nothing here is async.
+//! Start with [`Log`], one partition's log: its page has an example that appends, commits, reads and truncates.
+//! [`LogManager`] owns all logs of a broker and creates, loads, moves and deletes them. The crate deals in files,
+//! bytes, offsets and epochs. It knows no sockets, requests or ISR, and nothing in it is async.
+//!
+//! # On disk
+//!
+//! A log directory with one partition, whose log has rolled once, at offset 100:
+//!
+//! ```text
+//! data/
+//!   meta.properties                    the cluster and the node that own the directory
+//!   recovery-point-offset-checkpoint   "orders 0 100": offsets below 100 are flushed
+//!   replication-offset-checkpoint      "orders 0 130": the high watermark
+//!   orders-0/
+//!     00000000000000000000.log         the batches of offsets 0 to 99
+//!     00000000000000000000.index       offset to position, sparse
+//!     00000000000000000000.timeindex   timestamp to offset, sparse
+//!     00000000000000000100.log         the active segment, with indexes of its own
+//!     00000000000000000100.snapshot    the producers' state after offset 99
+//!     leader-epoch-checkpoint          the first offset of each leader epoch
+//!     partition.metadata               the topic id
+//! ```
+//!
+//! After a power cut, the next start trusts the first segment, verifies every batch from offset 100 on, and drops a
+//! half-written batch at the end.
+//!
+//! # Invariants
+//!
+//! - The batches are the source of truth. Indexes, producer state and leader epochs give the same answers as if they
+//!   had been rebuilt from the batches.
+//! - Bytes that a reader was given never change, even if the log is truncated, compacted or deleted meanwhile.
+//! - Recovery discards only a half-written tail beyond the recovery point. It keeps other damaged bytes in `.damaged`
+//!   files.
+//! - After a failed sync the log is offline until the next start, because the kernel may have dropped the pages that it
+//!   could not write.
+//!
+//! # Modules
+//!
+//! | module | has |
+//! |---|---|
+//! | [`log`] | append, read, truncation, retention, compaction and recovery of one log |
+//! | [`log_manager`] | all logs of a broker, their directories and their periodic work |
+//! | [`record_batch`] | Kafka's record batch format: parsing, validation, building and compression |
+//! | [`producer_state`] | sequences and transactions of idempotent producers |
+//! | [`index`] | the offset, time and transaction index of a segment |
+//!
+//! # Words that Kafka does not have
+//!
+//! | word | meaning |
+//! |---|---|
+//! | publish | to make written bytes visible to readers, by raising the log end offset and the segment's size |
+//! | sweep | the periodic pass over the logs, [`LogManager::run_flush`], which flushes what is due and closes unused files |
+//! | upkeep | background work that appends ask for: reserving space, starting writeback, writing recovery marks |
+//! | writeback | the kernel's writing of dirty pages to the disk; unlike a sync, it does not guarantee that they survive a power cut |
+//! | recovery mark | a file that tells how far writeback has come, so that a start after a killed process verifies less |
+//! | gap, hole | offsets that no batch has: a gap was left by compaction, a hole by the loss of a file |
+//! | retired | of a segment or file: replaced or deleted, while readers may still hold it |
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

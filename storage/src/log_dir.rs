@@ -38,7 +38,7 @@ pub(crate) trait Disk: fmt::Debug + Send + Sync {
     }
 }
 
-/// Who is told that a log has failed. It is called while locks of the log may be held, so it must not wait.
+/// The callback for a log that has gone offline. It may run under the log's locks, so it must not wait.
 #[derive(Clone)]
 pub(crate) struct FailureListener(pub(crate) Arc<dyn Fn(&TopicPartition) + Send + Sync>);
 
@@ -69,15 +69,15 @@ pub(crate) struct LogDir {
     disk: Box<dyn Disk>,
     /// Holds the lock for as long as it is open.
     lock: File,
-    /// The mark that the last stop left.
+    /// The clean-shutdown marker that the start found.
     clean_mark: Option<CleanShutdownMark>,
-    /// Whether the mark is still on the disk.
+    /// Whether that marker is still on the disk.
     is_marked: Mutex<bool>,
     /// Whether a log turned out to lack records that were on disk.
     has_lost_records: AtomicBool,
     /// Log starts that are not a segment's beginning.
     pub(crate) log_start_offsets: OffsetCheckpoint,
-    /// What is on disk of each partition.
+    /// For each partition, the offset below which its log is on disk.
     pub(crate) recovery_points: OffsetCheckpoint,
     /// High watermarks: hints for the next start.
     pub(crate) high_watermarks: OffsetCheckpoint,
@@ -105,13 +105,13 @@ struct Waiting {
 }
 
 impl LogDir {
-    /// Makes the directory if need be and locks it. The clean-shutdown mark stays until
-    /// [`Self::take_mark_off`].
+    /// Creates the directory if need be, locks it and reads its checkpoints. The clean-shutdown marker stays until
+    /// [`Self::remove_clean_mark`].
     pub(crate) fn open(path: &Path) -> Result<Self, StorageError> {
         Self::open_on(path, Box::new(SystemDisk))
     }
 
-    /// As [`Self::open`], on a disk of its own.
+    /// Like [`Self::open`], but syncs go through `disk`, which a test can make fail.
     pub(crate) fn open_on(path: &Path, disk: Box<dyn Disk>) -> Result<Self, StorageError> {
         fs::create_dir_all(path).map_err(|error| StorageError::io("create", path, error))?;
         let lock = lock(path)?;
@@ -127,7 +127,7 @@ impl LogDir {
             recovery_points: OffsetCheckpoint::open(path, RECOVERY_POINT_CHECKPOINT)?,
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT)?,
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT)?,
-            // A process that crashed may have left some.
+            // A process that crashed may have left unsynced changes.
             changes: AtomicU64::new(u64::from(clean_mark.is_none())),
             synced_changes: AtomicU64::new(0),
             waiting: Mutex::new(Vec::new()),
@@ -142,13 +142,13 @@ impl LogDir {
         &*self.disk
     }
 
-    /// A partition's directory was created or renamed. The next sweep syncs that, or the first flush of a new
-    /// partition if it comes sooner, so that thousands of new partitions share one sync.
+    /// Records that a partition's directory was created or renamed. The next sweep syncs that, or the first flush of a
+    /// new partition if it comes sooner, so that thousands of new partitions share one sync.
     pub(crate) fn note_change(&self) {
         self.changes.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Forces the names of the partitions' directories to disk, unless they are there.
+    /// Forces the names of the partitions' directories to disk, if one was created or renamed since the last such sync.
     pub(crate) fn sync_if_changed(&self) -> Result<(), SyncError> {
         let changes = self.changes.load(Ordering::Acquire);
         if self.synced_changes.load(Ordering::Acquire) < changes {
@@ -175,12 +175,13 @@ impl LogDir {
         ]
         .into_iter()
         .map(|checkpoint| checkpoint.remove_all(partitions))
-        // All are tried: the entries that one cannot lose now go with its next write.
+        // Every checkpoint is tried. One that cannot be written now drops the entries with its next write.
         .reduce(Result::and)
         .unwrap_or(Ok(()))
     }
 
-    /// For logs that are gone. Entries that stay, as on a full disk, go when a log of that name comes here again.
+    /// Like [`Self::forget`], but only logs an error. Entries that stay, as on a full disk, are removed when a log of
+    /// that name is created here again.
     pub(crate) fn forget_or_warn(&self, partitions: &[TopicPartition]) {
         if let Err(error) = self.forget(partitions) {
             tracing::warn!(%error, "cannot take partitions out of the checkpoints");
@@ -188,12 +189,12 @@ impl LogDir {
         }
     }
 
-    /// From now on `listener` is told of logs that fail; only the first one is.
+    /// Registers `listener` for logs that go offline. Only the first registration counts.
     pub(crate) fn watch_failures(&self, listener: FailureListener) {
         let _ = self.failure_listener.set(listener);
     }
 
-    /// A log in this directory has failed.
+    /// Tells the listener, if there is one, that a log in this directory has gone offline.
     pub(crate) fn on_log_failure(&self, topic_partition: &TopicPartition) {
         if let Some(FailureListener(listener)) = self.failure_listener.get() {
             listener(topic_partition);
@@ -204,25 +205,27 @@ impl LogDir {
         &self.path
     }
 
-    /// The mark of the last stop; None when it was not clean.
+    /// The clean-shutdown marker that the start found; `None` if the last shutdown was not clean.
     pub(crate) fn clean_mark(&self) -> Option<CleanShutdownMark> {
         self.clean_mark
     }
 
-    /// The mark of the last stop, unless a log has turned out to lack records that it had then.
+    /// The clean-shutdown marker that the start found, unless a log has turned out to lack records since.
     pub(crate) fn valid_clean_mark(&self) -> Option<CleanShutdownMark> {
         self.clean_mark
             .filter(|_| !self.has_lost_records.load(Ordering::Acquire))
     }
 
-    /// A log may lack records that were on disk, so the controller must not take this broker's replicas for complete.
+    /// Records that a log may lack records that were flushed. The last shutdown then counts as unclean, so that the
+    /// controller does not take this broker's replicas for complete.
     pub(crate) fn note_lost_records(&self, topic_partition: &TopicPartition) {
         if !self.has_lost_records.swap(true, Ordering::AcqRel) && self.clean_mark.is_some() {
             tracing::warn!(%topic_partition, "flushed records may be missing: the last shutdown counts as unclean");
         }
     }
 
-    /// Removes the mark from the disk, durably: from here on an end without a word is a crash.
+    /// Removes the clean-shutdown marker, durably, so that the next start recovers the logs unless a new one is
+    /// written.
     pub(crate) fn take_mark_off(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
         if *is_marked {
@@ -232,7 +235,7 @@ impl LogDir {
         Ok(())
     }
 
-    /// Puts the mark that was found back on the disk.
+    /// Writes the clean-shutdown marker that the start found back to the disk, if it is still valid.
     pub(crate) fn put_mark_back(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
         if let Some(mark) = self.valid_clean_mark()
@@ -244,10 +247,10 @@ impl LogDir {
         Ok(())
     }
 
-    /// Takes note of an error, in case it says that the disk is full.
+    /// Marks the directory as full if `error` says that the disk is.
     pub(crate) fn note_error(&self, error: &StorageError) {
         if error.is_storage_full() && !self.is_full.swap(true, Ordering::Relaxed) {
-            // It gives back reserved space.
+            // The upkeep that this wakes releases reserved space.
             self.upkeep.steps.wake();
         }
     }
@@ -257,7 +260,7 @@ impl LogDir {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Files, or directories, to be removed in `delay_ms`.
+    /// Queues files or directories for removal, `delay_ms` after the next call of [`Self::unlink_deleted`].
     pub(crate) fn unlink_later(&self, paths: Vec<PathBuf>, delay_ms: i64) {
         self.waiting
             .lock()
@@ -268,7 +271,8 @@ impl LogDir {
             }));
     }
 
-    /// Removes what has waited long enough; all of it if the disk was found full.
+    /// Removes the queued files whose delay is over, or all of them if the disk was found full or `now_ms` is
+    /// `i64::MAX`.
     pub(crate) fn unlink_deleted(&self, now_ms: i64) {
         let is_full = self.is_full.swap(false, Ordering::Relaxed);
         let due: Vec<Waiting> = {
@@ -312,7 +316,8 @@ impl LogDir {
 }
 
 impl Drop for LogDir {
-    /// Closing the file is not enough: a child process that is being started shares the lock until its `exec`.
+    /// Unlocks explicitly. Closing the file is not enough: a child process that is being started shares the lock until
+    /// its `exec`.
     fn drop(&mut self) {
         if let Err(error) = system::unlock(&self.lock) {
             tracing::warn!(log_dir = %self.path.display(), %error, "cannot unlock the log directory");
@@ -320,7 +325,7 @@ impl Drop for LogDir {
     }
 }
 
-/// Opens the file by which a directory is locked. That it can be shows that the directory can be written to.
+/// Opens or creates the `.lock` file of `dir`, without locking it. Success also shows that the directory is writable.
 ///
 /// # Errors
 /// When it cannot be opened or made.

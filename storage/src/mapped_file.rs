@@ -14,6 +14,13 @@
 //! File and map are opened when they are needed and closed when they have been idle, so that ten thousand
 //! partitions cost neither descriptors nor maps; [`unsynced`] has the exception, and [`open_files`] the
 //! limit. This is the only file of the crate with `unsafe` in it.
+//!
+//! # Example
+//!
+//! An active segment has 4,000 published bytes and a map of 1 GiB. A fetch takes the slice `1000..4000`. An append
+//! writes 90 bytes at position 4,000 and publishes them, and the next fetch reads them through the same map. If a
+//! truncation then cuts the file to 2,000 bytes, the pages behind the cut that the first fetch still holds are replaced
+//! by a copy in memory beforehand, so its response is sent unchanged.
 #![allow(unsafe_code)]
 
 mod open_files;
@@ -78,7 +85,7 @@ impl MappedFile {
         self.dir.join(&*self.name)
     }
 
-    /// Makes an empty file; whatever was there is gone. The descriptor is closed again.
+    /// Creates the file empty, replacing any that exists. Leaves no descriptor open.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.close();
         self.forget_writes();
@@ -86,6 +93,7 @@ impl MappedFile {
             .map(drop)
     }
 
+    /// Opens the file's path. If the process is out of descriptors, it closes other mapped files and tries again.
     fn open_with(&self, options: &OpenOptions) -> io::Result<File> {
         with_room(|| fs::open_with(self.path(), options))
     }
@@ -100,7 +108,7 @@ impl MappedFile {
         let file = self
             .unsynced_file()
             .map_or_else(|| open().map(Arc::new), Ok);
-        // Asked after the file was opened: whoever takes the path away has said so before.
+        // Checked after the file was opened: a file is always retired before its path is given to another.
         self.fate.check_path()?;
         let file = file?;
         self.open.file.store(Some(Arc::clone(&file)));
@@ -143,7 +151,7 @@ impl MappedFile {
         self.note_written(file).and(written)
     }
 
-    /// Cuts what lies behind `len`, which must be unpublished, or fills up with zeros.
+    /// Sets the file's length: cuts off the bytes from `len` on, which must be unpublished, or extends it with zeros.
     pub(crate) fn set_len(&self, len: u64) -> io::Result<()> {
         fs::set_len(&*self.file()?, len)
     }
@@ -165,8 +173,8 @@ impl MappedFile {
             return Ok(map);
         }
         let file = self.file()?;
-        // Otherwise reading ahead happens in whatever touches a marked page: a write to a socket, on a thread that
-        // serves other connections.
+        // With the kernel's read-ahead, whichever thread touches a marked page would do the reading: a network thread
+        // in a write to a socket, while its other connections wait.
         let advice = Advice::Random;
         let len = if *MAPS_SEE_APPENDS {
             end.max(capacity)
@@ -191,16 +199,18 @@ impl MappedFile {
         Ok(map)
     }
 
+    /// Maps `len` bytes of `file`. Fails if the file has been retired.
     fn new_map(&self, file: &File, len: u64, advice: Advice) -> io::Result<Arc<FileMap>> {
         let map = FileMap::new(file, len, advice, &self.is_unreadable)?;
-        // Asked after the map is known to `shorten`: whoever calls that has retired this file before.
+        // Checked after the map is registered for `shorten`, whose caller retires the file first: either that sees the
+        // map, or this check fails.
         self.fate.check_path()?;
         Ok(Arc::new(map))
     }
 
     /// Whether published bytes could not be read, so that a map has shown zeros in their place.
     pub(crate) fn is_unreadable(&self) -> bool {
-        // The reads of the map that this is asked about come first.
+        // Orders the caller's earlier reads of the map before the load of the flag.
         std::sync::atomic::fence(Ordering::Acquire);
         self.is_unreadable.load(Ordering::SeqCst)
     }
@@ -235,13 +245,14 @@ impl MappedFile {
         self.open.file.store(None);
     }
 
-    /// Closes descriptor and map, but for [a descriptor with unsynced writes](unsynced); slices in flight keep the map alive.
-    /// Whether anything was open.
+    /// Closes descriptor and map, except for [a descriptor with unsynced writes](unsynced). Slices that readers hold
+    /// keep the map alive. Returns whether anything was open.
     pub(crate) fn close(&self) -> bool {
         self.open.close()
     }
 }
 
+/// Writes all of `parts` at `position`, and continues after short or interrupted writes.
 fn write_all_vectored_at(
     file: &File,
     mut position: u64,
@@ -270,7 +281,8 @@ static MAPS_SEE_APPENDS: LazyLock<bool> = LazyLock::new(|| {
     !may_be_emulated || map_sees_append(system::page_size()).unwrap_or(true)
 });
 
-/// Tries it at the end of a map of `len` bytes. Within one page, even a map that was cut can be read.
+/// Tests whether a map of `len` bytes shows a byte that is written at its end later. Within one page, even a map that
+/// was cut can be read, so the test is safe.
 #[allow(
     clippy::disallowed_methods,
     reason = "the file is on no disk that a host could simulate"
@@ -335,7 +347,8 @@ impl FileMap {
     }
 }
 
-/// Makes `pages`, a part of a [`FileMap`] that begins and ends with a page or the map, show a copy of themselves.
+/// Replaces `pages` by a copy in memory at the same addresses, so that they no longer depend on the file. `pages` is a
+/// part of a [`FileMap`] that begins at a page boundary, and ends at one or with the map.
 fn replace_by_copy(pages: &[u8]) -> io::Result<()> {
     use rustix::mm::{MapFlags, ProtFlags, mmap};
 
@@ -353,6 +366,7 @@ fn replace_by_copy(pages: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
+/// The start of the page in which `bytes` begin, and the length from there to their end, as system calls want them.
 fn page_range(bytes: &[u8]) -> (*const u8, usize) {
     let start = bytes.as_ptr();
     let before = start.addr() % system::page_size();
@@ -419,7 +433,8 @@ pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
 /// As [`prefault`], for a map that reads ahead by itself.
 pub(crate) fn populate(bytes: &[u8]) -> io::Result<()> {
     if !system::populate_advice().is_some_and(|advice| advise(bytes, advice)) {
-        // A read error, which this finds again, Linux before 5.14, or another system.
+        // No such advice (Linux before 5.14, or another system), or a read error, which touching the pages turns into
+        // the mark that is checked below.
         touch_pages(bytes);
     }
     read_errors::check_intact(bytes)
@@ -428,6 +443,7 @@ pub(crate) fn populate(bytes: &[u8]) -> io::Result<()> {
 /// What SIGBUS did before [`on_sigbus`] was installed, or why that could not be installed.
 static PREVIOUS_ACTION: OnceLock<Result<libc::sigaction, io::ErrorKind>> = OnceLock::new();
 
+/// Installs [`on_sigbus`] for the process, once.
 fn install_sigbus_handler() -> io::Result<()> {
     let installed = PREVIOUS_ACTION.get_or_init(|| {
         // SAFETY: all zeros is a valid `sigaction` with an empty mask, both pointers are to live values, and the

@@ -7,7 +7,7 @@ pub use highwater_types::{
     BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicIdParseError, TopicPartition,
 };
 
-/// Who appends; decides which checks a batch goes through.
+/// Who appends a batch. The origin decides which checks the batch goes through.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AppendOrigin {
     /// A Produce request.

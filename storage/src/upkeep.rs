@@ -12,7 +12,7 @@ use crate::burst::Bursts;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
 
-/// What a log appends in one or two such periods says how busy it is.
+/// How busy a log is, is measured by what it has appended in the current period of this length and the previous one.
 const PERIOD_MS: i64 = 5000;
 /// A log asks for upkeep at least this often.
 const MAX_STEP_BYTES: u32 = 1 << 20;
@@ -31,8 +31,8 @@ pub(crate) fn step_bytes(settings: &UpkeepSettings) -> u32 {
         .fold(MAX_STEP_BYTES, u32::min)
 }
 
-/// The space to have beyond the end of a log that has `reserved` bytes there and has lately appended `recent` ones;
-/// `None` if it has enough.
+/// How much reserved space a log should have behind its end, given that it has `reserved` bytes and has lately appended
+/// `recent` ones. `None` if it has enough, or is too slow to need any.
 pub(crate) fn space_to_reserve(
     settings: &UpkeepSettings,
     recent: u64,
@@ -42,24 +42,26 @@ pub(crate) fn space_to_reserve(
     (recent >= u64::from(step_bytes(settings)) && reserved < wanted / 2).then_some(wanted)
 }
 
-/// Whether the disk is behind a log that has so many bytes whose writeback has not begun. Nothing is reserved then: the file
-/// system may have to read its map of free blocks first, behind all those writes, and holds the file's lock meanwhile.
+/// Whether the disk lags behind a log that has `waiting` bytes whose writeback has not begun. No space is reserved
+/// then: the file system may have to read its map of free blocks first, behind all those writes, and holds the file's
+/// lock meanwhile.
 pub(crate) fn is_disk_behind(settings: &UpkeepSettings, waiting: u32) -> bool {
     let beyond_a_piece = waiting.saturating_sub(settings.writeback_bytes);
     settings.writeback_bytes > 0 && beyond_a_piece > settings.reserve_ahead_bytes
 }
 
-/// Whether a disk with `free` bytes can afford that `reserved` ones are reserved on it.
+/// Whether a disk with `free` bytes can afford `reserved` bytes of reserved space.
 pub(crate) fn can_reserve(free: u64, reserved: u64) -> bool {
     free / FREE_FACTOR >= reserved
 }
 
-/// Whether all that is reserved must be given back. The distance to [`can_reserve`] avoids a back and forth.
+/// Whether the disk is so full that all reserved space must be released. The threshold is half that of [`can_reserve`],
+/// so that reserving and releasing do not alternate.
 pub(crate) fn must_release(free: u64, reserved: u64) -> bool {
     !can_reserve(free.saturating_mul(2), reserved)
 }
 
-/// How busy a log is.
+/// Measures how much a log has appended lately.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     period_began_ms: i64,
@@ -68,6 +70,7 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
+    /// Begins a new period if the current one is over. `appended` is the log's total of appended bytes.
     pub(crate) fn on_time(&mut self, now_ms: i64, appended: u64) {
         if !(0..PERIOD_MS).contains(&now_ms.saturating_sub(self.period_began_ms)) {
             self.period_began_ms = now_ms;
@@ -75,7 +78,7 @@ impl Pace {
         }
     }
 
-    /// What was appended in this period and the one before.
+    /// The bytes appended in this period and the one before, given the log's total `appended`.
     pub(crate) fn recent_bytes(&self, appended: u64) -> u64 {
         appended - self.appended_at[0]
     }
@@ -95,14 +98,15 @@ impl fmt::Debug for UpkeepQueue {
 }
 
 impl UpkeepQueue {
-    /// Has `listener` told whenever the queue needs a run; only the first call does anything. It is called while a log
-    /// is locked, so it must not wait.
+    /// Registers `listener` to be called whenever the queue needs a run. Only the first registration counts. The
+    /// listener runs under a log's locks, so it must not wait.
     pub fn watch(&self, listener: Box<dyn Fn() + Send + Sync>) {
         if self.listener.set(listener).is_ok() && !self.due.lock().is_empty() {
             self.wake();
         }
     }
 
+    /// Adds a log to the queue, and wakes the listener if the queue was empty.
     pub(crate) fn push(&self, topic_partition: &TopicPartition) {
         let mut due = self.due.lock();
         if due.insert(topic_partition.clone()) && due.len() == 1 {
@@ -111,12 +115,14 @@ impl UpkeepQueue {
         }
     }
 
+    /// Tells the listener that the queue needs a run.
     pub(crate) fn wake(&self) {
         if let Some(listener) = self.listener.get() {
             listener();
         }
     }
 
+    /// Empties the queue, and returns the logs that were in it.
     pub(crate) fn take(&self) -> BTreeSet<TopicPartition> {
         std::mem::take(&mut self.due.lock())
     }
@@ -127,11 +133,12 @@ impl UpkeepQueue {
 pub(crate) struct DirUpkeep {
     /// Absent while nobody runs the queues.
     pub(crate) settings: OnceLock<UpkeepSettings>,
-    /// For space and index entries.
+    /// The logs that are due for reserving space and writing index entries.
     pub(crate) steps: Arc<UpkeepQueue>,
-    /// Apart from the steps, which must go on when the disk cannot keep up.
+    /// The logs that are due for writeback. A queue of its own, since the steps must go on when the disk cannot keep
+    /// up.
     pub(crate) writeback: Arc<UpkeepQueue>,
-    /// Apart from both, since a recovery mark waits for the disk.
+    /// The logs that are due for a recovery mark. A queue of its own, since a mark waits for the disk.
     pub(crate) marks: Arc<UpkeepQueue>,
     pub(crate) bursts: Bursts,
     pub(crate) is_reserving_unsupported: AtomicBool,
@@ -139,13 +146,14 @@ pub(crate) struct DirUpkeep {
 }
 
 impl DirUpkeep {
+    /// The size of the pieces in which writeback is started (`log.writeback.bytes`); 0 if that is off.
     pub(crate) fn writeback_bytes(&self) -> u32 {
         self.settings
             .get()
             .map_or(0, |settings| settings.writeback_bytes)
     }
 
-    /// Counts the segment's reserved space for as long as it has any.
+    /// Includes `segment` in [`Self::reserved_bytes`] for as long as it has reserved space.
     pub(crate) fn on_reserved(&self, segment: &Arc<Segment>) {
         let (mut reserving, segment) = (self.reserving.lock(), Arc::downgrade(segment));
         if !reserving.iter().any(|known| known.ptr_eq(&segment)) {

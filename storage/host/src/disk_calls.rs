@@ -1,8 +1,9 @@
-//! The unfinished calls in a log directory. A disk that hangs reports no error, so only their age can tell of it.
+//! Detects a disk that hangs. Such a disk reports no error, so only the age of the unfinished calls in its log
+//! directory can tell.
 //!
-//! A call reads no clock. It joins the current one of two generations, and a watchdog begins the next generation when
-//! the one before has ended. Age is thus counted in the watchdog's looks, which a stopped process or a sleeping machine
-//! does not add to.
+//! A call reads no clock. It joins the current one of two generations, and a watchdog begins the next generation once
+//! all calls of the previous one have ended. Age is thus counted in the watchdog's rounds, its *looks*, which do not go
+//! on while the process is stopped or the machine sleeps.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -38,7 +39,7 @@ pub struct Call(Arc<CacheLine>);
 struct CacheLine;
 
 impl DiskCalls {
-    /// For a log directory that has just been locked.
+    /// Creates the tracker of a log directory that has just been locked, and registers it under that path.
     pub fn new(log_dir: &Path) -> Arc<Self> {
         let calls = Arc::default();
         let mut all = BY_PATH.lock();
@@ -47,7 +48,7 @@ impl DiskCalls {
         calls
     }
 
-    /// Those of the log directory that holds the folder of a log.
+    /// The tracker of the log directory that contains `folder`, the directory of a log.
     pub(crate) fn around(folder: &Path) -> Option<Arc<Self>> {
         BY_PATH.lock().get(folder.parent()?)?.upgrade()
     }
@@ -79,7 +80,7 @@ impl DiskCalls {
         (self.hangs.swap(hangs, Relaxed) != hangs).then_some(hangs)
     }
 
-    /// What the last look has found.
+    /// Whether the watchdog's last look has found that the directory hangs.
     #[inline]
     pub fn hangs(&self) -> bool {
         self.hangs.load(Relaxed)

@@ -137,15 +137,15 @@ pub fn drop_cache(file: &File, from: u64) -> io::Result<()> {
     host::with(|host| host.drop_cache(file, from))
 }
 
-/// Stays the same only while the file can have lost no write that [`finish_writeback`] has confirmed: a copy has
-/// another id, and so has the file after a reboot or a new mount. `None` if the system cannot tell.
+/// An id of the file that stays the same only while it can have lost no write that [`finish_writeback`] has confirmed:
+/// a copy has another id, and so has the file after a reboot or a new mount. `None` if the system cannot tell.
 pub fn cache_id(file: &File) -> Option<String> {
     host::with(|host| host.cache_id(file))
 }
 
-/// Tells a file from its copies: it lasts through renames and reboots, and a file that is created later has another.
-/// A copy of the whole device has the same. Fails with `Unsupported` on a file system without creation times: an inode
-/// number would not do, since some file systems number their inodes anew at each mount.
+/// The creation time of a file, as a text that tells the file from its copies: it lasts through renames and reboots,
+/// and only a copy of the whole device has the same. Fails with `Unsupported` on a file system without creation times.
+/// An inode number would not do, since some file systems number their inodes anew at each mount.
 pub fn birth(path: impl AsRef<Path>) -> io::Result<String> {
     host::with(|host| host.birth(path.as_ref()))
 }

@@ -20,7 +20,7 @@ use crate::system;
 /// The size of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
-    /// Used or not.
+    /// The capacity, used or not.
     pub total_bytes: u64,
     /// What an ordinary user may still write.
     pub usable_bytes: u64,
@@ -234,6 +234,7 @@ pub trait Host: Send + Sync + 'static {
     }
 }
 
+/// The real operating system: the host with all default methods.
 struct System;
 
 impl Host for System {}
@@ -243,11 +244,13 @@ thread_local! {
     static CURRENT: RefCell<Option<Arc<dyn Host>>> = const { RefCell::new(None) };
 }
 
+/// The host that this thread has entered; `None` for the operating system.
 pub(crate) fn current() -> Option<Arc<dyn Host>> {
     // A destructor of another thread-local may ask after this one is gone.
     CURRENT.try_with(|host| host.borrow().clone()).ok()?
 }
 
+/// Sets this thread's host, and returns the previous one.
 pub(crate) fn replace(host: Option<Arc<dyn Host>>) -> Option<Arc<dyn Host>> {
     CURRENT.replace(host)
 }
@@ -270,7 +273,7 @@ pub fn process_memory() -> usize {
 }
 
 /// The name under which this thread logs, where one process runs several nodes; elsewhere it is empty. `None` if its
-/// node has been killed, so that nobody is to hear of it any more.
+/// node has been killed, so that its messages are dropped.
 #[doc(hidden)]
 pub fn node_name() -> Option<String> {
     with(|host| host.node_name().map(str::to_owned))

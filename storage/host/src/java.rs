@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::text::decode_mostly_utf8;
 
-/// Only `kafka-server-start.sh` hands this one on.
+/// The variable that only `kafka-server-start.sh` passes to Java; the tools' scripts do not.
 const OF_SERVER: &str = "EXTRA_ARGS";
 /// Bitnami's image takes `KAFKA_OPTS` from the file that this names.
 const OPTIONS_FILE: &str = "KAFKA_OPTS_FILE";
@@ -55,17 +55,18 @@ pub fn process_variable(name: &str) -> Option<String> {
 }
 
 impl SystemProperties {
-    /// Those of a broker or controller that is started with the variables of this process.
+    /// The properties of a broker or controller that is started with the variables of this process.
     pub fn of_process() -> Self {
         Self::of_server(process_variable)
     }
 
-    /// Those of a tool with these variables.
+    /// The properties of a tool whose environment `variable` looks up.
     pub fn of_tool(variable: impl Fn(&str) -> Option<String>) -> Self {
         Self::of_server(|name| variable(name).filter(|_| name != OF_SERVER))
     }
 
-    /// Those of a broker or controller with these variables. Reads the files of options that they name.
+    /// The properties of a broker or controller whose environment `variable` looks up. Reads the files of options that
+    /// the variables name.
     pub fn of_server(variable: impl Fn(&str) -> Option<String>) -> Self {
         let mut properties = Self::default();
         for (property, name) in BUILT_IN {
@@ -100,6 +101,8 @@ impl SystemProperties {
         properties
     }
 
+    /// The text of the options file at `path`, which `variable` named. If it cannot be read, the text is empty and the
+    /// error is kept for [`Self::unreadable`].
     fn read(&mut self, path: &str, variable: &str) -> String {
         let bytes = crate::fs::read(path).map_err(|error| error.to_string());
         let text = bytes.and_then(|bytes| decode_mostly_utf8(&bytes).map_err(|(_, why)| why));
@@ -154,7 +157,8 @@ impl SystemProperties {
     }
 }
 
-/// Quotes around a whole option or the whole text, which Compose's list form leaves there, are dropped.
+/// Splits options at whitespace, as the shell does. Quotes around a whole option or the whole text, which Compose's
+/// list form leaves there, are dropped.
 fn split_at_blanks(text: &str) -> Vec<String> {
     let mut is_in_quotes = false;
     let words = text.split_ascii_whitespace().map(|word| {
@@ -167,7 +171,8 @@ fn split_at_blanks(text: &str) -> Vec<String> {
     words.collect()
 }
 
-/// Files of options also have comments, and escapes between quotes.
+/// Splits options at whitespace outside quotes, as Java does. With `is_file` it also handles comments, and escapes
+/// between quotes.
 fn split_with_quotes(text: &str, is_file: bool) -> Vec<String> {
     let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
     let mut characters = text.chars();

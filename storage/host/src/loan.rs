@@ -5,7 +5,7 @@ pub trait Loan: std::fmt::Debug + Send + Sync {
     /// The bytes that it could borrow if nobody else used any.
     fn most(&self) -> usize;
 
-    /// Takes note that the state holds `bytes` beyond its budget, and returns how many it may hold there now. That can be
-    /// fewer: the state keeps what it has, but must not grow.
+    /// Reports that the state holds `bytes` beyond its budget, and returns how many it may hold beyond it now. If that
+    /// is fewer, the state keeps what it has, but must not grow.
     fn draw(&self, bytes: usize) -> usize;
 }

@@ -53,12 +53,12 @@ fn no_address() -> io::Error {
 pub struct ResolverId(Option<Weak<dyn Host>>);
 
 impl ResolverId {
-    /// That of this thread.
+    /// The id of this thread's host.
     pub fn current() -> Self {
         Self(host::current().as_ref().map(Arc::downgrade))
     }
 
-    /// Unique, since the weak reference keeps the allocation.
+    /// The host's address in memory. No other host can get it, since the weak reference keeps the allocation.
     fn address(&self) -> Option<usize> {
         self.0.as_ref().map(|host| host.as_ptr().addr())
     }

@@ -38,6 +38,7 @@ static WRITES: [WriteCount; 64] = [const { WriteCount(AtomicUsize::new(0)) }; 64
 #[repr(align(128))]
 struct Shard(Mutex<BTreeMap<usize, Arc<Mutex<Map>>>>);
 
+/// What is known of one registered memory map.
 struct Map {
     addresses: Range<usize>,
     has_failed: bool,
@@ -48,7 +49,7 @@ struct Map {
     calls: Option<Arc<DiskCalls>>,
 }
 
-/// The descriptor of a map's file. It is closed as if the map did not know it.
+/// The file from which `sendfile` may send a map's bytes. The reference is weak, so that it keeps no descriptor open.
 #[cfg_attr(not(feature = "tokio"), allow(dead_code, reason = "only sockets send"))]
 struct Source {
     file: Weak<File>,
@@ -83,6 +84,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// The shards of [`MAPS`] in which `map` is registered: one for each address stripe that it touches.
 fn shards_of(map: &[u8]) -> impl Iterator<Item = &'static Shard> {
     let start = map.as_ptr().addr();
     let stripes = start / STRIPE_BYTES..(start + map.len()).div_ceil(STRIPE_BYTES);
@@ -97,7 +99,7 @@ fn with_map<T>(address: usize, visit: impl FnOnce(&mut Map) -> T) -> Option<T> {
     map.addresses.contains(&address).then(|| visit(&mut map))
 }
 
-/// Makes a new map known to the handler.
+/// Registers a new map with the SIGBUS handler, which sets `is_file_unreadable` after a read error in it.
 pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
     let start = map.as_ptr().addr();
     let known = Arc::new(Mutex::new(Map {
@@ -142,7 +144,8 @@ pub fn set_folder(map: &[u8], folder: &Path) {
     });
 }
 
-/// Begins a call for reading `bytes`, if they are part of a map.
+/// Tells the disk watchdog that `bytes` are being read, until the result is dropped. `None` if they are not part of a
+/// log's map.
 #[doc(hidden)]
 pub fn begin_reading(bytes: &[u8]) -> Option<Call> {
     with_map(bytes.as_ptr().addr(), |map| {
@@ -150,8 +153,9 @@ pub fn begin_reading(bytes: &[u8]) -> Option<Call> {
     })?
 }
 
-/// Begins a call for sending `slices`, in the log directory of the largest. Their pages were in the cache when the
-/// response was made, so only one that is large enough to wait for its socket can have lost any.
+/// Like [`begin_reading`] for the largest of `slices` that are about to be sent; `None` for a small response. Their
+/// pages were cached when the response was made, so only one that is large enough to wait for its socket can have lost
+/// any.
 #[doc(hidden)]
 #[inline]
 pub fn begin_sending(slices: &[IoSlice<'_>]) -> Option<Call> {
@@ -172,7 +176,7 @@ pub(crate) fn source_of(bytes: &[u8]) -> Option<(Arc<File>, u64)> {
     can_send.then_some((file, position as u64))
 }
 
-/// To be called before the map is unmapped.
+/// Removes a map from the registry. Call it before the map is unmapped.
 pub fn unregister(map: &[u8]) {
     let start = map.as_ptr().addr();
     let has_failed = with_map(start, |map| map.has_failed);
@@ -250,7 +254,7 @@ pub fn write_intact(
     drop(writing);
     if matches!(&written, Poll::Ready(Err(error)) if Errno::from_io_error(error) == Some(Errno::FAULT))
     {
-        // The kernel does not say where; the signal does.
+        // EFAULT does not say which map failed. Touching the pages raises SIGBUS, whose handler marks that map.
         slices.iter().for_each(|slice| touch_pages(slice));
     }
     written

@@ -27,7 +27,7 @@ impl Signals {
         Ok(Self(signals))
     }
 
-    /// Waits for the next one.
+    /// Waits for the next of the signals.
     pub async fn next(&mut self) -> SignalKind {
         poll_fn(|context| {
             let mut signals = self.0.iter_mut();

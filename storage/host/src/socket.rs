@@ -78,6 +78,7 @@ pub(crate) fn bind(address: SocketAddr, options: BindOptions) -> io::Result<Box<
     Ok(Box::new(Bound { socket, ip }))
 }
 
+/// Binds the port of `ipv4` on `::`, which takes both IPv4 and IPv6, and falls back to `ipv4` where there is no IPv6.
 fn bind_both_families<S>(
     ipv4: SocketAddr,
     bind: impl Fn(SocketAddr) -> io::Result<S>,
@@ -89,6 +90,7 @@ fn bind_both_families<S>(
     }
 }
 
+/// Binds a non-blocking TCP socket to this very `address`, with `options`.
 fn bind_exactly(address: SocketAddr, options: BindOptions) -> io::Result<Socket> {
     let socket = Socket::new(
         Domain::for_address(address),

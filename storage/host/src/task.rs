@@ -19,11 +19,12 @@ pub fn build_runtime(builder: &mut Builder) -> io::Result<Runtime> {
 /// Builds a single-threaded runtime with timers only, which needs no file descriptors.
 ///
 /// # Errors
-/// As [`build_runtime`].
+/// Those of [`build_runtime`].
 pub fn build_timer_runtime() -> io::Result<Runtime> {
     build_inheriting(Builder::new_current_thread().enable_time())
 }
 
+/// Builds a runtime whose threads get this thread's host, and may use [`aside::run`].
 fn build_inheriting(builder: &mut Builder) -> io::Result<Runtime> {
     let inherited = host::current();
     builder

@@ -25,6 +25,7 @@ fn latin1(bytes: &[u8]) -> impl Iterator<Item = char> {
     bytes.iter().copied().map(char::from)
 }
 
+/// Decodes `bytes` in the encoding that their beginning shows. Text that should be UTF-8 and is not goes to `not_utf8`.
 fn decode(bytes: &[u8], not_utf8: fn(&[u8]) -> String) -> Result<String, (usize, String)> {
     match bytes {
         [0xff, 0xfe, 0, 0, rest @ ..] => utf32(rest, u32::from_le_bytes),
@@ -60,6 +61,8 @@ fn utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Result<String, (usize, Strin
     collect(characters.chain(rest.first().map(|_| None)), "UTF-32")
 }
 
+/// Collects decoded characters. At the first `None` it fails with that line's number and a reason that names
+/// `encoding`.
 fn collect(
     characters: impl Iterator<Item = Option<char>>,
     encoding: &str,

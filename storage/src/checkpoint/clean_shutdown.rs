@@ -41,7 +41,7 @@ impl CleanShutdownMark {
         )
     }
 
-    /// Removes the mark, durably, before any log is opened: a crash from here on is one.
+    /// Removes the marker, durably. This comes before any log is opened, so that a later crash is recognised as one.
     pub(crate) fn remove(log_dir: &Path) -> Result<(), StorageError> {
         let path = log_dir.join(CLEAN_SHUTDOWN);
         match fs::remove_file(&path) {

@@ -7,7 +7,7 @@ use highwater_host::fs;
 
 use crate::errors::StorageError;
 
-/// How sure a small file must be once it is written.
+/// What a small file must survive once it is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Durability {
     /// Survives a power cut.
@@ -26,8 +26,8 @@ pub(crate) fn write_atomically(
     write_noting_rename(dir, name, text, durability, &mut false)
 }
 
-/// As [`write_atomically`]. If it fails with `is_renamed` set, the file has `text`, but a power cut may bring back
-/// the old one.
+/// Like [`write_atomically`], and sets `is_renamed` once the new file is in place. If it fails after that, the file has
+/// `text`, but a power cut may bring back the old one.
 pub(super) fn write_noting_rename(
     dir: &Path,
     name: &str,
@@ -70,7 +70,8 @@ pub(crate) fn read_text(path: &Path) -> Result<Option<String>, StorageError> {
     }
 }
 
-/// The body of a file that begins with a version and a count of lines, as Kafka's checkpoints do.
+/// The entry lines of one of Kafka's checkpoints, after checking its first two lines: the version and the count of
+/// entries. `path` is for errors.
 pub(super) fn counted_lines<'a>(path: &Path, text: &'a str) -> Result<Vec<&'a str>, StorageError> {
     let corrupt = |reason: &str| StorageError::corrupt(path, reason);
     let mut lines = text.lines();

@@ -76,7 +76,8 @@ impl MetaProperties {
     }
 }
 
-/// A cluster id can be any text. Kafka reads the file as Java properties in Latin-1, so only ASCII is written.
+/// Escapes a value for a Java properties file. A cluster id can be any text, and Kafka reads the file as Latin-1, so
+/// only ASCII is written.
 fn escape(value: &str) -> String {
     let escaped = value.encode_utf16().map(|unit| match u8::try_from(unit) {
         Ok(byte) if byte.is_ascii_graphic() && byte != b'\\' => char::from(byte).to_string(),
@@ -85,7 +86,7 @@ fn escape(value: &str) -> String {
     escaped.collect()
 }
 
-/// A value of Java properties; `None` when an escape is malformed.
+/// Resolves the escapes in a value of a Java properties file; `None` if one is malformed.
 fn unescape(value: &str) -> Option<String> {
     let mut units = Vec::new();
     let mut rest = value.chars();

@@ -17,14 +17,14 @@ use super::file::{Durability, counted_lines, read_text, write_noting_rename};
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
-/// What is known to be on disk.
+/// For each log, the offset below which it is on disk.
 pub(crate) const RECOVERY_POINT_CHECKPOINT: &str = "recovery-point-offset-checkpoint";
 /// High watermarks.
 pub(crate) const REPLICATION_OFFSET_CHECKPOINT: &str = "replication-offset-checkpoint";
 /// Log starts that are not a segment's beginning.
 pub(crate) const LOG_START_OFFSET_CHECKPOINT: &str = "log-start-offset-checkpoint";
 
-/// Where compaction goes on.
+/// For each compacted log, the first offset that was not compacted yet.
 pub(crate) const CLEANER_OFFSET_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 
 /// A file of offsets by partition, and what is in it.
@@ -37,6 +37,7 @@ pub(crate) struct OffsetCheckpoint {
     offsets: Mutex<Offsets>,
 }
 
+/// The contents of a checkpoint: as wanted, as in the file, and as a write under way or a failed one may leave them.
 #[derive(Debug, Default)]
 struct Offsets {
     has_file: bool,
@@ -149,12 +150,12 @@ impl OffsetCheckpoint {
         BTreeMap::clone(&self.offsets.lock().in_file)
     }
 
-    /// For changes that need not be on disk yet.
+    /// Locks the offsets of the next write, for changes that need not be on disk yet.
     pub(crate) fn next_write(&self) -> NextWrite<'_> {
         NextWrite(aside::lock(&self.offsets))
     }
 
-    /// Sees to it that the last change of one partition is on disk.
+    /// Writes the file, unless it has the partition's latest change already.
     pub(crate) fn save(&self, topic_partition: &TopicPartition) -> Result<(), StorageError> {
         self.write_unless(|offsets| {
             let wanted = offsets.wanted.get(topic_partition);
@@ -162,7 +163,7 @@ impl OffsetCheckpoint {
         })
     }
 
-    /// Sees to it that all changes are on disk.
+    /// Writes the file, unless it has all changes already.
     pub(crate) fn save_all(&self) -> Result<(), StorageError> {
         self.write_unless(|offsets| offsets.is_settled() && offsets.wanted == offsets.in_file)
     }
@@ -225,7 +226,8 @@ impl OffsetCheckpoint {
         let changed = Arc::clone(&offsets.wanted);
         offsets.being_written = Some(Arc::clone(&changed));
         let mut is_renamed = false;
-        // Whoever creates a partition looks at the offsets, and must not wait for the disk.
+        // The write runs without this lock: the creation of a partition reads the offsets, and must not wait for the
+        // disk.
         let written = MutexGuard::unlocked(&mut offsets, || {
             write(&self.dir, self.name, &changed, &mut is_renamed)
         });
@@ -243,11 +245,12 @@ impl OffsetCheckpoint {
     }
 }
 
+/// Parses the checkpoint at `path`; `None` if the file is absent or empty.
 fn read(path: &Path) -> Result<Option<BTreeMap<TopicPartition, i64>>, StorageError> {
     let Some(text) = read_text(path)? else {
         return Ok(None);
     };
-    // Apache Kafka leaves the cleaner's file empty until it has something to say.
+    // Apache Kafka leaves the cleaner's file empty until the first compaction.
     if text.is_empty() {
         return Ok(None);
     }
@@ -261,6 +264,8 @@ fn read(path: &Path) -> Result<Option<BTreeMap<TopicPartition, i64>>, StorageErr
         .map(Some)
 }
 
+/// Durably replaces the checkpoint `name` in `dir`. Sets `is_renamed` once the new file is in place, even if its sync
+/// then fails.
 fn write(
     dir: &Path,
     name: &str,
@@ -276,6 +281,7 @@ fn write(
     write_noting_rename(dir, name, text.as_bytes(), Durability::Synced, is_renamed)
 }
 
+/// Parses `<topic> <partition> <offset>`. A negative offset is invalid.
 fn parse_line(line: &str) -> Option<(TopicPartition, i64)> {
     let mut fields = line.split_ascii_whitespace();
     let topic = fields.next()?;

@@ -1,4 +1,18 @@
-//! A segment's index files: by offset, by time, and of aborted transactions.
+//! A segment's index files, in Kafka's formats: by offset, by time, and of aborted transactions.
+//!
+//! | file | an entry | says |
+//! |---|---|---|
+//! | `.index` | [`OffsetEntry`] (129, 6000) | the batch that ends with offset 129 begins at byte 6,000 |
+//! | `.timeindex` | [`TimeEntry`] (5000, 119) | the largest timestamp so far is 5,000, in the batch that ends with offset 119 |
+//! | `.txnindex` | [`AbortedTxn`] (7, 110, 130, 131) | producer 7 aborted, with the marker at 130, the transaction that began at 110 |
+//!
+//! # Invariants
+//!
+//! - Entries ascend, and each file can be rebuilt from the batches.
+//! - The offset and the time index are sparse, with an entry about every `index.interval.bytes`. They store offsets as
+//!   31 bits above the segment's base offset. A missing entry only makes a search longer.
+//! - The last time index entry of a rolled segment has the segment's largest timestamp, by which retention goes.
+//! - The transaction index must be complete: without an entry, a `read_committed` consumer would see aborted records.
 
 mod newest;
 mod offset_index;
@@ -19,8 +33,8 @@ pub(crate) fn can_index(base_offset: i64, offset: i64) -> bool {
     (base_offset..=base_offset.saturating_add(i32::MAX.into())).contains(&offset)
 }
 
-/// The entries in the bytes of an offset index (`.index`) of the segment at `base_offset`, as they stand: in no order
-/// that was checked, zeros too. Bytes that are no whole entry at the end are left out.
+/// Decodes the `bytes` of an offset index (`.index`) of the segment at `base_offset`. The entries are not checked: they
+/// may be out of order, or zeros. An incomplete entry at the end is left out.
 pub fn offset_entries(base_offset: i64, bytes: &[u8]) -> impl Iterator<Item = OffsetEntry> {
     entries(base_offset, bytes)
 }
@@ -30,6 +44,7 @@ pub fn time_entries(base_offset: i64, bytes: &[u8]) -> impl Iterator<Item = Time
     entries(base_offset, bytes)
 }
 
+/// Decodes `bytes` as index entries, without checking them.
 fn entries<E: Entry>(base_offset: i64, bytes: &[u8]) -> impl Iterator<Item = E> {
     bytes
         .chunks_exact(E::BYTES)

@@ -4,7 +4,7 @@
 #[derive(Debug)]
 pub(super) struct Newest<E> {
     entries: Vec<E>,
-    /// How many of the first are in the file.
+    /// How many of the first `entries` are in the file.
     written: usize,
 }
 
@@ -16,7 +16,7 @@ impl<E: Copy> Newest<E> {
         }
     }
 
-    /// Those that are not in the file.
+    /// The entries that are not in the file yet.
     pub(super) fn pending(&self) -> &[E] {
         &self.entries[self.written..]
     }
@@ -29,15 +29,17 @@ impl<E: Copy> Newest<E> {
         self.entries.last().copied()
     }
 
+    /// The last entry for which `is_before` holds. It must hold for a prefix of the entries.
     pub(super) fn last_where(&self, is_before: impl Fn(&E) -> bool) -> Option<E> {
         Some(self.entries[self.entries.partition_point(is_before).checked_sub(1)?])
     }
 
+    /// Records that the first `count` pending entries are in the file now.
     pub(super) fn on_written(&mut self, count: usize) {
         self.written += count;
     }
 
-    /// Forgets all but `keep` of those that are in the file.
+    /// Drops the entries that are in the file from memory, except for the last `keep`.
     pub(super) fn trim(&mut self, keep: usize) {
         self.entries.drain(..self.written.saturating_sub(keep));
         self.written = self.written.min(keep);

@@ -13,7 +13,7 @@ pub struct OffsetEntry {
 }
 
 impl OffsetEntry {
-    /// Its size in the file.
+    /// The size of an entry in the file.
     pub const BYTES: usize = 8;
 }
 

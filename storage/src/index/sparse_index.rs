@@ -1,8 +1,8 @@
-//! What the offset index and the time index share: fixed-size entries in ascending order, of which some are in
-//! the file and the newest few still in memory.
+//! What the offset index and the time index share: entries of fixed size in ascending order, of which the newest are
+//! still in memory.
 //!
-//! An index may always lack entries: look-ups then start earlier in the log and scan a little more. So a failed
-//! write loses nothing, and a file that does not make sense is emptied and built again by whoever notices.
+//! An index may always lack entries: a lookup then starts earlier in the segment and scans more. So a failed write
+//! loses nothing, and an invalid file is emptied and rebuilt.
 
 use std::io::{self, IoSlice};
 use std::marker::PhantomData;
@@ -31,15 +31,15 @@ const NOT_LOADED: usize = usize::MAX;
 
 /// An entry of fixed size.
 pub(crate) trait Entry: Copy + PartialEq + std::fmt::Debug {
-    /// Its size in the file.
+    /// The size of an entry in the file.
     const BYTES: usize;
-    /// Writes it behind what is in `out`.
+    /// Appends the entry's bytes to `out`, with its offset relative to `base_offset`.
     fn encode(&self, base_offset: i64, out: &mut Vec<u8>);
-    /// Reads it from exactly [`Entry::BYTES`] bytes.
+    /// Reads an entry from exactly [`Entry::BYTES`] bytes.
     fn decode(base_offset: i64, bytes: &[u8]) -> Self;
     /// Whether `self` may come right after `earlier`.
     fn follows(&self, earlier: &Self) -> bool;
-    /// Whether it can be in a segment that begins at `base_offset` at all.
+    /// Whether the entry's values are possible in a segment that begins at `base_offset`.
     fn is_sane(&self, base_offset: i64) -> bool;
 }
 
@@ -98,8 +98,8 @@ impl<E: Entry> SparseIndex<E> {
             .is_ok_and(|len| len.is_multiple_of(E::BYTES as u64))
     }
 
-    /// How many entries are in the file; reads and checks it the first time. Zeros at the end, as Apache Kafka
-    /// leaves them in the index of an active segment after a crash, make no sense.
+    /// The number of entries in the file. The first call checks the file's length and last entries, and fails if they
+    /// are invalid. So are the zeros that Apache Kafka leaves at the end of an active segment's index after a crash.
     fn load(&self) -> io::Result<usize> {
         let entries = self.entries_in_file.load(Ordering::Acquire);
         if entries != NOT_LOADED {
@@ -117,7 +117,7 @@ impl<E: Entry> SparseIndex<E> {
             let map = self.map(entries)?;
             self.read_checked(&map, entries.saturating_sub(CHECKED_ENTRIES)..entries)?;
         }
-        // Lost to a concurrent load of the same file, or to an append after one: theirs is newer.
+        // If another thread has loaded the file meanwhile, and perhaps appended to it, its count is newer.
         match self.entries_in_file.compare_exchange(
             NOT_LOADED,
             entries,
@@ -129,6 +129,7 @@ impl<E: Entry> SparseIndex<E> {
         }
     }
 
+    /// Decodes the entries with these `numbers`, and fails unless each is possible and they ascend.
     fn read_checked(&self, map: &FileMap, numbers: Range<usize>) -> io::Result<Vec<E>> {
         let mut entries = Vec::with_capacity(numbers.len());
         for number in numbers {
@@ -139,6 +140,7 @@ impl<E: Entry> SparseIndex<E> {
         Ok(entries)
     }
 
+    /// Fails with `InvalidData` unless `entry` is possible in this segment, and lies between `earlier` and `later`.
     #[inline]
     fn check_between(&self, earlier: Option<E>, entry: E, later: Option<E>) -> io::Result<()> {
         if entry.is_sane(self.base_offset)
@@ -151,21 +153,23 @@ impl<E: Entry> SparseIndex<E> {
         Err(io::Error::new(io::ErrorKind::InvalidData, reason))
     }
 
+    /// A map of the file that covers its first `entries`.
     fn map(&self, entries: usize) -> io::Result<Arc<FileMap>> {
         self.file.map((entries * E::BYTES) as u64, self.max_bytes)
     }
 
+    /// Decodes the entry with this `number`, counted from 0.
     fn entry_in(&self, map: &FileMap, number: usize) -> E {
         let bytes = map.get(number * E::BYTES..(number + 1) * E::BYTES);
         E::decode(self.base_offset, bytes)
     }
 
-    /// Whether another entry would exceed the largest size.
+    /// Whether another entry would exceed `segment.index.bytes`.
     pub(crate) fn is_full(&self) -> bool {
         self.room() == 0
     }
 
-    /// How many more entries fit into the largest size.
+    /// How many more entries fit within `segment.index.bytes`.
     pub(crate) fn room(&self) -> usize {
         (self.max_bytes as usize / E::BYTES).saturating_sub(self.count())
     }
@@ -192,8 +196,8 @@ impl<E: Entry> SparseIndex<E> {
         }
     }
 
-    /// The last entry for which `is_before` holds; it must hold for a first part of the entries and for none
-    /// after. The newest entries are looked at first.
+    /// Finds, by binary search, the last entry for which `is_before` holds. It must hold for a prefix of the entries.
+    /// Fails if the entries that the search meets are out of order.
     pub(crate) fn last_where(&self, is_before: impl Fn(&E) -> bool) -> io::Result<Option<E>> {
         // Memory first: an entry moves from there to the file, never back, so none is missed.
         if let Some(entry) = self.newest.lock().last_where(&is_before) {
@@ -207,7 +211,7 @@ impl<E: Entry> SparseIndex<E> {
         let map = self.map(entries)?;
         let (mut low, mut high) = (0, entries);
         let (mut earlier, mut later) = (None, None);
-        // The last one first: its page has been read, and a start asks for no other.
+        // The last entry first: its page is already loaded, and a start needs no other.
         let mut middle = entries - 1;
         while low < high {
             let entry = self.entry_in(&map, middle);
@@ -222,7 +226,7 @@ impl<E: Entry> SparseIndex<E> {
         Ok(earlier)
     }
 
-    /// Starts to read the whole file. What is wrong with it is for a look-up to report.
+    /// Starts to load the whole file into the page cache. Errors are left for a lookup to report.
     pub(crate) fn read_ahead(&self) {
         let _reading = self.replacing.read();
         if let Ok(entries @ 1..) = self.load()
@@ -247,14 +251,15 @@ impl<E: Entry> SparseIndex<E> {
         }
     }
 
-    /// Adds an entry behind the last. One that does not fit or cannot be written is left out.
+    /// Appends `entry` in memory, to be written later. It is dropped if the index is full or too many entries are
+    /// unwritten.
     pub(crate) fn append(&self, entry: E) {
         if !self.is_full() {
             self.append_even_if_full(entry);
         }
     }
 
-    /// Adds an entry behind the last, whatever the size of the index. One that cannot be written is left out.
+    /// Like [`Self::append`], but ignores `segment.index.bytes`.
     pub(super) fn append_even_if_full(&self, entry: E) {
         let due = {
             let mut newest = self.newest.lock();
@@ -288,7 +293,7 @@ impl<E: Entry> SparseIndex<E> {
         let entries = match self.load() {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                // Too damaged to continue; what is in memory is the beginning of a new one.
+                // The file is damaged, so it is emptied, and the entries in memory begin a new index.
                 let _replacing = self.replacing.write();
                 self.file.set_len(0)?;
                 self.entries_in_file.store(0, Ordering::Release);
@@ -314,7 +319,7 @@ impl<E: Entry> SparseIndex<E> {
         unless_absent(self.file.sync())
     }
 
-    /// To be called before the path is given to another file; see [`MappedFile::retire`].
+    /// Detaches the index from its path, before that is given to another file; see [`MappedFile::retire`].
     pub(crate) fn retire(&self) {
         let _writing = self.writing.lock();
         self.file.retire(|| Ok((self.load()? * E::BYTES) as u64));
@@ -357,15 +362,15 @@ impl<E: Entry> SparseIndex<E> {
         Ok(())
     }
 
-    /// Cuts the file behind the first entries, for which `is_kept` holds. Only before the index is used. One that
-    /// cannot be read is left to whoever [completes](Self::complete) it.
+    /// Cuts the file after the prefix of entries for which `is_kept` holds. Only for an index without readers. An
+    /// unreadable file stays, for recovery to [rebuild](Self::complete).
     pub(crate) fn keep_while(&self, is_kept: impl Fn(&E) -> bool) -> io::Result<()> {
         let Ok(entries) = self.entries() else {
             return Ok(());
         };
         match entries.partition_point(is_kept) {
             count if count == entries.len() => Ok(()),
-            // No sync comes for an empty index, but one of its directory.
+            // An empty index is never synced, but its directory is, so the file is replaced and not cut.
             0 => self.replace(&[]),
             count => {
                 self.entries_in_file.store(count, Ordering::Release);
@@ -374,7 +379,8 @@ impl<E: Entry> SparseIndex<E> {
         }
     }
 
-    /// Makes `entries` the whole index. If it merely lacks the last of them, as after a crash, they are appended.
+    /// Makes `entries` the contents of the index. If the present ones are `known` and lack only the last few, as after
+    /// a crash, those are appended; otherwise the file is replaced.
     pub(crate) fn complete(&self, known: Option<&[E]>, entries: &[E]) -> io::Result<()> {
         match known.and_then(|known| entries.strip_prefix(known)) {
             Some(missing) if missing.len() <= PENDING_ENTRIES => {

@@ -14,7 +14,7 @@ pub struct TimeEntry {
 }
 
 impl TimeEntry {
-    /// Its size in the file.
+    /// The size of an entry in the file.
     pub const BYTES: usize = 12;
 }
 
@@ -55,8 +55,9 @@ impl TimeIndex {
         self.last_where(|entry| entry.timestamp <= timestamp)
     }
 
-    /// Adds an entry if it says more than the last one. A full index takes it too, because the last entry stands for
-    /// the segment's largest timestamp: `segment.index.bytes` only decides when to roll and what to merge.
+    /// Appends `entry` if its timestamp is larger than the last one's. A full index takes it too, because the last
+    /// entry stands for the segment's largest timestamp: `segment.index.bytes` only decides when to roll and what to
+    /// merge.
     pub(crate) fn maybe_append(&self, entry: TimeEntry) {
         match self.last() {
             Ok(Some(last)) if !entry.follows(&last) => {}

@@ -15,7 +15,6 @@ const ENTRY_BYTES: usize = 34;
 /// A transaction that was aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AbortedTxn {
-    /// Whose transaction.
     pub producer_id: i64,
     /// Offset of its first record.
     pub first_offset: i64,
@@ -26,6 +25,7 @@ pub struct AbortedTxn {
 }
 
 impl AbortedTxn {
+    /// Appends the entry's 34 bytes to `out`.
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&VERSION.to_be_bytes());
         for field in [
@@ -110,7 +110,7 @@ impl TransactionIndex {
         self.file.path()
     }
 
-    /// The index of a segment without a file.
+    /// Records that the index has no file, which saves looking for it.
     pub(crate) fn assume_empty(&self) {
         *self.state.lock() = State {
             entries: Some(Arc::default()),
@@ -118,7 +118,7 @@ impl TransactionIndex {
         };
     }
 
-    /// The index of a new segment: empty, whatever file lies there.
+    /// Empties the index by removing its file, if there is one. The first entry creates the file.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.file.close();
         match fs::remove_file(self.path()) {
@@ -136,6 +136,7 @@ impl TransactionIndex {
         self.load(&mut self.state.lock())
     }
 
+    /// The entries in `state`, which are read from the file first if they are not in memory.
     fn load(&self, state: &mut State) -> io::Result<Arc<Vec<AbortedTxn>>> {
         if let Some(entries) = &state.entries {
             return Ok(Arc::clone(entries));
@@ -145,6 +146,7 @@ impl TransactionIndex {
         Ok(read)
     }
 
+    /// Reads and checks the file. An absent file has no entries.
     fn read(&self) -> io::Result<Vec<AbortedTxn>> {
         let bytes = match fs::read(self.path()) {
             Ok(bytes) => bytes,
@@ -163,7 +165,7 @@ impl TransactionIndex {
         Ok(entries)
     }
 
-    /// Whether its first marker is at or after `offset`, or it cannot be read.
+    /// Whether the file may have been created at or after `offset`: its first marker lies there, or it cannot be read.
     pub(crate) fn may_begin_from(&self, offset: i64) -> bool {
         match self.entries() {
             Ok(entries) => entries
@@ -193,6 +195,7 @@ impl TransactionIndex {
         Ok(())
     }
 
+    /// Writes the entries that are not in the file yet, and creates it if need be.
     fn write(&self, state: &mut State) -> io::Result<()> {
         let Some(entries) = &state.entries else {
             return Ok(());
@@ -217,7 +220,7 @@ impl TransactionIndex {
         self.write(&mut self.state.lock())
     }
 
-    /// Drops the entries of markers from `end_offset` on. Only before the index is used.
+    /// Drops the entries of markers from `end_offset` on. Only for an index without readers.
     pub(crate) fn keep_below(&self, end_offset: i64) -> io::Result<()> {
         match self
             .read()?
@@ -257,7 +260,7 @@ impl TransactionIndex {
         {
             return Ok(());
         }
-        // Appends and fetches need the lock.
+        // The sync runs without the lock, which appends and fetches need.
         drop(state);
         unless_absent(self.file.sync())
     }

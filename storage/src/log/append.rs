@@ -1,4 +1,15 @@
-//! Appending as a leader, which gives offsets and the epoch, and the steps that a follower's append shares.
+//! The leader's append, which assigns offsets and the leader epoch, and the steps that a follower's append shares.
+//!
+//! An append has four steps. Only the first, which may have to decompress, runs without the writer lock.
+//!
+//! 1. Validate the batch: checksum, records and timestamps.
+//! 2. Check the producer's epoch, sequence and transaction, and roll the segment if that is due.
+//! 3. Write the batch behind the segment's published end, where no reader looks.
+//! 4. Publish the batch, by raising the log end offset and the segment's size.
+//!
+//! For example, a batch of 3 records and 90 bytes comes to a log that ends at offset 40, with 4,000 bytes in its active
+//! segment. It is written at position 4,000 with base offset 40. Then the log end offset becomes 43 and the size 4,090.
+//! If the write fails, the file is cut back to 4,000 bytes and no reader has seen anything.
 
 use std::io::IoSlice;
 use std::sync::atomic::Ordering;
@@ -25,7 +36,7 @@ const COORDINATOR_TOPICS: [&str; 3] = [
     "__share_group_state",
 ];
 
-/// Each is two of the 1,024 pieces that a system call takes.
+/// A batch takes two of the 1,024 buffers that one `pwritev` accepts: its patched header and its records.
 const MAX_BATCHES_PER_WRITE: usize = 128;
 /// One write seldom has more batches than this.
 const FEW: usize = 8;
@@ -34,12 +45,12 @@ const FEW: usize = 8;
 type Few<T> = SmallVec<[T; FEW]>;
 
 impl Log {
-    /// Appends one batch as the partition's leader: checks it, gives it offsets and `leader_epoch`, and writes it
-    /// as it came otherwise. The caller flushes if [`AppendInfo::is_flush_due`], outside of its locks.
+    /// Appends one batch as the partition's leader: validates it, assigns its offsets and `leader_epoch`, and writes
+    /// it. If [`AppendInfo::is_flush_due`] is set, the caller flushes, outside its own locks.
     ///
     /// # Errors
-    /// Nothing was written, and what was there before can still be read; but when the disk failed, the log is offline
-    /// from then on, see [`Log::failure`].
+    /// When the batch is refused or cannot be written. Nothing is appended then. If the disk has failed, the log is
+    /// offline from then on; see [`Log::failure`].
     pub fn append_as_leader(
         &self,
         records: &Bytes,
@@ -53,7 +64,7 @@ impl Log {
     /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
     ///
     /// # Errors
-    /// As there.
+    /// Those of [`Log::append_as_leader`], and the refusals of `check`.
     pub fn append_transactional(
         &self,
         records: &Bytes,
@@ -70,9 +81,12 @@ impl Log {
         Ok(appended[0].clone())
     }
 
-    /// The first half of [`append_transactional`](Self::append_transactional), which takes no lock. The batch's
-    /// [cost](crate::record_batch::inflating_cost) is taken from `effort`; if that is too little, or its decoder would have to wait for memory,
-    /// nothing is done and `None` is returned. With an effort of `usize::MAX` it waits.
+    /// Validates a produced batch against the topic's settings: the first half of [`Log::append_transactional`], which
+    /// takes no lock of the log.
+    ///
+    /// `effort` is the caller's budget for decompression, and the batch's [cost](crate::record_batch::inflating_cost)
+    /// is subtracted from it. Returns `None`, with nothing done, if the budget is too small or the decoder would have
+    /// to wait for memory. With a budget of `usize::MAX` the call waits instead, and never returns `None`.
     ///
     /// # Errors
     /// Those of [`validate_produced`](crate::record_batch::validate_produced).
@@ -114,12 +128,15 @@ impl Log {
         )
     }
 
-    /// The second half, for batches that [`validate`](Self::validate) of this log has returned. It appends the first
-    /// one, and with the same write those behind it that cannot be refused if the first is not. Returns an entry for
-    /// each batch that it took, so at least one unless `batches` is empty.
+    /// Appends batches that [`Log::validate`] of this log has returned: the second half of
+    /// [`Log::append_transactional`].
+    ///
+    /// The first batch is appended, and with the same write as many of the following ones as need no check of their own
+    /// and fit the segment. Returns an entry for each batch that was taken, so at least one unless `batches` is empty.
+    /// The caller passes the others again.
     ///
     /// # Errors
-    /// As [`append_as_leader`](Self::append_as_leader), for the first batch. The others have not been judged then.
+    /// Those of [`Log::append_as_leader`], for the first batch. The others have not been checked then.
     #[doc(hidden)]
     pub fn append_validated(
         &self,
@@ -133,6 +150,7 @@ impl Log {
             .inspect_err(|error| self.on_append_error(error))
     }
 
+    /// Checks, writes and publishes the batches of [`Log::append_validated`] under the writer lock.
     fn append_produced(
         &self,
         batches: &[ValidatedBatch],
@@ -176,8 +194,8 @@ impl Log {
             active = aside::run(|| self.roll(&mut writer, &config, now_ms))?;
         }
         let mut placed = Few::from_elem((active.size(), header, &first.bytes()[..]), 1);
-        // The first batch of a segment sets the clock by which the next one may have to roll, and each batch may take
-        // an entry in the indexes.
+        // How many batches may share this write. The first batch of a segment goes alone, since it starts the clock for
+        // `segment.ms`. Otherwise each batch may need an entry in both indexes.
         let most = if others.is_empty() || active.size() == 0 {
             1
         } else {
@@ -224,7 +242,8 @@ impl Log {
         Ok(infos.collect())
     }
 
-    /// A log whose disk fails is worth nothing: what it takes may be lost, and another replica has to take over.
+    /// Takes the log offline if an append failed because of a broken disk. Further appends could be lost, so another
+    /// replica has to take over.
     pub(super) fn on_append_error(&self, error: &AppendError) {
         if let AppendError::Storage(error) = error
             && error.is_disk_failure()
@@ -233,8 +252,8 @@ impl Log {
         }
     }
 
-    /// Reserves space on disk for `bytes` of further appends, so that they do not fail on a full disk; but for one that
-    /// begins a new segment.
+    /// Reserves disk space for `bytes` of further appends, so that they succeed on a full disk. An append that rolls a
+    /// new segment can still fail.
     ///
     /// # Errors
     /// When the disk is full, or the file cannot be written.
@@ -244,8 +263,8 @@ impl Log {
         self.active_segment()?.reserve_space(bytes)
     }
 
-    /// Writes behind the published end. After an error the file is cut back, and once more before the next append,
-    /// roll or close.
+    /// Writes `parts` behind the published end of the active segment. After an error the partial write is cut off at
+    /// once, and again before the next append, roll or close, in case that cut failed too.
     pub(super) fn write(
         &self,
         writer: &mut Writer,
@@ -267,7 +286,8 @@ impl Log {
         })
     }
 
-    /// Makes written batches known: to producers and transactions, then to readers, then to the indexes. Returns
+    /// Makes written batches visible: updates producer state, then the log end offset and segment size that readers
+    /// see, then the indexes. Each of `batches` is its position in the segment, its header and its bytes. Returns
     /// whether `flush.messages` is reached.
     pub(super) fn publish(
         &self,
@@ -319,8 +339,10 @@ impl Log {
         Ok(is_flush_due)
     }
 
+    /// The answer to a producer's retry of a batch that is in the log already: the offsets and timestamp of the
+    /// `original`.
     fn duplicate_info(&self, original: &BatchMetadata, config: &LogConfig) -> AppendInfo {
-        // The original's flush may still be going on, or could not be tried.
+        // The original may not be on disk yet, and the retry must not be acknowledged before it is.
         let is_flush_due = original.last_offset >= self.synced_offset()
             && (self.is_flush_owed() || self.unflushed_offsets() >= config.flush_messages);
         if is_flush_due {
@@ -338,6 +360,7 @@ impl Log {
         }
     }
 
+    /// The result of an append that wrote nothing.
     pub(super) fn empty_info(&self) -> AppendInfo {
         let log_end_offset = self.log_end_offset();
         AppendInfo {
@@ -355,7 +378,7 @@ impl Log {
     }
 }
 
-/// A log ends below `i64::MAX`, which stands for "no limit" wherever an offset is one.
+/// Refuses a batch that would move the log end offset to `i64::MAX`, which means "no limit" in offset bounds.
 pub(super) fn check_offsets_left(header: &BatchHeader) -> Result<(), AppendError> {
     if header.next_offset() < i64::MAX {
         return Ok(());
@@ -366,7 +389,8 @@ pub(super) fn check_offsets_left(header: &BatchHeader) -> Result<(), AppendError
     })
 }
 
-/// Whether the producers' state admits `next` once it has admitted `previous`, whatever else it holds.
+/// Whether `next` is sure to pass the producer checks once `previous` has: neither is transactional or a control batch,
+/// and `next` has no producer id or continues the sequence of `previous`.
 fn continues(previous: &BatchHeader, next: &BatchHeader) -> bool {
     let is_plain = |header: &BatchHeader| !header.is_transactional() && !header.is_control();
     let is_in_sequence = (next.producer_id, next.producer_epoch)

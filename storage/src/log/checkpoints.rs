@@ -1,4 +1,7 @@
-//! Keeping a log's entries in the checkpoints of its log directory within the log.
+//! Keeps a log's entries in the checkpoint files of its log directory consistent with the log.
+//!
+//! After a crash the checkpoints are believed, so the recovery point and the high watermark in them must be lowered
+//! before a truncation gives their offsets to other records.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,7 +11,7 @@ use crate::errors::StorageError;
 
 use super::Log;
 
-/// See [`Log::expect_truncation`].
+/// The guard that [`Log::expect_truncation`] returns. While it lives, the log's checkpoint entries stay lowered.
 #[doc(hidden)]
 #[derive(Debug)]
 #[must_use = "the truncation is expected only until this is dropped"]
@@ -23,15 +26,16 @@ impl Drop for ExpectedTruncation {
 }
 
 impl Log {
-    /// Tells that the log is about to lose its records from `offset` on. The next write of the checkpoints then lowers them
-    /// for this log too, so that truncations which wait for their turn share one write. Does not wait for the disk.
+    /// Announces that the log is about to be truncated to `offset`. The next write of the checkpoints lowers this log's
+    /// recovery point and high watermark too, so that the truncations of many logs share one write. Does not wait for
+    /// the disk.
     #[doc(hidden)]
     pub fn expect_truncation(self: &Arc<Self>, offset: i64) -> ExpectedTruncation {
         self.expected_end_offset.store(offset, Ordering::SeqCst);
         let log_dir = &self.location().log_dir;
         for checkpoint in [&log_dir.recovery_points, &log_dir.high_watermarks] {
             let mut next_write = checkpoint.next_write();
-            // The entry may be that of the next log of this name.
+            // If this log was deleted, the entry may belong to a new log of the same name.
             if self.check_open().is_ok() {
                 next_write.lower(&self.topic_partition, offset);
             }
@@ -39,7 +43,7 @@ impl Log {
         ExpectedTruncation(Arc::clone(self))
     }
 
-    /// `offset` as a checkpoint is to have it: not beyond an [expected truncation](Self::expect_truncation).
+    /// Caps `offset` at an [expected truncation](Self::expect_truncation), for writing it to a checkpoint.
     pub(crate) fn for_checkpoint(&self, offset: i64) -> i64 {
         if self.is_closed.load(Ordering::Acquire) {
             offset
@@ -65,7 +69,8 @@ impl Log {
             .lower(&self.topic_partition, end_offset)
     }
 
-    /// Flushes below `offset` and makes the checkpointed recovery point at least that. Needs the rewriting lock.
+    /// Flushes the log below `offset`, and makes sure that the recovery point in the checkpoint file is at least
+    /// `offset`. The caller holds the rewriting lock, or is still opening the log.
     pub(super) fn checkpoint_flushed_below(&self, offset: i64) -> Result<(), StorageError> {
         self.flush_below(offset)?;
         let checkpoint = &self.location().log_dir.recovery_points;
@@ -82,7 +87,7 @@ impl Log {
         checkpoint.save(&self.topic_partition)
     }
 
-    /// Has the next write of `checkpoint` take along the current log start offset.
+    /// Puts the current log start offset into the next write of `checkpoint`, without writing the file.
     pub(super) fn note_log_start_offset(
         &self,
         checkpoint: &OffsetCheckpoint,
@@ -94,8 +99,8 @@ impl Log {
         Ok(())
     }
 
-    /// Drops a cleaner checkpoint beyond the start of the active segment, which compaction never reaches. The log has
-    /// lost records since it was written, and it is not known from which offset on.
+    /// Removes the log's cleaner checkpoint if it lies beyond the base offset of the active segment. Compaction never
+    /// gets that far, so the log has lost records since, and it is unknown which part is still clean.
     pub(super) fn check_cleaner_checkpoint(&self) {
         let (topic_partition, checkpoint) = (
             &self.topic_partition,

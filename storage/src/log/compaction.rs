@@ -1,9 +1,28 @@
-//! Compaction (`cleanup.policy=compact`): which part of a log is due, and the rewriting of segments.
+//! Compaction (`cleanup.policy=compact`): finds the part of a log that is due, and rewrites its segments.
 //!
-//! A pass reads the dirty part and notes the latest offset of each key, then writes groups of segments, from the
-//! log's start to where the notes end, anew without what is outdated. A new segment is written beside the old
-//! ones as `.cleaned`, forced to disk, renamed to `.swap`, and takes the place of the first segment of its group.
-//! The active segment and everything from the last stable offset on is never touched.
+//! A pass has two halves, as in Kafka's log cleaner. It reads the dirty part, which was never compacted, into an offset
+//! map from each key to its latest offset. Then it rewrites the segments from the log start to the end of that map, in
+//! groups, without the records that the map supersedes. Each group becomes one `.cleaned` segment, which is forced to
+//! disk and then [swapped](super::swap) in.
+//!
+//! # Invariants
+//!
+//! - The active segment, and everything from the last stable offset on, stays as it is.
+//! - A record keeps its offset.
+//! - A record is removed only after the record that supersedes it is on disk.
+//! - A pass holds no lock while it reads and writes, so a truncation meanwhile makes it discard its work.
+//!
+//! # Example
+//!
+//! ```text
+//! offset    0  1  2 | 3  4  5 | 6 (active segment)
+//! before    a  b  c | a  d  a | b
+//! after     .  b  c   .  d  a | b
+//! ```
+//!
+//! With the cleaner checkpoint at 3, the dirty part is offsets 3 to 5, and the map is a → 5, d → 4. Offsets 0 and 3 are
+//! removed. Offset 1 stays, since the newer `b` is in the active segment. The two old segments become one with base
+//! offset 0, and the checkpoint moves to 6.
 
 use std::io::IoSlice;
 use std::sync::Arc;
@@ -26,7 +45,7 @@ use crate::record_batch::{BatchHeader, DecompressLimits, verify_crc};
 use crate::segment::list::SegmentList;
 use crate::segment::{CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, Segment, file_name};
 
-/// What is written together.
+/// The batches of a new segment are collected and written in pieces of at least this size.
 const WRITE_BUFFER_BYTES: usize = 1 << 20;
 
 impl Log {
@@ -34,7 +53,8 @@ impl Log {
         self.config.load().cleanup_policy.compact
     }
 
-    /// How much is due, if enough is.
+    /// The part of the log to compact next; `None` unless `min.cleanable.dirty.ratio` or `max.compaction.lag.ms` makes
+    /// a pass due.
     pub(crate) fn dirty_range(&self, now_ms: i64) -> Result<Option<DirtyRange>, StorageError> {
         self.dirty_range_above(self.config.load().min_cleanable_dirty_ratio, now_ms)
     }
@@ -59,7 +79,7 @@ impl Log {
             .cleaner_offsets
             .get(&self.topic_partition)
         {
-            // Of an earlier life of the log, or before its start: everything counts as dirty.
+            // A checkpoint outside the log is outdated, and then the whole log counts as dirty.
             Some(offset) if offset >= log_start_offset && offset <= self.log_end_offset() => offset,
             _ => log_start_offset,
         };
@@ -73,7 +93,7 @@ impl Log {
             let clean = if segment.base_offset() >= first_dirty_offset {
                 0
             } else if is_dirty {
-                // The map of keys was full inside this segment.
+                // The last pass ended inside this segment, because its offset map was full.
                 bytes_before(segment, first_dirty_offset, size)?
             } else {
                 size
@@ -100,6 +120,8 @@ impl Log {
         }))
     }
 
+    /// The offset at which compaction must stop: the lowest of the active segment's base offset, the last stable
+    /// offset, and the base offset of the first segment younger than `min.compaction.lag.ms`.
     fn first_uncleanable_offset(
         &self,
         segments: &SegmentList,
@@ -124,7 +146,8 @@ impl Log {
         Ok(offset)
     }
 
-    /// One pass, with at most `map_bytes` for the keys, reading and writing as fast as `throttle` allows.
+    /// Runs one pass of compaction over `dirty`, and advances the cleaner checkpoint. The offset map takes at most
+    /// `map_bytes`; if it fills up, the pass covers only a part of the range. `throttle` limits reads and writes.
     pub(crate) fn compact(
         &self,
         dirty: &DirtyRange,
@@ -194,10 +217,11 @@ impl Log {
     }
 }
 
-/// The first half of a pass: the latest offset of each key of the dirty part.
+/// The first half of a pass: builds the map from each key of the dirty part to its latest offset.
 ///
-/// Of the clean part, the tombstones that this pass drops are noted. So older values of their keys go with them even
-/// if the checkpoint is wrong about what was compacted, which cannot be seen once a truncated log has grown past it.
+/// The map also gets the expired tombstones of the clean part, which this pass drops. Older values of their keys then
+/// go with them, even if the cleaner checkpoint is wrong about what was compacted. Such an error cannot be detected
+/// once a truncated log has grown past the checkpoint.
 struct KeyNotes<'a> {
     dirty: &'a DirtyRange,
     limits: DecompressLimits,
@@ -207,7 +231,7 @@ struct KeyNotes<'a> {
 }
 
 impl KeyNotes<'_> {
-    /// Fills `map` as far as it goes.
+    /// Adds keys to `map` until it is full or the first uncleanable offset is reached.
     fn take(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
         let start = self.dirty.first_dirty_offset;
         let first_uncleanable_offset = self.dirty.first_uncleanable_offset;
@@ -258,7 +282,7 @@ impl KeyNotes<'_> {
     }
 }
 
-/// What is the same for all groups of a pass.
+/// The second half of a pass: the state that the rewrites of all groups of segments share.
 struct Pass<'a> {
     log: &'a Log,
     truncations: u64,
@@ -272,7 +296,7 @@ struct Pass<'a> {
 }
 
 impl Pass<'_> {
-    /// Writes a group of segments anew as one, and puts it in their place.
+    /// Compacts a group of adjacent segments into one new segment, and swaps that in for them.
     fn rewrite(&mut self, group: &[Arc<Segment>]) -> Result<(), CompactionError> {
         let Some(first) = group.first() else {
             return Ok(());
@@ -307,6 +331,7 @@ impl Pass<'_> {
         result
     }
 
+    /// Writes what compaction keeps of the segments of `group` into `new`, with its indexes, and forces it to disk.
     fn fill(&mut self, new: &Segment, group: &[Arc<Segment>]) -> Result<(), CompactionError> {
         let writeback_bytes = self.log.location().log_dir.upkeep.writeback_bytes();
         let mut output = Output::new(
@@ -323,7 +348,8 @@ impl Pass<'_> {
                 verify_crc(bytes).map_err(|error| error.to_string())?;
                 let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
                     .and_then(|compacted| match compacted {
-                        // If no batch follows, only this one takes followers and consumers to the end of the log.
+                        // The last batch of the pass stays as an empty one: if no batch follows, nothing else would
+                        // take followers and consumers to the end of the log.
                         CompactedBatch::Dropped => {
                             emptied(header, header.last_offset() >= map.latest_offset())
                         }
@@ -365,7 +391,7 @@ impl Pass<'_> {
     }
 }
 
-/// A segment that is being written.
+/// The buffered writer of a compacted segment and its sparse indexes.
 struct Output<'a> {
     segment: &'a Segment,
     buffer: Vec<u8>,
@@ -373,7 +399,7 @@ struct Output<'a> {
     index_interval_bytes: u32,
     writeback_bytes: u32,
     throttle: &'a Throttle,
-    /// Set when the pass ends for another reason than a batch.
+    /// The I/O error or shutdown that ended the scan, whose callback can return only a text.
     error: Option<CompactionError>,
 }
 
@@ -395,12 +421,13 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// Waits for as long as reading a batch should have taken.
+    /// Charges the reading of `batch` to the throttle, which may wait.
     fn pay_for(&mut self, batch: &[u8]) -> Result<(), String> {
         let paid = self.throttle.pay(batch.len());
         self.note(paid.map_err(CompactionError::from))
     }
 
+    /// Stores the error of `result` in `self.error`, and returns its text, with which a scan's callback ends the scan.
     fn note(&mut self, result: Result<(), CompactionError>) -> Result<(), String> {
         result.map_err(|error| {
             let text = error.to_string();
@@ -409,6 +436,7 @@ impl<'a> Output<'a> {
         })
     }
 
+    /// Appends `batch` to the new segment, by way of the buffer, and adds the index entries that are due.
     fn push(&mut self, batch: &[u8]) -> Result<(), String> {
         let header = BatchHeader::parse(batch).map_err(|error| error.to_string())?;
         let position = self.segment.size() as usize + self.buffer.len();
@@ -430,6 +458,7 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
+    /// Writes the buffered batches to the segment's file, and charges them to the throttle.
     fn write(&mut self) -> Result<(), CompactionError> {
         self.segment
             .write_at_end(&mut [IoSlice::new(&self.buffer)])?;
@@ -441,6 +470,7 @@ impl<'a> Output<'a> {
         Ok(paid?)
     }
 
+    /// Writes the remaining batches and index entries, with the largest timestamp as the time index's last entry.
     fn finish(mut self) -> Result<(), CompactionError> {
         self.write()?;
         if let Some(max) = self.index_builder.max_timestamp() {
@@ -450,6 +480,8 @@ impl<'a> Output<'a> {
     }
 }
 
+/// The error for a batch at `position` that does not parse: a storage error if the file could not be read, and
+/// otherwise damage.
 fn damaged(segment: &Segment, position: u32, reason: &str) -> CompactionError {
     match segment.corrupt_at(position, reason) {
         ReadError::Storage(error) => error.into(),
@@ -457,7 +489,7 @@ fn damaged(segment: &Segment, position: u32, reason: &str) -> CompactionError {
     }
 }
 
-/// The aborted transactions of all segments: that of a record may have its marker much later.
+/// The aborted transactions of all segments. All are needed, since a record's abort marker may be many segments later.
 fn aborted_transactions(segments: &SegmentList) -> Result<Vec<AbortedTxn>, StorageError> {
     let mut all = Vec::new();
     for segment in segments.as_slice() {
@@ -475,12 +507,12 @@ fn bytes_before(segment: &Segment, offset: i64, size: u32) -> Result<u32, Storag
     match segment.find(offset, size) {
         Ok(found) => Ok(found.map_or(size, |found| found.position)),
         Err(ReadError::Storage(error)) => Err(error),
-        // A pass reports the damage.
+        // The pass itself will report the damage.
         Err(_) => Ok(0),
     }
 }
 
-/// When a segment's first batch was written, by its own time.
+/// The largest timestamp of the segment's first batch, by which `max.compaction.lag.ms` is measured.
 fn first_timestamp(segment: &Segment) -> Option<i64> {
     let found: Result<_, ReadError> = segment.find(segment.base_offset(), segment.size());
     Some(found.ok()??.header.max_timestamp)

@@ -28,7 +28,7 @@ pub(crate) enum CompactionError {
     /// The broker stops.
     #[error("the broker stops")]
     Stopped,
-    /// The disk said no; another pass may succeed.
+    /// A file could not be read or written; another pass may succeed.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }

@@ -36,6 +36,7 @@ pub(super) enum Remainder {
 }
 
 impl Remainder {
+    /// Classifies `bytes`, which reach from the end of the last valid batch to the end of the file.
     fn of(bytes: &[u8]) -> Self {
         let Some(last_written) = bytes.iter().rposition(|byte| *byte != 0) else {
             return Self::Zeros;
@@ -71,7 +72,7 @@ impl Damage {
         Ok(remainder)
     }
 
-    /// Truncates the segment at the damage.
+    /// Truncates the segment at the damage and discards the bytes behind it, which must be a torn tail or zeros.
     pub(super) fn drop_remainder(
         &self,
         segment: &mut Segment,
@@ -81,12 +82,12 @@ impl Damage {
             segment = %segment.path().display(), position = self.position, size = segment.size(),
             offset = self.offset, damage = %self.reason, "truncating a torn tail"
         );
-        // The flush that these records still need makes the cut durable too, and the start need not wait for them.
+        // No sync is needed if the batches before the cut are unflushed: their flush will make the cut durable too.
         let is_unflushed = self.position > 0 && self.offset > recovery_point;
         segment.truncate_to(self.position, !is_unflushed)
     }
 
-    /// Truncates the segment at the damage, once a copy of the rest is on disk.
+    /// Copies the bytes from the damage on into a `.damaged` file, forces that to disk, and then truncates the segment.
     pub(super) fn keep_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
         let kept = unused_name(&segment.path())?;
         let mut options = options_in(kept.parent().unwrap_or(&kept));
@@ -110,7 +111,8 @@ impl Damage {
     }
 }
 
-/// Takes segments out of the log and keeps their batches. The newest goes first, so that a crash leaves no hole.
+/// Takes `segments` out of the log: renames their `.log` files to `.damaged` and removes their indexes. The newest goes
+/// first, so that a crash leaves no hole.
 pub(super) fn keep_segments(
     dir: &Path,
     segments: impl DoubleEndedIterator<Item = Segment>,

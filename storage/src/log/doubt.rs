@@ -18,7 +18,8 @@ use crate::log_config::LogConfig;
 use crate::segment::{Segment, file_name};
 
 impl OpenLog {
-    /// `epochs` must be as they were read.
+    /// Collects what tells, besides the segments, which offsets the log should have. `epochs` must be as read from
+    /// their file, not yet trimmed to the segments.
     pub(super) fn evidence(
         &self,
         listing: &Listing,
@@ -60,7 +61,7 @@ impl OpenLog {
             let mark = file_name(base_offset, LOST_SUFFIX);
             let marked = write_atomically(dir, &mark, &[], Durability::Synced);
             let empty = match marked.and_then(|()| Segment::create(dir, base_offset, &config)) {
-                // The log can be read, also on a full disk.
+                // On a full disk the log opens without the placeholder, so that it can at least be read.
                 Err(error) if error.is_storage_full() => {
                     tracing::warn!(%error, "the log starts behind its hole");
                     return Ok(());
@@ -74,8 +75,9 @@ impl OpenLog {
         Ok(())
     }
 
-    /// The offset from which the log has to be checked again, if the recovered `segments` with their `extents` refute the
-    /// recovery point or the clean shutdown. Segments that overlap earlier ones are set aside.
+    /// Checks whether the recovered `segments`, whose offset ranges are `extents`, contradict the recovery point or the
+    /// clean shutdown. If so, returns the offset from which recovery must run again. Segments that overlap earlier ones
+    /// are set aside as `.damaged`.
     pub(super) fn doubt(
         &self,
         listing: &Listing,
@@ -99,11 +101,12 @@ impl OpenLog {
             self.log_dir.note_lost_records(topic_partition);
             return Ok(Some(0));
         }
-        // The shutdown that the mark tells of may be an earlier one, and the last run have ended in a power cut.
+        // The clean-shutdown marker may be from an earlier run, while the last run ended in a power cut.
         let is_refuted = self.was_clean
             && self.log_dir.recovery_points.exists()
             && has_changed(listing, recovery_point, log_end_offset);
-        // A start that ends early appends to the metadata log, and leaves the checkpoints alone.
+        // For the metadata log this is no sign of loss: a start that ends early appends to it without writing
+        // checkpoints.
         if is_refuted && !self.is_metadata() {
             tracing::warn!(
                 %topic_partition, log_end_offset, recovery_point,

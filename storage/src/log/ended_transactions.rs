@@ -11,7 +11,8 @@ use crate::producer_state::ProducerStateManager;
 use crate::record_batch::BatchHeader;
 use crate::segment::list::SegmentList;
 
-/// Ends those transactions in `producers`, which were just loaded from a snapshot at `snapshot_offset`.
+/// Closes the open transactions in `producers` whose batches and marker compaction has removed. `producers` was just
+/// loaded from a snapshot at `snapshot_offset`, and the log ends at `end_offset`.
 pub(super) fn end_compacted_transactions(
     producers: &mut ProducerStateManager,
     segments: &SegmentList,

@@ -12,7 +12,7 @@ use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 use crate::types::{LeaderEpoch, TopicPartition};
 
-/// The batches of a log from its start offset to its end offset.
+/// The batches against which the leader epochs are checked: those from `start_offset` to `end_offset`.
 pub(super) struct EpochCheck<'a> {
     pub(super) topic_partition: &'a TopicPartition,
     pub(super) segments: &'a SegmentList,
@@ -27,7 +27,7 @@ impl EpochCheck<'_> {
         if self.agrees(epochs)? {
             return Ok(());
         }
-        // The check has ended early, so it may have missed some.
+        // `agrees` returned at the first mismatch, so it may have missed an epoch that begins in a gap.
         epochs.has_starts_in_gaps = true;
         let found = epochs.entries().to_vec();
         let mut entries = self.epochs_of_batches()?;
@@ -63,7 +63,8 @@ impl EpochCheck<'_> {
         }
     }
 
-    /// Also notes whether an epoch begins in a gap.
+    /// Whether `epochs` is right for the batches on both sides of each epoch's start, and for the log's first and last
+    /// batch. If so, also sets `epochs.has_starts_in_gaps`.
     fn agrees(&self, epochs: &mut LeaderEpochCache) -> Result<bool, StorageError> {
         let is_right = |batch: BatchHeader| {
             let epoch = Some(LeaderEpoch(batch.partition_leader_epoch));
@@ -122,7 +123,7 @@ impl EpochCheck<'_> {
         self.search(later.iter(), |segment| first_from(segment, offset))
     }
 
-    /// The first batch that `find` returns. Damaged segments are skipped.
+    /// Calls `find` on each of `segments` until it returns a batch. Empty and damaged segments are skipped.
     fn search<'s>(
         &self,
         segments: impl Iterator<Item = &'s Arc<Segment>>,
@@ -146,6 +147,7 @@ impl EpochCheck<'_> {
         Ok(None)
     }
 
+    /// The leader epochs according to the batches alone, each with the base offset of its first batch.
     fn epochs_of_batches(&self) -> Result<Vec<EpochEntry>, StorageError> {
         let mut entries: Vec<EpochEntry> = Vec::new();
         let mut add = |batch: &BatchHeader| {
@@ -171,6 +173,7 @@ impl EpochCheck<'_> {
     }
 }
 
+/// The header of the first batch in `segment` whose last offset is at least `offset`.
 fn first_from(segment: &Segment, offset: i64) -> Result<Option<BatchHeader>, ReadError> {
     Ok(segment
         .find(offset, segment.size())?

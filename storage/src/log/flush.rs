@@ -1,4 +1,9 @@
-//! Forcing a log to disk, closing what is idle, and the end of a log.
+//! Flushing a log, the periodic sweep over its files, and closing it.
+//!
+//! A flush below offset N forces to disk the segments with offsets from the recovery point up to N, their indexes, the
+//! directory entries of new files, and the leader epochs. Only then does the recovery point move. For example, with
+//! segments at 0, 100 and 200 and the recovery point at 150, `flush_below(200)` syncs segment 100 and the directory,
+//! and moves the recovery point to 200. Appends go on meanwhile.
 
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -19,8 +24,8 @@ impl Log {
     /// Forces everything to disk and moves the recovery point to the log's end.
     ///
     /// # Errors
-    /// When the disk says no; the recovery point has not moved then. If the system tried and failed, the log is
-    /// offline from then on, see [`Log::failure`].
+    /// When a file cannot be written or synced; the recovery point has not moved then. If the sync itself failed, the
+    /// log is offline from then on; see [`Log::failure`].
     pub fn flush(&self) -> Result<(), StorageError> {
         self.flush_below(self.log_end_offset())
     }
@@ -34,7 +39,7 @@ impl Log {
         self.flush_locked(offset)
     }
 
-    /// Needs the flushing lock.
+    /// Does the work of [`Log::flush_below`]. The caller holds the flushing lock.
     pub(super) fn flush_locked(&self, offset: i64) -> Result<(), StorageError> {
         self.check_sound()?;
         let recovery_point = self.recovery_point();
@@ -46,7 +51,7 @@ impl Log {
             let segments = self.segments.load_full();
             let log_end_offset = self.log_end_offset();
             let active_base = segments.active().map_or(0, |active| active.base_offset());
-            // With the active segment, all that was appended meanwhile too.
+            // If the active segment is synced, the flush covers all that was appended to it so far.
             let to = if offset > active_base {
                 writer.on_flush_begun();
                 log_end_offset
@@ -65,7 +70,8 @@ impl Log {
             segment.write_pending()?;
             self.sync(segment)?;
         }
-        // Syncing a file does not make its name durable. A segment that begins below the recovery point had its turn.
+        // Syncing a file does not make its name durable. The name of a segment that begins below the recovery point was
+        // synced by an earlier flush.
         let newest = segments.as_slice().get(segments.floor(to));
         // A transaction index is created later than its segment, with its first entry.
         let has_new_index = flushed
@@ -75,8 +81,8 @@ impl Log {
             self.sync_dir()?;
         }
         LeaderEpochCache::flush_shared(&self.epochs)?;
-        // A truncation meanwhile has moved the point down, and other records may have the offsets by now. A segment
-        // it has touched is no longer in the list.
+        // After a truncation meanwhile, other records may have these offsets, and the recovery point must stay. A
+        // truncation shows in that a flushed segment is no longer in the list.
         let _writer = self.writer.lock();
         let current = self.segments.load();
         if flushed.into_iter().all(|segment| current.contains(segment)) {
@@ -92,8 +98,9 @@ impl Log {
         self.log_end_offset() - self.synced_offset()
     }
 
-    /// What a killed process has left in the page cache counts for `flush.messages` and `flush.ms` as if it had just
-    /// been appended: it will be read, and acknowledged to a producer that tries again.
+    /// Counts the unflushed records of a log that was just opened towards `flush.messages` and `flush.ms`, and flushes
+    /// if that is due. A killed process may have left them in the page cache only, and they will be read, and
+    /// acknowledged to a producer that retries.
     pub(super) fn flush_recovered_if_due(&self, now_ms: i64) -> Result<(), StorageError> {
         let unflushed = self.unflushed_offsets();
         let mut writer = self.writer.lock();
@@ -108,7 +115,8 @@ impl Log {
         self.flush()
     }
 
-    /// Records without their topic's id could be taken for those of a later topic with the same name.
+    /// Forces `partition.metadata` to disk, once. Records without their topic id could be taken for those of a later
+    /// topic with the same name.
     fn sync_topic_id(&self) -> Result<(), StorageError> {
         if self.is_topic_id_synced.load(Ordering::Acquire) {
             return Ok(());
@@ -120,7 +128,8 @@ impl Log {
         let path = dir.join(PARTITION_METADATA);
         let sync = || fs::sync_data(&fs::open(&path)?).map_err(SyncError::Failed);
         self.on_synced(&path, unless_absent(sync()))?;
-        // The file was closed unsynced. If the system has forgotten that it failed to write it, its page is gone too.
+        // The file was closed unsynced, so the kernel may have forgotten a failed writeback. It has dropped the page
+        // then too, and reading the file shows the loss.
         match read_partition_metadata(dir) {
             Err(StorageError::Corrupt { .. }) => {
                 write_partition_metadata(dir, topic_id, Durability::Synced)?;
@@ -131,8 +140,8 @@ impl Log {
         Ok(())
     }
 
-    /// Removes the rest of a failed append for good. No flush comes for a segment without new records, and recovery
-    /// cuts only the last one.
+    /// Cuts off the bytes that a failed append has left in `active`, if any, and syncs the cut. It cannot be left for
+    /// later: a segment without new records gets no flush, and recovery cuts only the last segment.
     pub(super) fn settle_tail(
         &self,
         writer: &mut Writer,
@@ -170,8 +179,8 @@ impl Log {
         )
     }
 
-    /// If the system tried to sync and failed, nobody knows what is on disk and no later success would tell: the log
-    /// goes offline, and the next start looks at everything from the recovery point on.
+    /// Handles the `result` of a sync of `path`. If the sync itself failed, the log goes offline: nobody knows what is
+    /// on disk, and a later success would not tell. The next start then verifies everything from the recovery point on.
     pub(super) fn on_synced(
         &self,
         path: &Path,
@@ -196,7 +205,8 @@ impl Log {
         Err(error)
     }
 
-    /// Takes the log offline if asking for the outcome of a writeback has brought an error: no later flush would.
+    /// Takes the log offline if `answer`, the outcome of a writeback, is an error. The kernel reports such an error
+    /// only once, so no later flush would.
     pub(super) fn on_writeback(
         &self,
         answer: Result<(), StorageError>,
@@ -207,15 +217,16 @@ impl Log {
         })
     }
 
-    /// Fails if the disk is known to have lost a write. To be called after bytes were copied and before the copy takes
-    /// their place: what was lost may have been read as zeros.
+    /// Fails if the disk is known to have lost a write to this log. Call it after copying bytes and before the copy
+    /// replaces them: lost bytes may have been read as zeros.
     pub(super) fn check_writeback(&self) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         let mut segments = segments.as_slice().iter();
         self.on_writeback(segments.try_for_each(|segment| segment.check_writeback()))
     }
 
-    /// Starts what the sweep is about to wait for. Done for all logs first, it lets the disk work on many at once.
+    /// Starts the writeback of the idle segments, which the sweep is about to wait for. Calling it for all logs first
+    /// lets the disk work on many at once.
     pub(crate) fn start_idle_writeback(&self) {
         let segments = self.segments.load_full();
         let idle = segments
@@ -225,7 +236,7 @@ impl Log {
         idle.for_each(|segment| segment.start_all_writeback());
     }
 
-    /// Asks for errors of writeback, and lets go of the descriptors that idle segments were written through.
+    /// Checks all segments for writeback errors, and closes the descriptors through which idle segments were written.
     fn sweep_writeback(&self) -> Result<(), StorageError> {
         let mut result = Ok(());
         for segment in self.segments.load_full().as_slice() {
@@ -245,7 +256,8 @@ impl Log {
         self.on_writeback(result)
     }
 
-    /// The offset below which a sweep flushes the log.
+    /// The offset below which a sweep must flush: the log end offset once `flush.ms` is over, and otherwise
+    /// [`Self::offset_always_due`].
     pub(crate) fn offset_due_on_disk(&self, now_ms: i64) -> i64 {
         let flush_ms = self.config.load().flush_ms;
         let has_waited = |since| now_ms.saturating_sub(since) >= flush_ms;
@@ -261,7 +273,8 @@ impl Log {
         self.offset_always_due()
     }
 
-    /// The offset below which a sweep flushes the log, whatever `flush.ms` is.
+    /// The offset below which a sweep flushes whatever `flush.ms` says: all rolled segments, and what `flush.messages`
+    /// has synced.
     pub(super) fn offset_always_due(&self) -> i64 {
         let segments = self.segments.load();
         let rolled = segments.active().map_or(0, |active| active.base_offset());
@@ -287,6 +300,7 @@ impl Log {
         result.and(repaired)
     }
 
+    /// Rebuilds the offset and time index of each segment in which a lookup has found them damaged.
     fn repair_indexes(&self, config: &LogConfig) -> Result<(), StorageError> {
         for segment in self.segments.load_full().as_slice() {
             if !segment.take_needs_repair() {
@@ -294,7 +308,7 @@ impl Log {
             }
             let _rewriting = self.rewriting.lock();
             let mut writer = self.writer.lock();
-            // The names of its indexes may be another segment's by now.
+            // If the segment has left the log, the names of its index files may belong to another segment by now.
             if self.check_open().is_err() || !self.segments.load().contains(segment) {
                 continue;
             }
@@ -305,7 +319,7 @@ impl Log {
             } else {
                 drop(writer);
                 rebuild()?;
-                // Any number of segments may follow.
+                // Closed at once, since there may be more segments to repair than descriptors.
                 self.on_writeback(segment.finish_and_close())?;
             }
             tracing::info!(segment = %segment.path().display(), "built the indexes again");
@@ -323,6 +337,7 @@ impl Log {
             .any(|segment| segment.has_open_files())
     }
 
+    /// Closes the descriptors and maps of the segments that were not used since the last sweep.
     fn close_idle_files(&self) {
         // Without the writer lock: unmapping a whole segment takes milliseconds.
         if let Some(_rewriting) = self.rewriting.try_lock() {
@@ -357,7 +372,8 @@ impl Log {
             self.take_snapshot(&mut writer, self.log_end_offset(), true)?;
         }
         self.flush()?;
-        // This file is created later than its segment, and a clean start does not rebuild it.
+        // A transaction index is created later than its segment, so its name may be unsynced, and a clean start does
+        // not rebuild it.
         if self
             .active_segment()?
             .txn_index
@@ -369,16 +385,16 @@ impl Log {
         self.flush_owed_epochs();
         self.remove_mark();
         self.close_files();
-        // Index entries that came after the last flush.
+        // Closing the files wrote the index entries that came after the last flush.
         let segments = self.segments.load_full();
         let mut segments = segments.as_slice().iter();
         self.on_writeback(segments.try_for_each(|segment| segment.finish_writeback()))
     }
 
-    /// Ends the log without a word to the disk: its directory is about to go.
+    /// Closes the log without flushing anything, because its directory is about to be deleted or set aside.
     pub(crate) fn abandon(&self) {
         self.is_closed.store(true, Ordering::Release);
-        // Whoever appends, flushes or replaces segments right now ends first.
+        // Waits for any append, flush or replacement of segments that is under way.
         let _rewriting = self.rewriting.lock();
         let _flushing = self.flushing.lock();
         let _writer = self.writer.lock();

@@ -1,4 +1,4 @@
-//! Appending as a follower, which takes offsets and epochs as they are.
+//! The follower's append, which keeps the offsets and leader epochs that the batches have.
 
 use std::io::IoSlice;
 use std::sync::Arc;
@@ -36,12 +36,12 @@ impl Log {
         Ok(info)
     }
 
-    /// As [`append_as_follower`](Self::append_as_follower), but the caller sees to a flush that
-    /// [is owed](Self::is_flush_owed). `starts_in_gaps` has, in ascending order, the epochs that begin at offsets which
-    /// no batch has.
+    /// Like [`Log::append_as_follower`], but leaves a flush that [is owed](Self::is_flush_owed) to the caller.
+    /// `starts_in_gaps` lists, in ascending order, the leader's epochs that begin at offsets which no batch has, since
+    /// the batches cannot tell those starts.
     ///
     /// # Errors
-    /// As there.
+    /// Those of [`Log::append_as_follower`].
     #[doc(hidden)]
     pub fn append_unflushed_as_follower(
         &self,
@@ -54,6 +54,8 @@ impl Log {
             .inspect_err(|error| self.on_append_error(error))
     }
 
+    /// Takes the writer lock and appends the leader's batches. After an error it drops the epochs of the batches that
+    /// were not written.
     fn append_replicated(
         &self,
         records: &Bytes,
@@ -64,7 +66,7 @@ impl Log {
         let config = self.config.load_full();
         let mut writer = aside::lock(&self.writer);
         self.check_open()?;
-        // Another leader may have ended the transactions.
+        // This replica follows now, so its verifications are void: the new leader may have ended those transactions.
         writer.producers.verifications.clear();
         self.append_batches(
             &mut writer,
@@ -78,6 +80,8 @@ impl Log {
         .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
     }
 
+    /// Checks and appends each batch of `records`, and rolls where that is due. Consecutive batches for one segment
+    /// share a write.
     fn append_batches(
         &self,
         writer: &mut MutexGuard<'_, Writer>,
@@ -128,6 +132,7 @@ impl Log {
         Ok(info)
     }
 
+    /// Writes and publishes the batches collected in `run`, and empties it.
     fn append_run(
         &self,
         writer: &mut Writer,
@@ -150,6 +155,7 @@ impl Log {
 }
 
 impl AppendInfo {
+    /// Extends this summary of an append by one more batch.
     fn add(&mut self, header: &BatchHeader) {
         if self.size_bytes == 0 {
             self.base_offset = header.base_offset;
@@ -182,6 +188,7 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Adds the next batch. `segment_size` is the size of the active segment without this run.
     fn push(&mut self, segment_size: u32, header: BatchHeader, bytes: &'a [u8]) {
         self.batches
             .push((segment_size + self.size_bytes, header, bytes));
@@ -189,6 +196,7 @@ impl<'a> Run<'a> {
     }
 }
 
+/// Checks a batch from the leader: its checksum, and that its offsets begin at or after `next_offset`.
 fn check_replicated(
     header: &BatchHeader,
     bytes: &[u8],

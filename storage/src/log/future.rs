@@ -2,6 +2,10 @@
 //!
 //! The published bytes of a segment never change, and truncation and compaction create new segments. So a copy is
 //! valid for as long as its very segment is in the log, and only has to be extended.
+//!
+//! This is Kafka's future replica, but it is copied as bytes and not as records. For example, the log has the segments
+//! 0 and 100, and the copy has all of the first and 1 MiB of the second. If compaction now replaces segment 0, the next
+//! step deletes that file of the copy and copies the new segment 0, and later steps continue segment 100 at 1 MiB.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -49,7 +53,8 @@ struct SegmentCopy {
 }
 
 impl FutureLog {
-    /// `dir` must exist and be empty.
+    /// An empty copy in `dir`, which must exist and be empty. With `starts_writeback`, each full step of copying starts
+    /// the writeback of its bytes.
     pub(crate) fn new(dir: PathBuf, starts_writeback: bool) -> Self {
         Self {
             dir,
@@ -65,6 +70,7 @@ impl FutureLog {
         &self.dir
     }
 
+    /// How often the log had been truncated when the copy was last synced.
     pub(super) fn truncations(&self) -> u64 {
         self.truncations
     }
@@ -76,17 +82,19 @@ impl FutureLog {
             .sum()
     }
 
+    /// The offset after the last batch that is copied whole; `None` before the first segment is begun.
     pub(crate) fn end_offset(&self) -> Option<i64> {
         Some(self.segments.last_key_value()?.1.next_batch.1)
     }
 
-    /// How much of `segments` is not copied yet.
+    /// How many bytes of `segments` are not copied yet.
     pub(super) fn missing_bytes(&self, segments: &SegmentList) -> u64 {
         let valid = self.segments.values().filter(|copy| copy.is_in(segments));
         segments.size_in_bytes() - valid.map(|copy| u64::from(copy.size)).sum::<u64>()
     }
 
-    /// Drops what the log no longer has, and copies up to `max_bytes` that are missing. Returns how many.
+    /// Deletes the copies of segments that are no longer among `segments`, then copies up to `max_bytes` of what is
+    /// missing. Returns the number of bytes copied.
     pub(super) fn extend(
         &mut self,
         segments: &SegmentList,
@@ -119,7 +127,7 @@ impl FutureLog {
                 let file = open_only(&mut self.unsynced, &path)?;
                 segment.look_briefly(|| copy.extend(segment, &file, &path, bytes as u32))?;
                 let end = u64::from(copy.size);
-                // A copy that has not used up its step is synced next.
+                // Only after a full step: a shorter one has caught up, and a sync follows it anyway.
                 if self.starts_writeback
                     && bytes == max_bytes
                     && let Err(error) = fs::start_writeback(&file, end - bytes..end)
@@ -132,21 +140,23 @@ impl FutureLog {
         Ok(copied)
     }
 
-    /// The descriptors that the log has to take over with these files.
+    /// The descriptors with unsynced writes, by path. The log takes them over when it moves, so that no writeback error
+    /// is lost.
     pub(super) fn unsynced_files(&self) -> Vec<(PathBuf, Arc<File>)> {
         Vec::from_iter(self.unsynced.clone())
     }
 
+    /// Creates the empty file for the copy of `segment`.
     fn begin(&mut self, segment: &Arc<Segment>) -> Result<(), StorageError> {
         let base_offset = segment.base_offset();
         let path = segment_path(&self.dir, base_offset);
         fs::create(&path).map_err(|error| StorageError::io("create", &path, error))?;
-        // They may be those of a segment that this one has replaced.
+        // Index files that were copied under this base offset may belong to a segment that this one has replaced.
         let its_files = file_name(base_offset, ".")..file_name(base_offset, "/");
         for (_, len) in self.other_files.range_mut(its_files) {
             *len = None;
         }
-        // Retiring the segment would read them while appends wait.
+        // Loaded now, or the switch would have to read the indexes while appends wait.
         segment.load_indexes();
         let copy = SegmentCopy {
             of: Arc::downgrade(segment),
@@ -158,7 +168,9 @@ impl FutureLog {
         Ok(())
     }
 
-    /// Copies the other files of the log in `from`, except for its leader epochs, and forces everything to disk.
+    /// Forces the copied segments to disk, and brings the copies of the other files in the log's directory `from` up to
+    /// date, except for the leader epochs. `truncations` is the log's count of truncations; if it has changed, all
+    /// those files are copied again.
     pub(super) fn sync(&mut self, from: &Path, truncations: u64) -> Result<(), StorageError> {
         if std::mem::replace(&mut self.truncations, truncations) != truncations {
             self.other_files.values_mut().for_each(|len| *len = None);
@@ -182,8 +194,8 @@ impl FutureLog {
         fs::sync_dir(&self.dir).map_err(|error| StorageError::io("flush", &self.dir, error))
     }
 
-    /// Appends what the indexes of `active` have gained since [`Self::sync`], without forcing it to disk. They must not
-    /// have been replaced meanwhile.
+    /// Appends to the copied indexes of `active` the entries that they have gained since [`Self::sync`], without
+    /// forcing them to disk. The log's index files must not have been replaced meanwhile.
     pub(super) fn extend_indexes(
         &mut self,
         from: &Path,
@@ -202,7 +214,8 @@ impl FutureLog {
         Ok(())
     }
 
-    /// Returns the names of all of them, also of those that had not changed.
+    /// Copies the indexes, snapshots and other small files in `from` that are new or have changed their length. Returns
+    /// the names of all such files, changed or not.
     fn copy_other_files(&mut self, from: &Path) -> Result<BTreeSet<String>, StorageError> {
         let failed = |error| StorageError::io("list", from, error);
         let mut present = BTreeSet::new();
@@ -233,10 +246,12 @@ impl FutureLog {
 }
 
 impl SegmentCopy {
+    /// Whether the segment that this is a copy of is still among `segments`.
     fn is_in(&self, segments: &SegmentList) -> bool {
         self.of.upgrade().is_some_and(|of| segments.contains(&of))
     }
 
+    /// Copies the next `bytes` of `segment` into `file`, whose path is `path`.
     fn extend(
         &mut self,
         segment: &Segment,
@@ -250,7 +265,7 @@ impl SegmentCopy {
         prefault(new).map_err(|error| StorageError::io("read", segment.path(), error))?;
         fs::write_all_at(file, new, self.size.into())
             .map_err(|error| StorageError::io("write", path, error))?;
-        // Only for the lag. Damaged bytes are copied as they are.
+        // The batches are parsed only to report the copy's lag. Damaged bytes are copied as they are.
         while let rest = &source[self.next_batch.0 as usize..]
             && let Ok(header) = BatchHeader::parse(rest)
             && header.size_in_bytes() <= rest.len()
@@ -270,12 +285,13 @@ fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
     dir.join(file_name(base_offset, LOG_SUFFIX))
 }
 
-/// Also for reading, since the log may take the descriptor over.
+/// Opens a file of the copy for writing, and for reading too, since the log may take the descriptor over.
 fn open_for_writing(path: &Path) -> io::Result<File> {
     fs::open_with(path, File::options().read(true).write(true))
 }
 
-/// Makes `path` the only one of the `unsynced` files, and returns its descriptor.
+/// Returns a descriptor for writing to `path`, and keeps it in `unsynced`. Before it opens a new one, it waits for the
+/// writeback of the other `unsynced` files and closes them.
 fn open_only(
     unsynced: &mut BTreeMap<PathBuf, Arc<File>>,
     path: &Path,
@@ -297,7 +313,7 @@ fn finish_writeback(unsynced: &mut BTreeMap<PathBuf, Arc<File>>) -> Result<(), S
     Ok(())
 }
 
-/// Retention or compaction may remove a file of the log at any time.
+/// Turns "not found" into `None`: retention or compaction may remove a file of the log at any time.
 fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -305,16 +321,18 @@ fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
+/// Gives the segment file `copy` the modification time of `source`, and forces it to disk.
 fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
     let file = open_for_writing(copy)?;
-    // Retention goes by it where records have no usable timestamp.
+    // Retention uses the modification time where records have no usable timestamp.
     if let Some(modified) = unless_gone(fs::modified(source))? {
         fs::set_modified(&file, modified)?;
     }
     fs::sync_all(&file)
 }
 
-/// Returns the copy's descriptor; `None` if there is no such file.
+/// Copies the bytes of `source` from `position` on to the same position in `copy`. Returns the copy's descriptor, or
+/// `None` if `source` does not exist.
 fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<Option<File>> {
     let Some(mut from) = unless_gone(fs::open(source))? else {
         return Ok(None);
@@ -332,7 +350,8 @@ fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<Option<F
     fs::copy(&from, &to, u64::MAX).map(|_| Some(to))
 }
 
-/// The length of the copy; `None` if there is no such file.
+/// Copies `source` to `copy` and syncs it, unless `source` still has the `known` length. Returns the length of the
+/// copy, or `None` if `source` does not exist.
 fn copy_if_changed(source: &Path, copy: &Path, known: Option<u64>) -> io::Result<Option<u64>> {
     let found = unless_gone(source.metadata())?.filter(std::fs::Metadata::is_file);
     let len = match found.map(|found| found.len()) {

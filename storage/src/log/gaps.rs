@@ -23,8 +23,9 @@ pub(super) struct Gaps {
 }
 
 impl Gaps {
-    /// `None` if the gaps are not known, because Apache Kafka or an earlier release has compacted the log. That shows in a
-    /// `cleaner_offset`, the log's entry in the cleaner's checkpoint, beyond what the file covers.
+    /// Reads the `gaps` file in `dir`. Returns `None` if the gaps are not known: the file is damaged, or Apache Kafka
+    /// or an earlier release has compacted the log. The latter shows in a `cleaner_offset`, the log's entry in the
+    /// cleaner's checkpoint, beyond what the file covers.
     pub(super) fn read(
         dir: &Path,
         listing: &Listing,
@@ -47,19 +48,21 @@ impl Gaps {
         })
     }
 
-    /// Also true of a part of a listed gap: a crash in a swap can leave some of the old segments inside it.
+    /// Whether `gap` lies within a listed gap. A part of one counts, since a crash during a swap can leave some of the
+    /// old segments inside the gap.
     pub(super) fn covers(&self, gap: &Range<i64>) -> bool {
         let mut ranges = self.ranges.iter();
         ranges.any(|range| range.start <= gap.start && gap.end <= range.end)
     }
 
-    /// The same, but with the gaps that a start has found and put down to compaction.
+    /// A list that is complete up to the same offset, with `ranges` as its gaps.
     pub(super) fn with_ranges(&self, ranges: Vec<Range<i64>>) -> Self {
         Self { ranges, ..*self }
     }
 
-    /// Stores that the segment before `gap.end` is about to end at `gap.start`; the gap may be empty. The other gaps between
-    /// the present `segments` stay listed, since a crash may undo the swap.
+    /// Adds `gap` to the file, durably, before a swap or an append creates it. An empty `gap` only records that the log
+    /// is rewritten up to `gap.end`. The other gaps between the present `segments` stay listed, since a crash may undo
+    /// the swap.
     pub(super) fn add(
         &mut self,
         dir: &Path,

@@ -28,7 +28,8 @@ impl Log {
         self.synced_offset() < owed.min(self.log_end_offset())
     }
 
-    /// Needs the writer lock, and comes before the batches below `offset` are published.
+    /// Records that `flush.messages` requires the batches below `offset` on disk. The caller holds the writer lock, and
+    /// calls this before it publishes those batches.
     pub(super) fn owe_flush_below(&self, offset: i64) {
         self.flush_owed_offset.store(offset, SeqCst);
     }
@@ -36,7 +37,7 @@ impl Log {
     /// Forces all batches to disk if a flush [is owed](Self::is_flush_owed). Appends go on meanwhile.
     ///
     /// # Errors
-    /// As [`Log::flush`].
+    /// Those of [`Log::flush`].
     #[doc(hidden)]
     pub fn flush_owed(&self) -> Result<(), StorageError> {
         let _flushing = self.flushing.lock();
@@ -66,7 +67,8 @@ impl Log {
 }
 
 impl Writer {
-    /// What is appended from now on counts towards the next flush.
+    /// Resets the counters for `flush.ms` and `flush.messages`: what is appended from now on counts towards the next
+    /// flush.
     pub(super) fn on_flush_begun(&mut self) {
         (self.unflushed_since_ms, self.unflushed_records) = (None, 0);
     }

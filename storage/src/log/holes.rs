@@ -9,6 +9,10 @@
 //!
 //! A log with holes can be read and appended to. They stay known, also over a restart, until it is truncated there or
 //! they are [accepted](Log::accept_holes_below).
+//!
+//! For example, a log that is not compacted has the segments 0, 100 and 200, and someone deletes the files of segment
+//! 100. The next start finds that segment 0 ends at 100 and the next begins at 200, and records the hole `100..200`. A
+//! follower then fetches those records again if its leader has them; otherwise readers skip from 99 to 200.
 
 use std::ops::Range;
 use std::path::Path;
@@ -26,14 +30,15 @@ use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
 
-/// Has a line for each hole, with its first offset and the one behind it. Opening a log removes the other evidence.
+/// The name of the file that lists the known holes: one line for each, with its first offset and its end offset. It is
+/// needed because opening a log removes the other evidence.
 pub(super) const HOLES: &str = "holes";
 
 /// A hole of an open log.
 #[derive(Debug)]
 pub(super) struct Hole {
     offsets: Range<i64>,
-    /// Otherwise it has records, but they are of another time.
+    /// Whether the range has no records at all. If not, it has records that may be from another history of the log.
     is_empty: bool,
 }
 
@@ -42,7 +47,7 @@ pub(super) struct Hole {
 pub(super) struct Evidence {
     /// The gaps that compaction has left, if they are known.
     pub(super) gaps: Option<Gaps>,
-    /// Where they are not, any gap up to here may be one of them.
+    /// If `gaps` is not known, any gap after a segment that begins below this offset is put down to compaction.
     pub(super) compacted_below: i64,
     /// From the checkpoint, or 0.
     pub(super) log_start_offset: i64,
@@ -53,7 +58,7 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    /// The holes of a log whose segments have these `extents`.
+    /// The holes of a log whose segments cover the offset ranges `extents`.
     pub(super) fn holes(&self, extents: &[Range<i64>]) -> Vec<Range<i64>> {
         let head = self.first_epoch_offset.zip(extents.first());
         let head = head.and_then(|(offset, first)| {
@@ -76,6 +81,7 @@ impl Evidence {
         known.with_ranges(gaps.map(|(_, gap)| gap).collect())
     }
 
+    /// Whether compaction explains `gap`, which follows the segment with the base offset `segment_start`.
     fn is_of_compaction(&self, segment_start: i64, gap: &Range<i64>) -> bool {
         let may_be = match &self.gaps {
             Some(gaps) => gaps.covers(gap),
@@ -84,6 +90,7 @@ impl Evidence {
         may_be && !self.was_removed(gap)
     }
 
+    /// Whether a segment that began inside `gap` is known to have been removed from outside.
     fn was_removed(&self, gap: &Range<i64>) -> bool {
         self.removed_logs.iter().any(|at| gap.contains(at))
     }
@@ -96,6 +103,7 @@ fn gaps_between(extents: &[Range<i64>]) -> impl Iterator<Item = (i64, Range<i64>
     gaps.filter(|(_, gap)| !gap.is_empty())
 }
 
+/// Parses a line `<start> <end>` of the `holes` or the `gaps` file.
 pub(super) fn parse_range(line: &str) -> Option<Range<i64>> {
     let (start, end) = line.split_once(' ')?;
     Some(start.parse().ok()?..end.parse().ok()?)
@@ -106,8 +114,8 @@ pub(super) fn format_ranges(ranges: &[Range<i64>]) -> String {
     ranges.iter().map(line).collect()
 }
 
-/// The offsets of each segment. The last one is taken to end at `end_offset`. One whose last batches are damaged counts
-/// as empty, since its end is not known.
+/// The offset range of each segment. The last one is taken to end at `end_offset`. A segment whose last batches are
+/// damaged counts as empty, since its end is not known.
 pub(super) fn extents(segments: &[Segment], end_offset: i64) -> Vec<Range<i64>> {
     let pairs = segments.iter().zip(segments.iter().skip(1));
     let rolled = pairs.map(|(segment, next)| {
@@ -126,18 +134,19 @@ pub(super) fn extents(segments: &[Segment], end_offset: i64) -> Vec<Range<i64>> 
     rolled.chain(last).collect()
 }
 
-/// The index of the first segment that begins inside the one before it, so that the two are of different times.
+/// The index of the first segment that begins inside the one before it. Two such segments cannot be from the same state
+/// of the log.
 pub(super) fn first_overlap(extents: &[Range<i64>]) -> Option<usize> {
     (1..extents.len()).find(|at| extents[*at].start < extents[at - 1].end)
 }
 
-/// Whether a log that ends at `end_offset` is not as a clean shutdown leaves it: at its recovery point, and with no
-/// producer snapshot beyond that.
+/// Whether a log that ends at `end_offset` has changed since a clean shutdown. That leaves the log end at the recovery
+/// point, and no producer snapshot beyond it.
 pub(super) fn has_changed(listing: &Listing, recovery_point: i64, end_offset: i64) -> bool {
     end_offset != recovery_point || listing.snapshots.last() > Some(&end_offset)
 }
 
-/// Fails unless a log that is not open is as the clean shutdown left it, and without a hole. Changes no file.
+/// Checks a log that is not open yet: fails if it has a hole, or has changed since the clean shutdown. Changes no file.
 pub(crate) fn check_complete(
     log_dir: &LogDir,
     topic_partition: &TopicPartition,
@@ -183,6 +192,7 @@ pub(crate) fn check_complete(
     Err(StorageError::corrupt(&dir, reason).into())
 }
 
+/// The first start offset in the `leader-epoch-checkpoint` of `dir`; `None` if that is absent, empty or damaged.
 fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
     match read_leader_epochs(dir) {
         Err(StorageError::Corrupt { .. }) => Ok(None),
@@ -190,8 +200,8 @@ fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
     }
 }
 
-/// Adds the holes that an earlier run knew to those that were `found`, tells of all, and stores them. `end_offset` is the
-/// log's.
+/// Merges the holes that this start has `found` with those in the `holes` file, logs each, rewrites the file and
+/// returns them in order. `end_offset` is the log end offset.
 pub(super) fn remember_holes(
     topic_partition: &TopicPartition,
     dir: &Path,
@@ -218,14 +228,15 @@ pub(super) fn remember_holes(
             remove(&dir.join(HOLES))?;
         }
     } else if let Err(error) = write_atomically(dir, HOLES, text.as_bytes(), Durability::Synced) {
-        // The log can be read, also on a full disk.
+        // A failed write must not keep the log from being read, as on a full disk.
         tracing::warn!(%error, "the next start may not know of the hole");
     }
     Ok(found)
 }
 
 impl Log {
-    /// Notes the holes that the start has found. Reads the log, so that elections need not.
+    /// Stores the holes that the start has found. It reads the log now to see which have no records, so that an
+    /// election need not.
     pub(super) fn set_holes(&self, holes: Vec<Range<i64>>) {
         let look_into = |offsets: Range<i64>| {
             let from = offsets.start.max(self.log_start_offset());
@@ -237,24 +248,25 @@ impl Log {
         *self.holes.write() = holes;
     }
 
-    /// The lowest of the holes with which the log was opened, of those that are neither truncated nor accepted.
+    /// The lowest hole that the start has found and that was neither truncated nor accepted since.
     #[doc(hidden)]
     pub fn first_hole(&self) -> Option<Range<i64>> {
         self.holes.read().first().map(|hole| hole.offsets.clone())
     }
 
-    /// Whether a hole lacks its records, and does not just have doubtful ones.
+    /// Whether some hole has no records at all, as opposed to records that may be from another history.
     #[doc(hidden)]
     pub fn lacks_records(&self) -> bool {
         self.holes.read().iter().any(|hole| hole.is_empty)
     }
 
-    /// Does without the records of the holes that end at `offset` or before.
+    /// Gives up on repairing the holes that end at or before `offset`: they no longer count as holes.
     #[doc(hidden)]
     pub fn accept_holes_below(&self, offset: i64) {
         self.forget_holes(|hole| hole.end <= offset);
     }
 
+    /// Forgets the holes for which `is_gone` holds, and removes the `holes` file with the last one.
     pub(super) fn forget_holes(&self, is_gone: impl Fn(&Range<i64>) -> bool) {
         let was_last = {
             let mut holes = self.holes.write();

@@ -20,10 +20,11 @@ use crate::segment::{
 };
 
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
-/// Of an empty file beside an empty segment that stands in for lost ones. A crash leaves empty segments too.
+/// The suffix of an empty file that marks an empty segment as the placeholder for lost ones. The mark is needed because
+/// a crash leaves empty segments too.
 pub(super) const LOST_SUFFIX: &str = ".lost";
 
-/// The files of a partition's directory.
+/// The files in a partition's directory, by kind. The sets hold the offsets in the files' names.
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     pub(super) logs: BTreeSet<i64>,
@@ -46,6 +47,7 @@ pub(super) struct Listing {
 }
 
 impl Listing {
+    /// Lists the partition directory `dir`. Changes no file.
     pub(super) fn of(dir: &Path) -> Result<Self, StorageError> {
         let failed = |error| StorageError::io("list", dir, error);
         let mut listing = Self::default();
@@ -111,9 +113,11 @@ impl Listing {
         Ok(())
     }
 
-    /// Puts compacted segments in place that were written in full before a crash, over those they replace. The
-    /// log's own `.swap` is made last and put in place first, so it says how far things had come; the sparse
-    /// indexes are built again, and the transaction index is kept.
+    /// Completes the swaps of compaction that a crash interrupted: each `.log.swap` replaces the segments whose offsets
+    /// it covers.
+    ///
+    /// A swap renames the `.log` file to `.swap` last, and to its final name first, so that file tells how far the swap
+    /// had come. The sparse indexes are rebuilt later; the transaction index is kept.
     pub(super) fn finish_swaps(&mut self, dir: &Path) -> Result<(), StorageError> {
         for base_offset in std::mem::take(&mut self.swapped_logs) {
             let swap = dir.join(file_name(base_offset, LOG_SWAP_SUFFIX));
@@ -182,9 +186,9 @@ impl Listing {
         Ok(())
     }
 
-    /// The snapshots where no segment begins, as a compaction leaves them that was cut short. The newest one counts as
-    /// such only if it does not lie behind all segments: a clean stop writes one there. The one from which recovery begins
-    /// stays too.
+    /// The offsets of the producer snapshots at which no segment begins, as an interrupted compaction leaves them. Two
+    /// such snapshots are not stray: the newest, if it lies beyond the base offset of the last segment, as after a
+    /// clean shutdown, and the one from which recovery begins.
     fn stray_snapshots(&self, recovery_point: i64) -> impl Iterator<Item = i64> {
         let flushed = (self.snapshots.range(..=recovery_point).next_back())
             .filter(|newest| self.logs.range(..=recovery_point).next_back() < Some(newest));
@@ -227,7 +231,7 @@ fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
     Ok(last_offset)
 }
 
-/// Whether a file is on its way into the log or out of it.
+/// Whether `name` is that of a file on its way into or out of the log: `.deleted`, `.cleaned`, `.swap` or `.tmp`.
 pub(super) fn is_temporary(name: &str) -> bool {
     [DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX, ".tmp"]
         .iter()

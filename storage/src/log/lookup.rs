@@ -1,4 +1,4 @@
-//! Look-ups by time.
+//! Finds offsets by timestamp, for ListOffsets.
 
 use std::cmp::Reverse;
 
@@ -27,6 +27,7 @@ impl Log {
             .inspect_err(|_| self.fail_if_unreadable())
     }
 
+    /// Does the search of [`Log::offset_for_timestamp`] in one list of segments.
     fn find_timestamp(
         &self,
         segments: &SegmentList,
@@ -65,6 +66,7 @@ impl Log {
             .inspect_err(|_| self.fail_if_unreadable())
     }
 
+    /// Does the search of [`Log::offset_of_max_timestamp`] in one list of segments.
     fn find_max_timestamp(
         &self,
         segments: &SegmentList,
@@ -99,7 +101,7 @@ impl Log {
     }
 }
 
-/// The larger timestamp wins, then the lower offset.
+/// The sort key for the search of the largest timestamp: the larger timestamp wins, then the lower offset.
 fn rank(found: &TimestampedOffset) -> (i64, Reverse<i64>) {
     (found.timestamp, Reverse(found.offset))
 }
@@ -149,7 +151,8 @@ fn first_at_or_after(
     Ok(None)
 }
 
-/// Where to begin to look for a record at or after `target_ms`: no batch before it reaches that time.
+/// The position from which to search `segment` for a record at or after `target_ms`, by the time index. No earlier
+/// batch reaches that time.
 fn start_position(segment: &Segment, target_ms: i64, size: u32) -> Result<u32, ReadError> {
     // The last entry *before* the target: one at the target may be of a batch whose first records are later than
     // another batch's of the same time.
@@ -175,7 +178,7 @@ fn start_position(segment: &Segment, target_ms: i64, size: u32) -> Result<u32, R
     }
 }
 
-/// The first record of a batch for which `is_it`, given timestamp and offset, holds.
+/// The first record of `batch` for which `is_it(timestamp, offset)` holds. Decompresses the batch as far as needed.
 fn first_record(
     segment: &Segment,
     batch: &Found,
@@ -186,7 +189,8 @@ fn first_record(
         |error: &dyn std::fmt::Display| segment.corrupt_at(batch.position, &error.to_string());
     let epoch = batch.header.partition_leader_epoch;
     if Turn::is_needed(decoder_bytes(&bytes)) {
-        // So that the others do not wait for this disk.
+        // Read from disk before the decoder takes its share of memory, so that other decoders do not wait for this
+        // disk.
         segment.load(batch.position, batch.end_position())?;
     }
     let mut records = RecordStream::new(&batch.header, &bytes, DecompressLimits::OF_A_LOG)

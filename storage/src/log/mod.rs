@@ -1,10 +1,36 @@
-//! One partition's log. One verb a file: append, read, look up (by time), truncate, roll, retention, compaction,
-//! flush, open and recovery.
+//! One partition's log: a list of segments, of which the last, the active one, takes the appends.
 //!
-//! One lock, the writer's, is held for appends and for whatever changes the segments. Readers take no lock: they
-//! see an immutable list of segments, atomics, and bytes that never change once they are published. An append
-//! publishes the log end first, then the segment's size, then index entries, so whoever sees a size knows that
-//! the log end it reads afterwards covers it.
+//! [`Log`] has an example. Each operation has a file of its own in this module: append, read, lookup by time, roll,
+//! flush, truncation, retention, compaction, and opening with recovery.
+//!
+//! # Offsets
+//!
+//! ```text
+//!         log start    last stable    high watermark    log end
+//!             20           35               40             43
+//!   deleted   |  stable    | open txn       | uncommitted  |
+//! ```
+//!
+//! In this log a `read_committed` consumer may read offsets 20 to 34, any other consumer 20 to 39, and a follower 20 to
+//! 42. The next record gets offset 43. The recovery point, below which everything is on disk, moves independently of
+//! the high watermark.
+//!
+//! # Invariants
+//!
+//! - log start offset ≤ high watermark ≤ log end offset, and last stable offset ≤ high watermark.
+//! - An open log has at least one segment. Offsets ascend from batch to batch, but compaction leaves gaps.
+//! - Published bytes never change. Truncation and compaction put new `Segment` values into a new list.
+//! - An append publishes the log end offset first, then the segment's size, then the index entries. A reader that loads
+//!   the size and then the log end offset therefore knows that the offset covers the size.
+//!
+//! # Locks
+//!
+//! A read needs none of these locks: it uses an immutable list of segments and atomics. A thread that needs several
+//! takes them in this order:
+//!
+//! 1. The rewriting lock, to replace or remove segments.
+//! 2. The flushing lock, to force files to disk.
+//! 3. The writer lock, to append and to change the list of segments.
 
 mod append;
 mod checkpoints;
@@ -78,10 +104,57 @@ pub use crate::types::AppendOrigin;
 use crate::types::{LeaderEpoch, TopicId, TopicPartition};
 use crate::upkeep::Pace;
 
-/// `first_unstable_offset` when no transaction is open.
+/// The value of `first_unstable_offset` when no transaction holds back the last stable offset.
 const NO_UNSTABLE_OFFSET: i64 = i64::MAX;
 
-/// One partition's log.
+/// One partition's log. All methods take `&self`: any number of threads may read while one appends.
+///
+/// A [`LogManager`](crate::LogManager) creates and opens logs. The log does not replicate: its caller decides what is
+/// committed and says so with [`Log::set_high_watermark`].
+///
+/// # Example
+///
+/// ```
+/// use highwater_storage::record_batch::{Batches, RecordBatchBuilder};
+/// use highwater_storage::{
+///     AppendOrigin, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, TopicPartition,
+/// };
+///
+/// let dir = tempfile::tempdir()?;
+/// let manager = LogManager::open(LogManagerSettings {
+///     log_dirs: vec![dir.path().to_owned()],
+///     ..LogManagerSettings::default()
+/// })?;
+/// let now_ms = 1_700_000_000_000;
+/// let partition = TopicPartition::new("orders", 0);
+/// let log = manager.get_or_create(&partition, None, LogConfig::default(), now_ms)?;
+///
+/// // As the leader of epoch 1, append two batches of two records. The log assigns the offsets.
+/// for base_offset in [0, 2] {
+///     let mut batch = RecordBatchBuilder::new();
+///     batch.append(now_ms, Some(b"apples"), Some(b"3"));
+///     batch.append(now_ms, Some(b"pears"), Some(b"5"));
+///     let batch = batch.build()?;
+///     let appended = log.append_as_leader(&batch, LeaderEpoch(1), AppendOrigin::Client, now_ms)?;
+///     assert_eq!(appended.base_offset, base_offset);
+/// }
+/// assert_eq!(log.log_end_offset(), 4);
+///
+/// // The followers have the first batch. A consumer reads up to the high watermark only.
+/// log.set_high_watermark(2);
+/// let read = log.read(0, 1 << 20, log.high_watermark(), true)?;
+/// let batches: Vec<_> = Batches::new(&read.records).collect::<Result<_, _>>()?;
+/// assert_eq!(batches.len(), 1);
+/// assert_eq!(batches[0].0.last_offset(), 1);
+///
+/// // A new leader never got the second batch, so this replica removes it.
+/// log.truncate_to(2)?;
+/// assert_eq!(log.end_offset_for_epoch(LeaderEpoch(1)), Some((LeaderEpoch(1), 2)));
+///
+/// // A clean shutdown flushes every log, which spares the next start the recovery.
+/// manager.close(-1)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 pub struct Log {
     topic_partition: TopicPartition,
@@ -97,35 +170,35 @@ pub struct Log {
     /// The log end offset when the log was opened.
     recovered_end_offset: i64,
     first_unstable_offset: AtomicI64,
-    /// Everything below is on disk.
+    /// All batches below this offset are on disk, with their index entries.
     recovery_point: AtomicI64,
     /// The batches below are on disk, though their index entries may not be; see [`group_commit`].
     synced_offset: AtomicI64,
-    /// `flush.messages` wants the batches below on disk before they count.
+    /// `flush.messages` requires the batches below this offset to be on disk before they are committed.
     flush_owed_offset: AtomicI64,
     /// Where an [expected truncation](Self::expect_truncation) will end the log; `i64::MAX` without one.
     expected_end_offset: AtomicI64,
     rest: rest::Rest,
-    /// Since the log was opened.
+    /// The bytes that were appended since the log was opened.
     appended_bytes: AtomicU64,
     /// Whether there may be a recovery mark to remove.
     has_mark: AtomicBool,
-    /// Whether `leader-epoch-checkpoint` could not be written when the log start moved.
+    /// Whether `leader-epoch-checkpoint` could not be written when the log start moved. Each sweep tries again.
     owes_epochs: AtomicBool,
-    /// In order; see [`holes`].
+    /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
-    /// What truncations have set aside.
+    /// The files in which truncations have kept the removed batches; see [`truncated`].
     truncated: Mutex<Vec<TruncatedFile>>,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
-    /// Held, before the writer lock, by whoever replaces or removes files of segments. Appends do not need it.
+    /// The rewriting lock, held to replace or remove the files of segments. Ordinary appends do not need it.
     rewriting: Mutex<Rewrites>,
     is_closed: AtomicBool,
     /// Why the log is offline: it could not be read, written or forced to disk.
     failure: OnceLock<StorageError>,
     on_shortened: retention::OnShortened,
     epochs: RwLock<LeaderEpochCache>,
-    /// One flush at a time; those who wait find their work done.
+    /// The flushing lock. A thread that has waited for it often finds its batches flushed by the previous holder.
     flushing: Mutex<()>,
     writer: Mutex<Writer>,
 }
@@ -137,10 +210,11 @@ pub(crate) struct Location {
     dir: Arc<Path>,
 }
 
-/// What only the holder of the rewriting lock may use.
+/// The state that the rewriting lock guards.
 #[derive(Debug, Default)]
 struct Rewrites {
-    /// How often records were truncated. What compaction has read before a truncation is not valid after it.
+    /// How often the log was truncated. Work that runs without the lock, such as compaction, compares this count before
+    /// and after, and discards its result if the count has changed.
     truncations: u64,
     /// How often compaction has replaced segments.
     swaps: u64,
@@ -148,28 +222,29 @@ struct Rewrites {
     pace: Pace,
     /// The log's `appended_bytes` at the last recovery mark.
     appended_at_mark: u64,
-    /// What no mark covers besides later appends: after a start, a truncation or a move.
+    /// The bytes that no recovery mark covers, not counting appends since: the whole log after a crash, a truncation or
+    /// a move.
     unmarked_bytes: u64,
-    /// How many producers the last mark had.
+    /// How many producers the last recovery mark had.
     marked_producers: u64,
     /// The log's `appended_bytes` at the last snapshot inside a segment.
     appended_at_snapshot: u64,
-    /// Whether the last sweep has left out that flush because of a burst.
+    /// Whether the last sweep postponed the flush for such a snapshot because of a burst of appends.
     is_flush_put_off: bool,
 }
 
-/// What only the holder of the writer lock may use.
+/// The state that the writer lock guards.
 #[derive(Debug)]
 struct Writer {
-    /// Of the active segment.
+    /// Decides when the active segment's indexes get their next entry.
     index_builder: IndexBuilder,
     roll_clock: RollClock,
-    /// Unknown after a start or a truncation.
+    /// Identifies the log's last batch for a recovery mark. `None` from a start or a truncation until the next append.
     last_batch: Option<LastBatch>,
     producers: ProducerStateManager,
     /// A failed append may have left bytes behind the published end, in the file or only on disk.
     tail_is_dirty: bool,
-    /// Since when appended records wait for `flush.ms`.
+    /// When the oldest unflushed record was appended, for `flush.ms`.
     unflushed_since_ms: Option<i64>,
     /// Records appended since the last flush.
     unflushed_records: i64,
@@ -184,6 +259,7 @@ impl Log {
         self.location.load_full()
     }
 
+    /// Whether the log's files are in `log_dir`.
     pub(crate) fn lies_in(&self, log_dir: &LogDir) -> bool {
         std::ptr::eq(&*self.location.load().log_dir, log_dir)
     }
@@ -198,22 +274,23 @@ impl Log {
         self.location().log_dir.path().to_owned()
     }
 
-    /// Begins a call that somebody waits for, which the watchdog of the log directory sees.
+    /// Tells the watchdog of the log directory that a disk operation begins, so that it notices a disk that hangs. The
+    /// operation ends when the result is dropped.
     #[doc(hidden)]
     #[inline]
     pub fn begin_call(&self) -> highwater_host::disk_calls::Call {
         self.location.load().log_dir.calls.begin()
     }
 
-    /// The id of the partition's topic, if it has been told.
+    /// The id of the partition's topic; `None` until [`Log::set_topic_id`] or `partition.metadata` has supplied it.
     pub fn topic_id(&self) -> Option<TopicId> {
         *self.topic_id.lock()
     }
 
-    /// Gives the log the id of its topic.
+    /// Stores the id of the log's topic in `partition.metadata`. Does nothing if the log has this id already.
     ///
     /// # Errors
-    /// When it has another, or `partition.metadata` cannot be written.
+    /// When the log has another id, or the file cannot be written.
     pub fn set_topic_id(&self, topic_id: TopicId) -> Result<(), StorageError> {
         let mut known = self.topic_id.lock();
         match *known {
@@ -224,7 +301,7 @@ impl Log {
                 found,
             }),
             None => {
-                // A new log syncs it with its first flush: thousands of new partitions would take minutes here.
+                // An empty log leaves the sync to its first flush: thousands of new partitions would take minutes here.
                 let durability = match self.log_end_offset() {
                     0 => Durability::Cached,
                     _ => Durability::Synced,
@@ -249,7 +326,7 @@ impl Log {
         }
     }
 
-    /// The first offset there is.
+    /// The lowest offset that can be read.
     pub fn log_start_offset(&self) -> i64 {
         self.log_start_offset.load(Ordering::Acquire)
     }
@@ -259,9 +336,10 @@ impl Log {
         self.high_watermark.load(Ordering::Acquire)
     }
 
-    /// Sets the high watermark, clamped to log start and end; gives what it became.
+    /// Sets the high watermark to `offset`, clamped between log start and log end, and returns the value that was set.
+    /// The last stable offset follows it.
     pub fn set_high_watermark(&self, offset: i64) -> i64 {
-        // Before the flag is read, so that it covers every marker below the offset.
+        // The log end is read before the flag below, so that the flag accounts for every marker below `offset`.
         let offset = offset.min(self.log_end_offset());
         let ends_txns = self.has_unreplicated_txns.load(Ordering::Acquire);
         let mut writer = ends_txns.then(|| aside::lock(&self.writer));
@@ -305,7 +383,8 @@ impl Log {
         self.segments.load().as_slice().len()
     }
 
-    /// Whether the log's start is not where its first segment begins, so that only the checkpoint tells it.
+    /// Whether the log start offset lies inside the first segment, as after DeleteRecords. The segment's name does not
+    /// tell the log start then, so the checkpoint must.
     pub(crate) fn has_start_inside_segment(&self) -> bool {
         let segments = self.segments.load();
         let first = segments.as_slice().first();
@@ -318,14 +397,16 @@ impl Log {
         Some(LeaderEpoch(latest.epoch))
     }
 
-    /// Notes that `epoch` begins at `offset`. It is in `leader-epoch-checkpoint` before the first record of it.
+    /// Records that leader epoch `epoch` begins at `offset`. The entry reaches `leader-epoch-checkpoint` before the
+    /// epoch's first record is appended.
     ///
     /// # Errors
     /// When `offset` is below the log's end and the file cannot be written.
     pub fn assign_epoch_start(&self, epoch: LeaderEpoch, offset: i64) -> Result<(), StorageError> {
         let mut epochs = self.epochs.write();
         epochs.assign(epoch, offset);
-        // At the log's end nothing depends on it yet, and thousands of partitions may get a leader at once.
+        // An epoch at the log end has no records yet, so its write can wait: thousands of partitions may get a leader
+        // at once.
         if offset < self.log_end_offset() {
             drop(epochs);
             LeaderEpochCache::flush_shared(&self.epochs)?;
@@ -333,7 +414,7 @@ impl Log {
         Ok(())
     }
 
-    /// Sees to it that the epoch of a record that is about to be appended is in the file.
+    /// Writes `epoch` to `leader-epoch-checkpoint`, unless it is there, before a batch of it is appended at `offset`.
     fn write_epoch_before_append(
         &self,
         epoch: LeaderEpoch,
@@ -353,8 +434,8 @@ impl Log {
         })
     }
 
-    /// The largest epoch not above `epoch`, and where it ends; None when that is not known here. An epoch before
-    /// all known ones ends where the first one begins.
+    /// Answers OffsetForLeaderEpoch: the largest known epoch not above `epoch`, and its end offset. `None` if `epoch`
+    /// is negative or above all known epochs. An epoch below all known ones ends where the first one begins.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, i64)> {
         self.epochs
             .read()
@@ -372,7 +453,7 @@ impl Log {
         self.epochs.read().epoch_before_start(start_offset)
     }
 
-    /// The active segment. A list without one does not exist once a log is open.
+    /// The segment that takes appends. An open log always has one.
     fn active_segment(&self) -> Result<Arc<Segment>, StorageError> {
         self.segments
             .load()
@@ -381,25 +462,26 @@ impl Log {
             .ok_or_else(|| StorageError::corrupt(&self.location().dir, "no segment"))
     }
 
-    /// Why the log is offline, if it is: forcing it to disk failed, so that what was appended may be lost, or it was
-    /// [given up](Self::set_failed). Only the next start brings it back.
+    /// The error that took the log offline, if any: a failed read, write or sync, or a call of [`Log::set_failed`].
+    /// Only the next start brings the log back.
     pub fn failure(&self) -> Option<&StorageError> {
         self.failure.get()
     }
 
-    /// Takes the log offline until the next start: it cannot be written as it must be. The first reason is kept, and
-    /// told to whom [`LogManager::watch_failures`](crate::LogManager::watch_failures) knows.
+    /// Takes the log offline until the next start. Only the first call has an effect: it stores `reason` and notifies
+    /// the listener of [`LogManager::watch_failures`](crate::LogManager::watch_failures).
     pub fn set_failed(&self, reason: StorageError) {
         let topic_partition = &self.topic_partition;
         let text = reason.to_string();
         if self.failure.set(reason).is_ok() {
             tracing::error!(%topic_partition, error = text, recovery_point = self.recovery_point(), "the log is offline until a restart");
             self.location().log_dir.on_log_failure(topic_partition);
-            // The page cache may drop what it could not write.
+            // The kernel may drop pages that it could not write, so the next start must not trust the mark.
             self.remove_mark();
         }
     }
 
+    /// Fails if the log is closed or offline.
     pub(crate) fn check_open(&self) -> Result<(), StorageError> {
         if self.is_closed.load(Ordering::Acquire) {
             Err(StorageError::Closed(self.topic_partition.clone()))
@@ -408,6 +490,7 @@ impl Log {
         }
     }
 
+    /// Fails if the log is offline. A closed log passes, since closing it includes a flush.
     fn check_sound(&self) -> Result<(), StorageError> {
         match self.failure() {
             None => Ok(()),
@@ -418,7 +501,8 @@ impl Log {
         }
     }
 
-    /// Makes the first unstable offset and the need to be told of the high watermark visible to readers.
+    /// Copies the first unstable offset from `producers` to where readers see it without a lock. Also sets
+    /// `has_unreplicated_txns`, which makes [`Log::set_high_watermark`] take the writer lock and update that offset.
     fn publish_unstable_offset(&self, producers: &ProducerStateManager, high_watermark: i64) {
         let offset = producers
             .first_unstable_offset()
@@ -428,7 +512,7 @@ impl Log {
         let undecided = producers
             .first_undecided_offset()
             .unwrap_or(NO_UNSTABLE_OFFSET);
-        // What is unstable only because its marker lies above the high watermark becomes stable with it.
+        // A transaction that has ended becomes stable once the high watermark passes its marker.
         let waits = offset < undecided || (offset != NO_UNSTABLE_OFFSET && offset < high_watermark);
         self.has_unreplicated_txns.store(waits, Ordering::Release);
     }

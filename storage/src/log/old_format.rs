@@ -30,7 +30,8 @@ pub(super) fn refuse_old_format(path: &Path, position: u32) -> Result<(), Storag
     }
 }
 
-/// The checksum tells an old message from zeros, and from a batch whose magic byte is damaged.
+/// The magic byte, 0 or 1, if a message of an old format begins at `position`. Its checksum tells such a message from
+/// zeros, and from a batch whose magic byte is damaged.
 fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
     let file = fs::open(path)?;
     // Linux would go on from this small read-ahead when the segment is scanned, at less than half the speed.

@@ -1,4 +1,15 @@
-//! Opening a log: recovers its segments, then makes epochs and producers agree with them.
+//! Opens a log: recovers its segments, then makes leader epochs and producer state agree with them.
+//!
+//! 1. List the directory, complete an interrupted swap of compaction, and remove temporary files.
+//! 2. [Verify the segments](super::recovery) from the recovery point on, and cut off a torn tail.
+//! 3. Look for [changes from outside](super::outside_changes) and for [holes](super::holes). If the files contradict
+//!    the checkpoint, verify again from further back.
+//! 4. [Check the leader epochs](super::epoch_check) against the batches.
+//! 5. [Rebuild producer state](super::producer_recovery) from the latest snapshot and the batches after it.
+//!
+//! Afterwards the offsets from the checkpoints lie within the log. For example, if the checkpoint has a high watermark
+//! of 130 and a power cut left batches up to offset 119 only, the log opens with both its end offset and its high
+//! watermark at 120.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -49,7 +60,7 @@ pub(crate) struct OpenLog {
 }
 
 impl OpenLog {
-    /// Opens the log, which makes its directory's files fit each other; makes a first segment where there is none.
+    /// Opens the log and repairs what a crash has left in its directory. An empty directory gets its first segment.
     pub(crate) fn open(mut self) -> Result<Log, StorageError> {
         let dir: Arc<Path> = Arc::from(self.dir.as_path());
         let mut listing = Listing::of(&dir)?;
@@ -64,7 +75,7 @@ impl OpenLog {
             .filter(|mark| mark.fits(&segments, self.recovery_point));
         let trust = match &mark {
             _ if self.was_clean => Trust::Headers,
-            // From its last batch, so that its segment is completed even if it was being rolled.
+            // From the last batch before the mark, so that its segment is completed even if it was being rolled.
             Some(mark) => Trust::NothingFrom(self.recovery_point.max(mark.offset() - 1)),
             None => Trust::NothingFrom(self.recovery_point),
         };
@@ -83,7 +94,7 @@ impl OpenLog {
         let is_of_later_time = was_clean && checkpointed.is_some_and(|at| at < tail.next_offset);
         let later_time = self.recovery_point;
         if let Some(offset) = self.doubt(&listing, &mut segments, &extents)? {
-            // The first pass may have written indexes.
+            // The first recovery may have written indexes, which must reach the disk before their files are reopened.
             for segment in segments {
                 segment.finish_and_close()?;
             }
@@ -142,28 +153,31 @@ impl OpenLog {
         log.set_holes(holes);
         log.rewriting.lock().gaps = evidence.compaction_gaps(&extents);
         let flushed = if has_holes {
-            // Or the next crash would cost all that follows them.
+            // The recovery point must pass the holes, or the next crash would cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
         } else if is_recovery_point_unknown && mark.is_none() {
-            // A checkpoint of 0 would make the next recovery take old gaps for new ones. Below a mark there are none.
+            // With a recovery point of 0, the next recovery would take old gaps for records lost in a crash. Below a
+            // recovery mark there are no gaps.
             log.flush_below(log.active_segment()?.base_offset())
         } else {
             Ok(())
         };
-        // The second runs also when the first has failed: it records the flush that `flush.messages` owes.
+        // `flush_recovered_if_due` runs even after a failed flush: it records the flush that `flush.messages` owes.
         if let Err(error) = flushed.and(log.flush_recovered_if_due(now_ms)) {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
         }
         Ok(log)
     }
 
+    /// Whether this is the log of the cluster metadata.
     pub(super) fn is_metadata(&self) -> bool {
         *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC
     }
 
+    /// Reads the topic id from `partition.metadata`. A damaged file is set aside, and gives `None`.
     fn read_topic_id(&self) -> Result<Option<crate::types::TopicId>, StorageError> {
         match read_partition_metadata(&self.dir) {
-            // Not forced to disk when it was written; the metadata log knows the id.
+            // A crash can tear the file, since a new log writes it unsynced. The cluster metadata still has the id.
             Err(error @ StorageError::Corrupt { .. }) => {
                 tracing::warn!(%error, "going on without the topic id");
                 keep_file(&self.dir.join(PARTITION_METADATA), "it holds no topic id")?;
@@ -173,6 +187,8 @@ impl OpenLog {
         }
     }
 
+    /// Opens the segments of `listing` without verifying them. Removes the empty ones that a failed roll has left, and
+    /// creates the first one if there is none.
     fn open_segments(
         &self,
         dir: &Arc<Path>,
@@ -196,7 +212,8 @@ impl OpenLog {
             if !listing.txn_indexes.contains(&segment.base_offset()) {
                 segment.txn_index.assume_empty();
             }
-            // The first sweep gives it back. What the metadata log has is promised to the quorum.
+            // The first sweep releases space that the crashed process had reserved. The metadata log keeps its space,
+            // on which the quorum relies.
             if !self.was_clean && !self.is_metadata() {
                 segment.find_reserved_space();
             }
@@ -204,6 +221,8 @@ impl OpenLog {
         Ok(segments)
     }
 
+    /// Verifies the segments that `trust` does not cover, and rebuilds missing indexes of the earlier ones. Returns the
+    /// segments that stay in the log, and the end of the last one.
     fn recover_segments(
         &self,
         dir: &Arc<Path>,
@@ -267,7 +286,8 @@ impl OpenLog {
         let Some(before) = before.filter(|_| segment.size() == 0) else {
             return Ok(false);
         };
-        // Opened apart, because it is not recovered yet. Recovery reports damaged batches.
+        // Opened a second time, so that this lookup leaves no state in a segment that is not recovered yet. Recovery
+        // reports damaged batches.
         let before = Segment::open(dir, before.base_offset(), &self.config)?;
         match before.find(segment.base_offset(), before.size()) {
             Err(ReadError::Storage(error @ StorageError::Io { .. })) => Err(error),
@@ -275,8 +295,9 @@ impl OpenLog {
         }
     }
 
-    /// Whether the offsets from `end_offset` up to `next` were written but never flushed. The log must end before them,
-    /// or a follower would never fetch them again. Without a checkpoint the gap may be an old one.
+    /// Whether the gap from `end_offset`, where `segment` ends, to the `next` segment had records that a crash lost
+    /// before they were flushed. The log must then end at the gap, or a follower would never fetch them again. Without
+    /// a checkpoint file the gap may be an old one.
     fn is_lost_in_crash(
         &self,
         listing: &Listing,
@@ -286,8 +307,9 @@ impl OpenLog {
     ) -> bool {
         let gap = end_offset..next.base_offset();
         let checkpoint = &self.log_dir.recovery_points;
-        // A log that a checkpoint lacks is younger than it. Without any checkpoint, only compaction explains an empty
-        // segment beside a gap, and nothing a gap in the metadata.
+        // A log that is missing from an existing checkpoint is newer than it, so its recovery point is 0. Without any
+        // checkpoint the same is assumed for a gap that cannot be old: one beside an empty segment of a log that is not
+        // compacted, and any gap in the metadata log.
         let is_new = checkpoint.exists()
             || (segment.size().min(next.size()) == 0 && !self.config.cleanup_policy.compact)
             || self.is_metadata();
@@ -295,7 +317,8 @@ impl OpenLog {
             .get(&self.topic_partition)
             .or(is_new.then_some(0));
         let compacted_below = self.log_dir.cleaner_offsets.get(&self.topic_partition);
-        // Otherwise it is a hole, which only the metadata log cannot have.
+        // A gap after a clean shutdown, or where a file was removed, is a hole instead. The metadata log cannot have
+        // holes.
         let was_removed = listing.removed_logs.iter().any(|at| gap.contains(at));
         let may_be_unflushed = !(self.was_clean || was_removed) || self.is_metadata();
         !gap.is_empty()
@@ -330,6 +353,8 @@ impl OpenLog {
         damage.keep_remainder(segment)
     }
 
+    /// Builds the [`Log`] from its recovered segments: checks the leader epochs, rebuilds producer state, and clamps
+    /// the checkpointed offsets to the log.
     fn assemble(
         self,
         listing: &Listing,
@@ -431,8 +456,9 @@ impl OpenLog {
         Ok(log)
     }
 
-    /// Removes segments that all lie below the log's start: records were deleted up to an offset that a crash then
-    /// lost. A clean stop cannot leave that, so after one the checkpoint may be wrong and the files are kept.
+    /// Removes `segments`, which all lie below the log start offset: DeleteRecords moved the start into records that a
+    /// crash then lost. A clean shutdown cannot leave that state, so after one the checkpoint may be wrong, and the
+    /// files are kept as `.damaged`.
     fn remove_below_start(
         &self,
         segments: Vec<Segment>,

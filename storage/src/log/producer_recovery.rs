@@ -1,4 +1,4 @@
-//! Producers and transaction indexes of a log that is being opened.
+//! Rebuilds the producer state and the transaction indexes of a log that is being opened.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use crate::record_batch::verify_crc;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
-/// Rebuilds producers from snapshot and log, and those transaction indexes that may not be whole. `recovery_point` is
-/// `None` after a clean stop.
+/// Rebuilds `producers` from a snapshot and the batches after it, and with the same replay the transaction indexes that
+/// may be incomplete. `recovery_point` is `None` after a clean shutdown.
 pub(super) fn recover_producers(
     producers: &mut ProducerStateManager,
     segments: &SegmentList,
@@ -23,7 +23,8 @@ pub(super) fn recover_producers(
     recovery_point: Option<i64>,
 ) -> Result<(), StorageError> {
     let all = segments.as_slice();
-    // An index is read once; from here on, one that cannot be is damaged.
+    // Load every index first. A failure for lack of descriptors or memory ends the start of this log, so below, an
+    // index that cannot be read is damaged.
     for index in all.iter().map(|segment| &segment.txn_index) {
         if let Some(error) = index.entries().err().filter(is_transient) {
             return Err(StorageError::io("read", index.path(), error));
@@ -55,7 +56,8 @@ pub(super) fn recover_producers(
         }
     }
     if let Some((first, _)) = doubtful.first() {
-        // Without an index nothing was aborted before a flushed snapshot. With one, only a replay can complete it.
+        // A segment without a transaction index had no abort before a flushed snapshot, so the replay may begin at that
+        // snapshot. An existing index can only be completed by a replay of its whole segment.
         let flushed =
             recovery_point.filter(|_| !listing.txn_indexes.contains(&first.base_offset()));
         replay.latest_snapshot = first
@@ -93,7 +95,8 @@ pub(super) fn recover_producers(
                 .replace(&txns)
                 .map_err(|error| StorageError::io("write", segment.txn_index.path(), error))?;
         }
-        // No flush may come for what is below the recovery point, and after a roll no start rebuilds it.
+        // Synced now, because no flush may come for offsets below the recovery point, and after a roll no start
+        // rebuilds this index.
         let is_flushed = recovery_point.is_none_or(|offset| segment.base_offset() < offset);
         if is_flushed && !(fits && txns.is_empty()) {
             let index = &segment.txn_index;
@@ -110,8 +113,8 @@ pub(super) fn recover_producers(
     Ok(())
 }
 
-/// Whether the offset at which the index of `segment` has the marker of `txn` belongs to another segment, or has
-/// another batch. Where it has none, or a damaged one, the index is all that is known of the marker.
+/// Whether the log contradicts `txn`, an entry in the transaction index of `segment`: the offset of its marker belongs
+/// to another segment, or holds a batch that is not this abort marker. A missing or damaged batch contradicts nothing.
 fn is_contradicted(txn: &AbortedTxn, segment: &Segment, segments: &SegmentList) -> bool {
     let holder = &segments.as_slice()[segments.floor(txn.last_offset)];
     // Reads and truncations look for an entry in the segment of its offset only.

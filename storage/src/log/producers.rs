@@ -20,11 +20,13 @@ use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
-/// How far back the search for a producer's older batches looks first.
+/// The size of the first piece of the log that is searched for a producer's older batches. Each further piece is twice
+/// as large.
 const FIRST_HISTORY_BYTES: u32 = 256;
 
 impl Log {
-    /// Judges a batch by its producer's state. Gives the original of a duplicate.
+    /// Checks a batch's producer epoch and sequence. Returns the original batch if this one is a duplicate, and `None`
+    /// if it is to be appended. May search the log for older batches of the producer.
     pub(super) fn check_producer(
         &self,
         producers: &mut ProducerStateManager,
@@ -47,8 +49,8 @@ impl Log {
         }
     }
 
-    /// Shows the log's batches to `scan` in growing pieces, the newest first: appends wait, and what it looks for is
-    /// mostly near.
+    /// Feeds the log's batch headers to `scan`, from the newest backwards in growing pieces. Appends wait meanwhile,
+    /// and the batches that it looks for are mostly recent.
     fn scan_history(&self, scan: &mut HistoryScan) -> Result<(), StorageError> {
         let segments = self.segments.load();
         let newest = segments.floor(scan.before_offset().saturating_sub(1));
@@ -72,7 +74,8 @@ impl Log {
         Ok(())
     }
 
-    /// Takes note of an appended batch.
+    /// Updates producer state for an appended batch. An abort marker also gets its entry in the transaction index of
+    /// `active`.
     pub(super) fn apply_to_producers(
         producers: &mut ProducerStateManager,
         active: &Segment,
@@ -128,14 +131,15 @@ impl Log {
         }
     }
 
-    /// Forgets idle producers.
+    /// Forgets the producers without an open transaction whose last batch is at least `expiration_ms` old.
     pub(crate) fn expire_producers(&self, now_ms: i64, expiration_ms: i64) {
         let mut writer = self.writer.lock();
         writer.producers.remove_expired(now_ms, expiration_ms);
     }
 
-    /// Takes the guard for a transactional batch that begins with `sequence`, before its coordinator is asked. `None` if
-    /// the transaction is open here, so that nobody has to be asked.
+    /// Begins the verification of a transactional batch whose first sequence is `sequence` (KIP-890). Returns the guard
+    /// to append with once the coordinator has confirmed the transaction, or `None` if the transaction is already open
+    /// in this log and needs no verification.
     ///
     /// # Errors
     /// `InvalidProducerEpoch` when a newer epoch is known.
@@ -168,7 +172,8 @@ impl Log {
     pub fn forget_idle_producers(&self, now_ms: i64, idle_ms: i64) -> usize {
         let mut writer = self.writer.lock();
         let removed = writer.producers.remove_idle(now_ms, idle_ms);
-        // Otherwise recovery would find them all again. It may replace a snapshot that is on the disk, so it is synced.
+        // Without a snapshot, recovery would bring them all back. It is synced because it may replace one that is on
+        // disk.
         if removed > 0 {
             let (offset, snapshot) = (self.log_end_offset(), writer.producers.snapshot());
             let dir = &self.location().dir;
@@ -266,7 +271,7 @@ impl Log {
         Ok(is_complete)
     }
 
-    /// Sets what readers see of the producers' state after it was rebuilt.
+    /// Tells rebuilt `producers` the high watermark, and publishes their first unstable offset to readers.
     pub(super) fn on_producers_rebuilt(&self, producers: &mut ProducerStateManager) {
         let high_watermark = self.high_watermark.load(Ordering::Acquire);
         producers.on_high_watermark_updated(high_watermark);
@@ -275,6 +280,7 @@ impl Log {
 }
 
 impl Writer {
+    /// The state of each producer as DescribeProducers shows it, ordered by producer id.
     pub(super) fn producer_views(&self) -> Vec<ProducerStateView> {
         let mut views: Vec<_> = self
             .producers
@@ -297,21 +303,22 @@ impl Writer {
 pub(super) struct Replay<'a> {
     /// The partition's directory.
     pub(super) dir: &'a std::path::Path,
-    /// `false` if it is known to hold no snapshot.
+    /// `false` if the directory is known to hold no snapshot, which saves listing it.
     pub(super) may_have_snapshots: bool,
-    /// No snapshot above this is used.
+    /// No snapshot above this offset is used.
     pub(super) latest_snapshot: i64,
-    /// Used in place of any snapshot.
+    /// A recovery mark, whose producers are used in place of any snapshot.
     pub(super) mark: Option<&'a RecoveryMark>,
-    /// Where the log begins.
     pub(super) log_start_offset: i64,
-    /// Where the log ends.
+    /// The log end offset.
     pub(super) end_offset: i64,
     pub(super) now_ms: i64,
     pub(super) expiration_ms: i64,
 }
 
-/// Loads the latest usable snapshot; gives the offset from which batches are to be applied.
+/// Loads into `producers` the state from which the replay begins: the recovery mark's, the latest usable snapshot's, or
+/// an empty one at `first_offset`. Returns the offset from which batches must be applied. Deletes snapshots beyond the
+/// log end.
 fn load_snapshot(
     producers: &mut ProducerStateManager,
     replay: &Replay<'_>,
@@ -324,13 +331,13 @@ fn load_snapshot(
     };
     for (offset, path) in snapshots.into_iter().rev() {
         if offset > replay.end_offset {
-            // Of truncated batches. It must be gone for good before others take their offsets.
+            // This snapshot covers truncated batches. It must be durably gone before others take their offsets.
             remove(&path)?;
             fs::sync_dir(replay.dir)
                 .map_err(|error| StorageError::io("flush", replay.dir, error))?;
             continue;
         }
-        // One before the first segment may hold open transactions whose markers are gone.
+        // A snapshot before the first segment may hold open transactions whose markers are gone.
         if replay.mark.is_some() || offset > replay.latest_snapshot || offset < first_offset {
             continue;
         }
@@ -344,7 +351,8 @@ fn load_snapshot(
         }
     }
     if let Some(mark) = replay.mark {
-        // Not at the mark's offset: no snapshot file has this state, so one stays due. As in a replay, nobody expires.
+        // Loaded as of `first_offset`, not the mark's offset, so that a snapshot stays due: no snapshot file has this
+        // state. As in a replay, no producer expires.
         producers.load(&mark.producers, first_offset, replay.now_ms, i64::MAX);
         return Ok(mark.offset());
     }

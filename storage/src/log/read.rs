@@ -1,5 +1,11 @@
-//! Reading: whole batches of one segment as a slice of its map. Takes no lock, unless its segment is one of
-//! hundreds that are being replaced.
+//! Reads whole batches of one segment as a slice of its memory map, without a copy.
+//!
+//! A read takes no lock of the log. It loads the list of segments, finds its batches, and starts over if the list has
+//! changed meanwhile. Only when its segment is one of hundreds that are being replaced at once does it wait for the new
+//! list.
+//!
+//! For example, a segment has the batches 0–4, 5–9 and 10–14. A read from offset 7 with the upper bound 10 returns the
+//! whole batch 5–9, and the consumer skips offsets 5 and 6.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -49,7 +55,7 @@ impl Log {
             }
             let is_current = || Arc::ptr_eq(&segments, &self.segments.load());
             if is_current() {
-                // Its holder is about to publish the segments that take the place.
+                // The holder of the rewriting lock is about to publish the segments that replace the retired one.
                 drop(self.rewriting.lock());
             }
             if is_current() {
@@ -58,10 +64,11 @@ impl Log {
         }
     }
 
-    /// As [`Log::read`], but fails rather than wait for the successor of a retired segment.
+    /// Like [`Log::read`], but never waits for the rewriting lock.
     ///
     /// # Errors
-    /// That, and those of [`Log::read`].
+    /// Those of [`Log::read`], and a storage error if the segment was deleted or replaced and the new list of segments
+    /// is not published yet.
     #[doc(hidden)]
     pub fn read_now(
         &self,
@@ -80,11 +87,11 @@ impl Log {
                 upper_bound_offset,
                 at_least_one_batch,
             );
-            // A reader that waits at the end opens no file.
+            // A reader that waits at the log end opens no file, so the log may stay idle.
             if fetch_offset < self.log_end_offset() {
                 self.note_use();
             }
-            // A truncation or a deletion meanwhile: what was found may be gone, or was never there.
+            // If the list has changed, a truncation or deletion may have invalidated what was found, so read again.
             if Arc::ptr_eq(&segments, &self.segments.load()) {
                 return read.inspect_err(|error| {
                     if matches!(error, ReadError::Storage(StorageError::Io { .. })) {
@@ -99,7 +106,7 @@ impl Log {
     /// read error cannot change.
     ///
     /// # Errors
-    /// As [`Log::read`].
+    /// Those of [`Log::read`].
     pub fn read_copy(
         &self,
         fetch_offset: i64,
@@ -137,7 +144,7 @@ impl Log {
     /// As [`Log::read`], for data that is not in the page cache: may wait for the disk, and has it read ahead.
     ///
     /// # Errors
-    /// As [`Log::read`].
+    /// Those of [`Log::read`].
     pub fn read_from_disk(
         &self,
         fetch_offset: i64,
@@ -151,7 +158,7 @@ impl Log {
             && let Some(segment) = segments.as_slice().get(segments.floor(fetch_offset))
             && let Err(error) = segment.read_ahead(fetch_offset, max_bytes)
         {
-            // The read finds it again, unless the segment has been replaced.
+            // The read below reports the error, unless the segment has been replaced.
             tracing::debug!(%error, "cannot read ahead");
         }
         let read = self.read(
@@ -172,7 +179,7 @@ impl Log {
     /// `read_from_disk` and [`LogRead::prefault`] on a thread that may block.
     ///
     /// # Errors
-    /// As [`Log::read`].
+    /// Those of [`Log::read`].
     pub fn read_if_resident(
         &self,
         fetch_offset: i64,
@@ -200,6 +207,7 @@ impl Log {
         segment.next_read_ahead(range)
     }
 
+    /// Does the work of [`Log::read_if_resident`], but fails if the segment is retired.
     fn try_read(
         &self,
         fetch_offset: i64,
@@ -223,7 +231,8 @@ impl Log {
         if place_of(&segments, &read).is_some_and(|(segment, range)| segment.lacks_margin(&range)) {
             return Ok(None);
         }
-        // More than was asked about: a first batch above the limit, or one from the next segment.
+        // The check above covered `max_bytes` of one segment. A larger first batch, or a read from the next segment,
+        // needs a check of its own.
         let is_as_asked = read.records.len() <= max_bytes
             && segments
                 .as_slice()
@@ -232,6 +241,7 @@ impl Log {
         Ok((is_as_asked || read.records.is_empty() || read.is_resident()).then_some(read))
     }
 
+    /// Does one attempt of [`Log::read`] in `segments`. The caller checks that this list is still current.
     fn read_in(
         &self,
         segments: &SegmentList,
@@ -312,7 +322,8 @@ impl Log {
     }
 }
 
-/// The segment of `read` and its bytes there. Only good for reading ahead, since the segment may have been replaced.
+/// The segment that `read` came from, and its byte range there. Use it only for reading ahead, since the segment may
+/// have been replaced.
 fn place_of<'a>(
     segments: &'a SegmentList,
     read: &LogRead,

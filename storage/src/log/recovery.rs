@@ -1,10 +1,21 @@
-//! Making sure of a log's tail when it is opened.
+//! Verifies the end of a log when it is opened, and completes its offset and time indexes.
 //!
-//! After a clean stop only the batches behind the last index entry of the active segment are looked at, and only
-//! their headers. After a crash everything from the recovery point on is read, checksums included, up to the
-//! first byte that is wrong; what precedes the recovery point was on disk for sure. A
-//! [recovery mark](super::recovery_mark) that fits takes the place of the recovery point. What is checked is read from
-//! the disk, since the page cache may show bytes whose writeback has failed.
+//! After a clean shutdown, only the headers of the batches behind the active segment's last index entry are checked.
+//! After a crash, every batch from the recovery point on is checked with its checksum, up to the first invalid byte. A
+//! valid [recovery mark](super::recovery_mark) takes the place of the recovery point. The bytes are read from the disk
+//! again, since the page cache may show bytes whose writeback has failed.
+//!
+//! # Invariants
+//!
+//! - Batches below the recovery point were on disk, so their checksums are not verified here. A bad one is left for
+//!   readers to find, and does not cost the batches after it.
+//! - Afterwards the indexes point only at batches that are in the segment.
+//!
+//! # Example
+//!
+//! The recovery point is 100. The active segment has the batches 90–99 and 100–109, and the first half of 110–119. The
+//! walk begins at the last index entry below 100, verifies the checksum of 100–109, and finds the next batch cut off.
+//! The file is truncated there, and the log ends at offset 110.
 
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
@@ -13,21 +24,21 @@ use crate::segment::{IndexBuilder, Segment};
 
 use super::damage::Damage;
 
-/// How sure the batches are before they are looked at.
+/// How far recovery trusts a segment's batches, which decides how much it verifies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trust {
-    /// Written before a clean stop.
+    /// The shutdown was clean: only the headers of the last batches are checked.
     Headers,
-    /// A crash may have left anything from this offset on.
+    /// After a crash: every batch from this offset on is verified with its checksum.
     NothingFrom(i64),
 }
 
-/// A segment's tail after it was walked over.
+/// The end of a recovered segment, from which appends continue.
 #[derive(Debug)]
 pub(super) struct Tail {
     /// The offset after the last good batch.
     pub(super) next_offset: i64,
-    /// What the indexes go on with.
+    /// The state that decides when the next index entry is due.
     pub(super) index_builder: IndexBuilder,
 }
 
@@ -39,6 +50,7 @@ struct Start {
 }
 
 impl Start {
+    /// A walk over the whole segment, which keeps no index entry.
     fn of_segment() -> Self {
         Self {
             position: 0,
@@ -47,7 +59,8 @@ impl Start {
         }
     }
 
-    /// The last index entry at or before `offset`, if both indexes make sense and a batch lies there.
+    /// A walk from the last index entry at or before `offset`. Falls back to the whole segment if an index is invalid
+    /// or the entry does not point at its batch.
     fn at_index_entry(segment: &Segment, offset: i64) -> Self {
         let entries = || {
             let mut offsets = segment.offset_index.entries().ok()?;
@@ -77,8 +90,8 @@ impl Start {
     }
 }
 
-/// The time index as it was found, and which of its entries are right although no interval was over: what the largest
-/// timestamp was at a clean stop.
+/// The time index as recovery found it, to decide whether it can stay. It may have valid entries that a rebuild would
+/// not produce, since each clean shutdown adds the largest timestamp so far.
 struct FoundTimes {
     entries: Vec<TimeEntry>,
     is_right: Vec<bool>,
@@ -86,6 +99,7 @@ struct FoundTimes {
 }
 
 impl FoundTimes {
+    /// Reads the time index of `segment`; `None` if it is unreadable or invalid.
     fn of(segment: &Segment) -> Option<Self> {
         let entries = segment.time_index.entries().ok()?;
         Some(Self {
@@ -95,7 +109,7 @@ impl FoundTimes {
         })
     }
 
-    /// Hears of the largest timestamp after each batch.
+    /// Takes `max`, the largest timestamp after one more batch, and marks an equal entry as right.
     fn on_max(&mut self, max: TimeEntry) {
         while self
             .entries
@@ -109,7 +123,7 @@ impl FoundTimes {
         }
     }
 
-    /// Whether it has all of `times`, and nothing else that is wrong.
+    /// Whether the found index has all of the rebuilt entries `times`, and otherwise only entries marked as right.
     fn fits(&self, times: &[TimeEntry]) -> bool {
         let mut times = times.iter().peekable();
         let mut entries = self.entries.iter().zip(&self.is_right);
@@ -118,7 +132,8 @@ impl FoundTimes {
     }
 }
 
-/// Walks over the tail of `segment`, has `truncate` remove what is wrong, and makes both sparse indexes fit.
+/// Verifies the end of `segment` as far as `trust` requires, and makes its offset and time index match the batches. If
+/// it finds invalid bytes, it calls `truncate` to remove them.
 pub(super) fn recover_segment(
     segment: &mut Segment,
     trust: Trust,
@@ -150,16 +165,15 @@ pub(super) fn recover_segment(
     };
     match from(segment, start)? {
         Some(tail) => Ok(tail),
-        // Not one good batch from the entry on: where the kept part ends is only known by walking
-        // over it.
+        // No valid batch follows the index entry, so only a walk from the segment's start can find its end.
         None => from(segment, Start::of_segment())?.ok_or_else(|| {
             StorageError::corrupt(segment.path(), "a walk from the start found no end")
         }),
     }
 }
 
-/// Recovers from `start` on; None, with nothing changed, when that is not the segment's start and
-/// no good batch follows, so that the log's end is not known.
+/// Does the walk of [`recover_segment`] from `start`. Returns `None`, with nothing changed, if `start` is inside the
+/// segment and no valid batch begins there, so that the segment's end offset is unknown.
 fn recover_from(
     segment: &mut Segment,
     start: Start,
@@ -229,6 +243,8 @@ fn recover_from(
     }))
 }
 
+/// Checks one batch during recovery: its offsets must not go back behind `next_offset`, and its checksum must match
+/// unless `trust` covers it. The error is the reason.
 fn check(header: &BatchHeader, bytes: &[u8], next_offset: i64, trust: Trust) -> Result<(), String> {
     if header.base_offset < next_offset || header.last_offset_delta < 0 {
         return Err(format!(
@@ -246,6 +262,7 @@ fn check(header: &BatchHeader, bytes: &[u8], next_offset: i64, trust: Trust) -> 
     }
 }
 
+/// Makes `offsets` and `times` the contents of the segment's sparse indexes, unless the files match already.
 fn replace_if_changed(
     segment: &Segment,
     offsets: &[OffsetEntry],

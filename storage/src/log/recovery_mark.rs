@@ -8,6 +8,10 @@
 //!
 //! Layout, big-endian: CRC-32C (4) and length (4) of the rest, version (1), the fields in their order, with the length (4)
 //! of the id before it. The file is overwritten in place, so the rest of a longer mark may follow.
+//!
+//! For example, the recovery point is 1,000, the mark is at 90,000, and the process is killed with the log end at
+//! 90,500. The next start verifies the last batch before the mark and the 500 offsets after it, and takes the producers
+//! from the mark. After a reboot it verifies everything from offset 1,000.
 
 use std::fs::File;
 use std::io;
@@ -24,7 +28,8 @@ pub(crate) const RECOVERY_MARK: &str = "recovery-mark";
 /// Marks of version 0 did not wait for writeback, and are not believed.
 const VERSION: u8 = 1;
 
-/// Tells the last batch before a mark from one that has taken its place, as after a run of a broker that knows no marks.
+/// Identifies the last batch before a mark. It exposes another batch at the same offsets, as after a run of a broker
+/// that knows no marks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LastBatch {
     pub(super) next_offset: i64,
@@ -42,18 +47,20 @@ impl LastBatch {
     }
 }
 
+/// The contents of the `recovery-mark` file.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RecoveryMark {
     last_batch: LastBatch,
     /// The least lengths of the time index and the transaction index of that batch's segment.
     index_bytes: [u64; 2],
     cache_id: Vec<u8>,
-    /// As they are after that batch.
+    /// The producers' state after that batch.
     pub(super) producers: ProducerSnapshot,
 }
 
 impl RecoveryMark {
-    /// The index entries up to `last_batch` must be in their files. `None` where no mark could be trusted.
+    /// A mark after `last_batch`, which is in `segment`. The index entries up to that batch must be in their files.
+    /// Returns `None` if the segment's file has no cache id, without which no mark is trusted.
     pub(super) fn new(
         segment: &Segment,
         last_batch: LastBatch,
@@ -67,12 +74,14 @@ impl RecoveryMark {
         })
     }
 
-    /// The offset below which the log is whole.
+    /// The offset below which the log needs no verification.
     pub(super) fn offset(&self) -> i64 {
         self.last_batch.next_offset
     }
 
-    /// Whether the mark is true of these segments, and in one that recovery would check.
+    /// Whether the mark is valid for these `segments`: the file, the index lengths and the last batch are those that it
+    /// recorded, and no offsets are missing between the segment of `recovery_point` and the mark. A mark in an earlier
+    /// segment than that is of no use.
     pub(super) fn fits(&self, segments: &[Segment], recovery_point: i64) -> bool {
         let count = segments.partition_point(|segment| segment.base_offset() < self.offset());
         let first = segments.partition_point(|segment| segment.base_offset() <= recovery_point);
@@ -97,7 +106,8 @@ impl RecoveryMark {
             && unflushed.windows(2).all(has_no_gap)
     }
 
-    /// `None` if the file cannot be used: recovery can do without.
+    /// Reads the mark in the partition directory `dir`. `None` if it is unreadable or invalid: recovery works without
+    /// it.
     pub(super) fn read(dir: &Path) -> Option<Self> {
         let bytes = fs::read(dir.join(RECOVERY_MARK)).inspect_err(|error| {
             tracing::warn!(dir = %dir.display(), %error, "cannot read the recovery mark");
@@ -105,6 +115,7 @@ impl RecoveryMark {
         Self::decode(&bytes.ok()?)
     }
 
+    /// Overwrites the mark in the partition directory `dir`, without a sync.
     pub(super) fn write(&self, dir: &Path) -> io::Result<()> {
         // Neither truncated nor renamed over: ext4 takes both as a reason to write to the disk.
         let file = fs::open_with(
@@ -150,6 +161,7 @@ impl RecoveryMark {
     }
 }
 
+/// The file lengths of the segment's time index and transaction index; 0 for an absent file.
 fn index_bytes(segment: &Segment) -> [u64; 2] {
     [segment.time_index.file(), segment.txn_index.file()].map(|file| file.file_len().unwrap_or(0))
 }

@@ -4,6 +4,10 @@
 //!    flush ends from here on, so what is appended meanwhile is copied without a sync.
 //! 2. The log's directory is renamed to `TOPIC-N.ID-moved`. From here on a start finishes the move.
 //! 3. The copy is renamed to `TOPIC-N`.
+//!
+//! At every moment exactly one directory counts. After a crash in step 1 it is the source's `TOPIC-N`, and the move
+//! starts over. After a crash between steps 2 and 3, the start finds `-moved` and `-future` with the same id and does
+//! step 3 itself.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,16 +25,17 @@ use crate::mapped_file::check_spare_descriptors;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
-/// What a log consists of between two appends.
+/// A snapshot of what the log consists of between two appends, which the copy must match.
 struct Extent {
     segments: Arc<SegmentList>,
     epochs: LeaderEpochCache,
-    /// If it lies inside a segment.
+    /// The log start offset, if it lies inside a segment and so needs a checkpoint entry.
     start_offset: Option<i64>,
     end_offset: i64,
 }
 
 impl Extent {
+    /// Whether nothing but appends to the active segment has happened since `earlier`.
     fn has_only_grown_since(&self, earlier: &Self) -> bool {
         Arc::ptr_eq(&self.segments, &earlier.segments)
             && self.epochs.entries() == earlier.epochs.entries()
@@ -39,7 +44,8 @@ impl Extent {
 }
 
 impl Log {
-    /// Copies up to `max_bytes` to `future` and returns how many. Fewer mean that it has caught up, and is on disk.
+    /// Copies up to `max_bytes` of the log to `future`, and returns how many. Fewer than `max_bytes` means that the
+    /// copy has caught up, and it is forced to disk then.
     pub(crate) fn copy_to(
         &self,
         future: &mut FutureLog,
@@ -48,7 +54,7 @@ impl Log {
         self.check_open()?;
         let truncations = self.rewriting.lock().truncations;
         let copied = match future.extend(&self.segments.load_full(), max_bytes) {
-            // The next step has the log's new segments.
+            // A segment was replaced under the copy. Report a full step, so that the next one uses the new segments.
             Err(error) if error.is_retired() => max_bytes,
             copied => copied?,
         };
@@ -58,8 +64,9 @@ impl Log {
         Ok(copied)
     }
 
-    /// Continues in `future`, which is in `target`, and leaves the old files in `moved`. Returns `false` if more than
-    /// `max_bytes` would have to be copied first, or the log was truncated since the copy caught up.
+    /// Switches the log over to its copy `future` in the log directory `target`, and renames its old directory to
+    /// `moved`. Returns `false`, without switching, if more than `max_bytes` would have to be copied first, or the log
+    /// was truncated since the copy caught up.
     ///
     /// After an error the log is where it was, or it is offline.
     pub(crate) fn relocate(
@@ -127,12 +134,12 @@ impl Log {
             self.location.store(Arc::new(to));
             self.forget_mark(&mut rewrites, &mut writer);
         }
-        // Also if it stays: the old segments are retired.
+        // Also after a failed rename, because the old segments are retired either way.
         self.reopen_segments(&writer, renamed.is_ok().then_some(&*future));
         renamed.map(|()| true)
     }
 
-    /// Needs the writer lock.
+    /// Takes a snapshot of the log's segments, epochs and offsets. The caller holds the writer lock.
     fn extent(&self, epochs: &LeaderEpochCache) -> Extent {
         Extent {
             segments: self.segments.load_full(),
@@ -144,7 +151,8 @@ impl Log {
         }
     }
 
-    /// Makes the copy a durable log of at least this extent.
+    /// Completes `future` up to at least `extent`, forces it to disk, and writes its entries in the checkpoints of
+    /// `target`.
     fn sync_copy(
         &self,
         future: &mut FutureLog,
@@ -165,7 +173,8 @@ impl Log {
         }
     }
 
-    /// Each rename is on disk before anything follows it, since the two may be on different disks.
+    /// Renames the log's directory to `moved`, then `future` to the final name in `to`. If the second rename fails, the
+    /// first is undone. Each rename is synced before the next step, since the two may be on different disks.
     fn rename_dirs(&self, moved: &Path, future: &Path, to: &Location) -> Result<(), StorageError> {
         let from = self.location();
         let fail = |error: &StorageError| self.set_failed(error.clone());
@@ -183,7 +192,8 @@ impl Log {
         to.log_dir.sync_names().inspect_err(fail)
     }
 
-    /// The new segments take over the unsynced writes: those of the copy that the log has `moved_to`, or else their own.
+    /// Replaces the retired segments by new ones at the log's current location. These take over the descriptors with
+    /// unsynced writes: those of the copy `moved_to`, or the old segments' own if the move failed.
     fn reopen_segments(&self, writer: &Writer, moved_to: Option<&FutureLog>) {
         let (location, config) = (self.location(), self.config());
         let reopen = |old: &Arc<Segment>| {
@@ -199,14 +209,14 @@ impl Log {
             SegmentList::new(self.segments.load().as_slice().iter().map(reopen).collect());
         if let Some(active) = segments.active().filter(|_| self.failure().is_none()) {
             active.set_max_timestamp(writer.index_builder.max_timestamp());
-            // A roll depends on how full they are.
+            // Loaded now, since the next append decides on a roll by how full the indexes are.
             active.load_indexes();
             self.segments.store(Arc::new(segments));
         }
     }
 }
 
-/// Lets readers go on without the paths.
+/// Retires all `segments` before their directory is renamed, so that their readers no longer open files by path.
 fn retire(segments: &SegmentList) -> Result<(), StorageError> {
     segments.as_slice().iter().try_for_each(|segment| {
         let txns = &segment.txn_index;

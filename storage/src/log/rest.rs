@@ -1,8 +1,8 @@
-//! Logs at rest, which the periodic work does not even look at.
+//! Idle logs, which sweeps and checkpoint writes skip, so that thousands of quiet partitions cost no CPU time.
 //!
-//! A log comes to rest when a sweep finds that later ones would have nothing to do. Whatever gives them work, or moves an
-//! offset that the checkpoints have, ends the rest. The retention check ends it for all logs, so a file that is opened in
-//! any other way is closed after that.
+//! A log becomes idle when a sweep finds that later sweeps would have nothing to do. Anything that gives a sweep work,
+//! or moves a checkpointed offset, calls [`Log::note_use`], which ends the idleness. The retention check does so for
+//! all logs, which bounds how long a file stays open if some use was not noted.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, SeqCst};
@@ -14,13 +14,14 @@ use parking_lot::Mutex;
 use super::Log;
 use crate::types::TopicPartition;
 
-/// The logs of a manager that are not at rest, or have not been checkpointed since they came to rest. An append takes
-/// the lock only if it ends a rest.
+/// The names of a manager's logs that are not idle, or have not been checkpointed since they became idle. An append
+/// takes this lock only if its log was idle.
 #[derive(Debug, Default)]
 pub(crate) struct Awake(Mutex<BTreeSet<TopicPartition>>);
 
 impl Awake {
-    /// To be called for each log, once the manager finds it by its name.
+    /// Adds `log` to the set, and lets it add itself again later. Call it for each log, once the manager can find the
+    /// log by its name.
     pub(crate) fn adopt(self: &Arc<Self>, log: &Log) {
         log.rest.awake.get_or_init(|| Arc::clone(self));
         self.0.lock().insert(log.topic_partition.clone());
@@ -30,8 +31,9 @@ impl Awake {
         self.0.lock().iter().cloned().collect()
     }
 
-    /// Takes a name out if `find` gives no log for it, or one at rest. It looks under the lock, since whoever ends a rest
-    /// or adopts a log adds the name afterwards.
+    /// Removes `name` from the set if `find` returns no log or an idle one, and returns what `find` returned. `find`
+    /// runs under the set's lock: a thread that uses or registers the log meanwhile then adds the name after this
+    /// removal, not before it.
     pub(crate) fn forget_if_at_rest(
         &self,
         name: &TopicPartition,
@@ -45,6 +47,7 @@ impl Awake {
     }
 }
 
+/// Whether a log is idle, and the set that it joins when it is used again.
 #[derive(Debug, Default)]
 pub(super) struct Rest {
     is_at_rest: AtomicBool,
@@ -52,10 +55,11 @@ pub(super) struct Rest {
 }
 
 impl Log {
-    /// Ends the log's rest. To be called after what gives a sweep work, or under the writer or the rewriting lock.
+    /// Marks the log as in use, so that sweeps and checkpoints visit it again. Call it after the change that gives a
+    /// sweep work, or under the writer or the rewriting lock.
     #[inline]
     pub(crate) fn note_use(&self) {
-        // Read first: all readers of the log share this.
+        // A load before the swap, since all readers of the log share this cache line.
         if self.is_at_rest()
             && self.rest.is_at_rest.swap(false, SeqCst)
             && let Some(awake) = self.rest.awake.get()
@@ -69,17 +73,18 @@ impl Log {
         self.rest.is_at_rest.load(SeqCst)
     }
 
-    /// To be called after a sweep that has succeeded.
+    /// Marks the log as idle if later sweeps would have nothing to do. Call it after a successful sweep.
     pub(crate) fn rest_if_idle(&self) {
-        // Before the look, so that a use is either seen by it or ends the rest.
+        // The flag is set before the check, so that a concurrent use is either seen by the check or clears the flag.
         self.rest.is_at_rest.store(true, SeqCst);
-        // The store alone does not keep the look's weaker loads behind it.
+        // The store alone does not keep the check's weaker loads behind it.
         fence(SeqCst);
         if !self.is_idle() {
             self.note_use();
         }
     }
 
+    /// Whether a sweep would find nothing to flush, close, repair or remove. `false` while a lock of the log is taken.
     fn is_idle(&self) -> bool {
         let has_flush_ms = self.config.load().flush_ms != i64::MAX;
         let has_none_waiting = (self.writer.try_lock())

@@ -1,4 +1,16 @@
-//! Deleting old segments: by time, by size, and below the log's start.
+//! Deletes old segments: by `retention.ms`, by `retention.bytes`, and below the log start offset.
+//!
+//! # Invariants
+//!
+//! - Only whole segments are deleted, from the oldest on, and only those entirely below the high watermark.
+//! - A log keeps at least one segment: if all are due, a new empty one is rolled first.
+//! - Files are renamed to `.deleted` at once, and unlinked after `file.delete.delay.ms`.
+//!
+//! # Example
+//!
+//! A log has the segments 0, 100 and 200, and its high watermark is 150. Even if all three have expired, only segment 0
+//! is deleted, and the log start offset becomes 100. DeleteRecords up to 120 then moves the log start offset to 120 and
+//! deletes no file: segment 100 still has records that can be read.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +25,7 @@ use crate::log_config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
-/// See [`Log::on_shortened`].
+/// The callback that [`Log::on_shortened`] has registered.
 #[derive(Default)]
 pub(super) struct OnShortened(Mutex<Option<Box<dyn Fn() + Send>>>);
 
@@ -30,19 +42,19 @@ impl fmt::Debug for OnShortened {
 }
 
 impl Log {
-    /// Has `callback`, in place of an earlier one, called whenever the log's start has moved or its end was cut off.
-    /// It may run under the log's locks.
+    /// Registers `callback` to be called whenever the log start offset has moved or the log was truncated. It replaces
+    /// any earlier callback, and may run under the log's locks.
     #[doc(hidden)]
     pub fn on_shortened(&self, callback: impl Fn() + Send + 'static) {
         *self.on_shortened.0.lock() = Some(Box::new(callback));
     }
 
-    /// Moves the log's start up (DeleteRecords). On disk when it returns. Gives the log's start; an offset below it
-    /// changes nothing.
+    /// Raises the log start offset to `offset` (DeleteRecords), durably, and returns the resulting log start offset. An
+    /// `offset` below the current start changes nothing.
     ///
     /// # Errors
-    /// [`StorageError::OffsetOutOfRange`] above the high watermark. When the disk says no, records below
-    /// `offset` are not served any more but may be again after a crash.
+    /// [`StorageError::OffsetOutOfRange`] above the high watermark. If the checkpoint cannot be written, the records
+    /// below `offset` are no longer served, but may be again after a crash.
     pub fn increment_log_start_offset(&self, offset: i64) -> Result<i64, StorageError> {
         let start = self.begin_incrementing_log_start_offset(offset)?;
         let saved = self.checkpoint_log_start_offset();
@@ -50,7 +62,8 @@ impl Log {
             self.location().log_dir.note_error(error);
         }
         if self.location().log_dir.is_full() {
-            // Room is wanted now: for the checkpoint, and for whoever deleted the records to make some.
+            // On a full disk the segments are unlinked at once: the checkpoint needs the space, and the records were
+            // probably deleted to free some.
             let config = self.config.load_full();
             self.delete_segments(&config, 0, 0, |_, end_offset| end_offset <= start)?;
             self.location().log_dir.unlink_deleted(i64::MAX);
@@ -75,8 +88,9 @@ impl Log {
         Ok(start)
     }
 
-    /// Moves the log's start up, as a follower does after its leader. The disk hears of it with the next
-    /// checkpoints; after a crash before that, the leader tells again. An offset below the start changes nothing.
+    /// Raises the log start offset to `offset` in memory, as a follower does after its leader. The next periodic
+    /// checkpoint stores it; after a crash before that, the leader sends it again. An `offset` below the current start
+    /// changes nothing.
     ///
     /// # Errors
     /// [`StorageError::OffsetOutOfRange`] above the high watermark.
@@ -104,7 +118,8 @@ impl Log {
         Ok(())
     }
 
-    /// Deletes what the settings say. Whether the log's start has moved.
+    /// Deletes the segments below the log start offset, and those that `retention.ms` and `retention.bytes` make due.
+    /// Returns whether any was deleted.
     ///
     /// # Errors
     /// When a segment's files cannot be renamed.
@@ -145,8 +160,9 @@ impl Log {
         Ok(deleted > 0)
     }
 
-    /// Deletes segments from the oldest on while `goes`, given a segment and its end offset, holds and all of the
-    /// segment is below the high watermark. An empty segment holds back no later one. If that is all of them, a new one is begun first.
+    /// Deletes segments from the oldest on, while `goes(segment, its end offset)` holds and the segment lies entirely
+    /// below the high watermark. Returns how many were deleted. An empty segment holds back no later one. If all
+    /// segments go, a new one is rolled first. The files are unlinked after `delay_ms`.
     fn delete_segments(
         &self,
         config: &LogConfig,
@@ -206,20 +222,22 @@ impl Log {
             "deleted segments"
         );
         if let Err(error) = self.discard(gone, delay_ms) {
-            // The rest stays too, so that the next start finds a log without a hole, and deletes them again.
+            // The later segments stay on disk too, so the next start finds a log without a hole, and deletes them
+            // again.
             tracing::error!(topic_partition = %self.topic_partition, %error, "cannot remove a segment");
         }
         // The snapshot at the new start stays: a replay begins there.
         self.remove_snapshots(|offset| offset < new_start);
-        // The checkpoint does not keep a log start that is the first segment's base offset.
+        // The deletion must be durable, since only the first segment's name records this log start offset.
         self.sync_dir()?;
         // Only now: until here a power cut could bring back segments that were never flushed.
         self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
         Ok(count)
     }
 
-    /// To be called before the log start is checkpointed. If a power cut can take the records before it, only the
-    /// leader epoch checkpoint will tell in which epoch the log ends.
+    /// Flushes the leader epochs if the log start offset is beyond the recovery point. Call it before the log start is
+    /// checkpointed: a power cut could take all remaining batches, and then only that file tells in which epoch the log
+    /// ends.
     pub(crate) fn save_last_deleted_epoch(&self) {
         if self.recovery_point() < self.log_start_offset() {
             let _rewriting = self.rewriting.lock();
@@ -229,14 +247,15 @@ impl Log {
         }
     }
 
-    /// Tries again what [`Self::flush_epochs_or_warn`] could not do.
+    /// Writes `leader-epoch-checkpoint` if an earlier [`Self::flush_epochs_or_warn`] has failed.
     pub(super) fn flush_owed_epochs(&self) {
         if self.owes_epochs.load(Ordering::Acquire) {
             self.flush_epochs_or_warn();
         }
     }
 
-    /// While the file keeps entries that are too old, a start would take the deleted records for [lost](super::holes).
+    /// Flushes the leader epochs after the log start has moved; after an error, sweeps try again. While the file begins
+    /// too early, a start would take the deleted records for [lost](super::holes).
     fn flush_epochs_or_warn(&self) {
         if let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");

@@ -1,4 +1,4 @@
-//! Beginning a new segment.
+//! Rolling: ending the active segment and beginning a new one.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::record_batch::BatchHeader;
 use crate::segment::{IndexBuilder, Segment};
 
 impl Log {
-    /// Whether a batch of `size_bytes` must go to a new segment, when `size` bytes are in the active one.
+    /// Whether the batch with `header` must go into a new segment, when the active one has `size` bytes: because of
+    /// `segment.bytes`, `segment.ms`, a full index, or an offset that the indexes cannot express.
     pub(super) fn is_roll_due(
         writer: &mut Writer,
         active: &Segment,
@@ -79,7 +80,7 @@ impl Log {
         if let Some(max) = writer.index_builder.max_timestamp() {
             old.time_index.maybe_append(max);
         }
-        // Both can be made again from the batches; the append that made the roll due goes on.
+        // Errors are only logged: indexes and snapshot can be rebuilt from the batches, and the append must go on.
         if let Err(error) = old.write_pending() {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot complete the indexes of a full segment");
         }

@@ -3,18 +3,19 @@
 use crate::log_config::LogConfig;
 use crate::segment::Segment;
 
-/// How old the active segment is.
+/// Measures the age of the active segment for `segment.ms`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RollClock {
     pub(super) created_ms: i64,
-    /// The first batch's timestamp: unknown, none, or known.
+    /// The first batch's timestamp. `None` if it has not been read from the segment yet, `Some(None)` if the segment is
+    /// empty.
     pub(super) first_timestamp: Option<Option<i64>>,
     /// Taken off `segment.ms`, as a share of the largest jitter in 1/65536.
     pub(super) jitter: u16,
 }
 
 impl RollClock {
-    /// Of a segment made now.
+    /// The clock of a segment that was just created.
     pub(super) fn new(now_ms: i64) -> Self {
         Self {
             created_ms: now_ms,
@@ -23,7 +24,7 @@ impl RollClock {
         }
     }
 
-    /// Of a segment that was there before this process.
+    /// The clock of an existing segment, whose first timestamp is read when it is needed.
     pub(super) fn of_old_segment(now_ms: i64) -> Self {
         Self {
             first_timestamp: None,
@@ -31,7 +32,7 @@ impl RollClock {
         }
     }
 
-    /// Takes note of the first batch's timestamp.
+    /// Takes the timestamp of an appended batch, and keeps it if the batch is the segment's first.
     pub(super) fn on_batch(&mut self, timestamp: i64) {
         if self.first_timestamp == Some(None) {
             self.first_timestamp = Some(Some(timestamp));
@@ -44,7 +45,8 @@ impl RollClock {
         (share >> 16) as i64
     }
 
-    /// How long the segment has been filled: by the records' clock if they have one, else by the broker's.
+    /// The age of the active segment when a batch with `timestamp` arrives: the time since the first batch's timestamp,
+    /// or by the broker's clock if that batch has none.
     pub(super) fn waited_ms(&mut self, active: &Segment, timestamp: i64, now_ms: i64) -> i64 {
         let first = *self.first_timestamp.get_or_insert_with(|| {
             let found = active.find(active.base_offset(), active.size());

@@ -1,4 +1,4 @@
-//! A consistent look at what a log holds in memory, for checks from outside.
+//! A consistent snapshot of a log's state in memory, for checks from outside such as the simulation's.
 
 use super::{Log, ProducerStateView};
 use crate::errors::StorageError;

@@ -1,4 +1,8 @@
 //! Which segments compaction merges, and how the merged segment takes their place.
+//!
+//! The files of the merged segment are renamed from `.cleaned` to `.swap`, the old segments' files to `.deleted`, and
+//! the `.swap` files to their final names, with a sync of the directory after each step. After a crash, a start removes
+//! `.cleaned` files and completes the swap of a `.log.swap`, so it finds either all old segments or the new one.
 
 use std::sync::Arc;
 
@@ -43,14 +47,14 @@ impl Log {
         if !group.iter().all(|old| segments.contains(old)) {
             return Err(CompactionError::Outdated);
         }
-        // Readers of the old segments must not load this from the new one's file.
+        // Loaded now, so that readers of the old segments never load a transaction index from the new segment's file.
         for old in group {
             old.txn_index
                 .entries()
                 .map_err(|error| StorageError::io("read", old.txn_index.path(), error))?;
         }
         let base_offset = cleaned.base_offset();
-        // Recovery takes a gap beyond the recovery point for lost records.
+        // The recovery point must pass the group first: recovery takes a gap beyond it for lost records.
         let last = segments.floor(base_offset) + group.len() - 1;
         let end_offset = segments.end_offset_of(last, self.log_end_offset());
         self.checkpoint_flushed_below(end_offset)?;
@@ -81,7 +85,8 @@ impl Log {
         Ok(())
     }
 
-    /// Each step is on disk before the next one begins. After the first, a crash finishes the swap.
+    /// Renames the `.cleaned` files at `base_offset` into the place of `group`, and opens the result. Each step is on
+    /// disk before the next begins. After the first step, a start completes the swap if the process crashes.
     fn swap_files(
         &self,
         base_offset: i64,
@@ -110,8 +115,8 @@ impl Log {
     }
 }
 
-/// The segments that begin before `end_offset`, but the active one, in groups that fit one segment each, indexes
-/// included.
+/// Splits the rolled segments that begin before `end_offset` into groups of neighbours. Each group fits into one
+/// segment, by `segment.bytes`, `segment.index.bytes` and the offset range of an index.
 pub(super) fn groups<'a>(
     segments: &'a SegmentList,
     end_offset: i64,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
-/// Debts below this are not waited for one by one.
+/// A shorter wait is put off until it has added up to this.
 const SHORTEST_WAIT: Duration = Duration::from_millis(10);
 /// The rate from which on there is no limit: nothing reads or writes faster.
 const UNLIMITED_BYTES_PER_SECOND: f64 = 1e15;
@@ -25,7 +25,7 @@ pub(crate) struct Throttle {
 #[derive(Debug)]
 struct State {
     bytes_per_second: f64,
-    /// When all that was read and written so far is paid for.
+    /// The time at which all bytes so far will have been within the rate.
     paid_at: Instant,
     is_stopped: bool,
 }
@@ -50,7 +50,7 @@ impl Throttle {
         self.state.lock().bytes_per_second
     }
 
-    /// Changes the limit, also for what is being waited for.
+    /// Changes the limit, and releases the threads that are waiting.
     pub(crate) fn set_rate(&self, bytes_per_second: f64) {
         let mut state = self.state.lock();
         state.bytes_per_second = bytes_per_second;
@@ -58,7 +58,7 @@ impl Throttle {
         self.changed.notify_all();
     }
 
-    /// Ends all waiting; whoever pays from now on is told to stop.
+    /// Ends all waits, and makes every later [`Self::pay`] fail.
     pub(crate) fn stop(&self) {
         self.state.lock().is_stopped = true;
         self.changed.notify_all();
@@ -68,7 +68,8 @@ impl Throttle {
         self.state.lock().is_stopped
     }
 
-    /// Takes note of bytes that were read or written, and waits for as long as they are too many.
+    /// Accounts for `bytes` that were read or written, and sleeps for as long as the rate is exceeded. Fails once the
+    /// throttle is stopped.
     pub(crate) fn pay(&self, bytes: usize) -> Result<(), Stopped> {
         let mut state = self.state.lock();
         if !state.is_stopped && state.bytes_per_second < UNLIMITED_BYTES_PER_SECOND {
@@ -85,6 +86,7 @@ impl Throttle {
         }
     }
 
+    /// Sleeps until `state.paid_at`, or until the throttle is stopped or its rate changes.
     fn wait_until_paid(&self, state: &mut parking_lot::MutexGuard<'_, State>) {
         while !state.is_stopped && state.paid_at > Instant::now() {
             let until = state.paid_at;
@@ -93,7 +95,7 @@ impl Throttle {
     }
 }
 
-/// The time that `bytes` take; at most a day, since a rate may be as low as one likes.
+/// The time that `bytes` take at this rate, but at most a day, since the rate may be arbitrarily low.
 fn price(bytes: usize, bytes_per_second: f64) -> Duration {
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
     Duration::try_from_secs_f64(bytes as f64 / bytes_per_second).map_or(DAY, |time| time.min(DAY))

@@ -3,6 +3,10 @@
 //! The checkpoints are lowered first. Then segments go from the newest to the oldest, and the last one that stays is
 //! shortened in place, so that a crash at any point leaves a prefix of the log. All of that is on disk before the next
 //! append. An error in this second part takes the log offline, because its files are no longer what it has in memory.
+//!
+//! For example, a log has the segments 0, 100 and 200, and a batch holds offsets 148 to 152. `truncate_to(150)` lowers
+//! the checkpoints to 148, deletes segment 200, and shortens segment 100 to the start of that batch, since batches are
+//! removed whole. The log then ends at 148, and producer state is rebuilt up to there.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,8 +27,9 @@ use crate::segment::{IndexBuilder, LOG_FIRST, Segment, file_name};
 const TEMPORARY_SUFFIX: &str = ".tmp";
 
 impl Log {
-    /// Drops every batch that reaches `offset` or beyond. Slices that were read before stay good.
-    /// Epochs that begin at `offset` or later are dropped even when no batch is.
+    /// Removes every batch with an offset at or above `offset`, so the log may end below `offset` afterwards. Slices
+    /// that were read before stay valid. Leader epochs that begin at `offset` or later are removed even when no batch
+    /// is.
     ///
     /// # Errors
     /// When a file cannot be written; the log has all its records, or is truncated, or is offline.
@@ -50,7 +55,8 @@ impl Log {
         self.begin_anew(offset, Some(now_ms))
     }
 
-    /// With `kept_at_ms`, here and below, what is cut off is [kept](super::truncated) under that time.
+    /// Truncates the log to `offset`, or empties it if `offset` is below the log start. With `kept_at_ms`, the removed
+    /// batches are [kept](super::truncated) in files named after that time; the functions below pass it on.
     fn cut(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
@@ -81,6 +87,8 @@ impl Log {
         epochs.flush()
     }
 
+    /// Removes the batches that reach `offset`: lowers the checkpoints, then shortens the log. The caller holds the
+    /// rewriting and the writer lock, and truncates the leader epochs afterwards.
     fn truncate_segments(
         &self,
         writer: &mut Writer,
@@ -90,10 +98,11 @@ impl Log {
         let segments = self.segments.load_full();
         let (last, end, new_end) = self.find_cut(&segments, offset)?;
         last.write_pending()?;
-        // The file stays the same, so a mark could vouch for the batches that take the place of these.
+        // The segment keeps its inode, so an old recovery mark could be taken as valid for the batches that replace
+        // these.
         remove(&self.location().dir.join(RECOVERY_MARK))?;
         self.lower_checkpoints(new_end)?;
-        // This segment becomes the active one, and all of that counts as dirty.
+        // This segment becomes the active one, so all of it counts as dirty for compaction again.
         self.location()
             .log_dir
             .cleaner_offsets
@@ -101,7 +110,7 @@ impl Log {
         if let Some(now_ms) = kept_at_ms.filter(|_| end < last.size()) {
             self.keep_tail(last, end, new_end, now_ms)?;
         }
-        // The shorter segment will not hear of writes that fail through this one's descriptors.
+        // The shortened segment gets new descriptors, which would not report a failed writeback of earlier writes.
         self.on_writeback(last.finish_writeback())?;
         self.check_writeback()?;
         check_spare_descriptors(&self.location().dir)?;
@@ -147,7 +156,8 @@ impl Log {
         cut.ok_or_else(|| StorageError::corrupt(&*self.location().dir, "no segment"))
     }
 
-    /// Makes the first `size` bytes of `last`, which end at `new_end`, the active segment.
+    /// Makes the first `size` bytes of `last`, which end at offset `new_end`, the active segment. Removes all later
+    /// segments, rebuilds producer state, and forces the result to disk.
     fn replace_tail(
         &self,
         writer: &mut Writer,
@@ -161,7 +171,7 @@ impl Log {
         let dropped =
             list.split_off(list.partition_point(|kept| kept.base_offset() <= last.base_offset()));
         self.cut_off(&dropped, kept_at_ms)?;
-        // Or a power cut could leave them behind a gap.
+        // The later segments must be durably gone first, or a power cut could leave them behind a gap.
         if !dropped.is_empty() {
             self.sync_dir()?;
         }
@@ -179,17 +189,18 @@ impl Log {
         self.segments.store(Arc::new(SegmentList::new(list)));
         self.log_end_offset.store(new_end, Ordering::Release);
         self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
-        // The batch that held the start may be gone; it comes back whole, if at all.
+        // The batch that held the log start offset may have been removed. If it is fetched again, it comes back whole.
         self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
         // A map that `active` makes meanwhile ends at its size, and so has none of the bytes that go.
         active.take_over_from(last)?;
         self.reload_producers(writer, new_end)?;
-        // Or a power cut could bring the batches back among later ones.
+        // Without a sync, a power cut could bring the removed batches back among later ones.
         self.sync(&active)?;
         self.sync_dir()
     }
 
-    /// Takes the files of the last `segments` out of the log, the newest first.
+    /// Takes the files of `segments`, the last ones of the log, out of it, the newest first. With `kept_at_ms` their
+    /// batches are kept as `.truncated` files.
     fn cut_off(
         &self,
         segments: &[Arc<Segment>],
@@ -205,6 +216,7 @@ impl Log {
         Ok(())
     }
 
+    /// Rebuilds producer state for a log that was truncated to `end_offset`.
     fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
         let now_ms = writer.unflushed_since_ms.unwrap_or(0);
         let replay = Replay {
@@ -214,7 +226,7 @@ impl Log {
             mark: None,
             log_start_offset: self.log_start_offset(),
             end_offset,
-            // Nobody expires here; the next sweep sees to that.
+            // No producer expires here; the next retention check does that.
             now_ms,
             expiration_ms: i64::MAX,
         };
@@ -227,11 +239,13 @@ impl Log {
     /// Drops everything and begins anew at `offset`, as a follower does whose leader no longer has what follows.
     ///
     /// # Errors
-    /// As [`Log::truncate_to`].
+    /// Those of [`Log::truncate_to`].
     pub fn truncate_fully_and_start_at(&self, offset: i64) -> Result<(), StorageError> {
         self.begin_anew(offset, None)
     }
 
+    /// Replaces the whole log by an empty one that starts and ends at `offset`. With `kept_at_ms` the old batches are
+    /// kept as `.truncated` files.
     fn begin_anew(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
@@ -269,7 +283,8 @@ impl Log {
         checkpoint.lower(&self.topic_partition, offset)
     }
 
-    /// The log ends at `end_offset` now, so an empty segment there stands in for no lost ones any more.
+    /// Removes the `.lost` file at `end_offset`, if there is one. The log ends there now, so an empty segment at that
+    /// offset is no longer a placeholder for lost ones.
     fn forget_stand_in(&self, end_offset: i64) -> Result<(), StorageError> {
         let dir = &self.location().dir;
         let mark = dir.join(file_name(end_offset, LOST_SUFFIX));
@@ -279,8 +294,9 @@ impl Log {
         remove(&mark).and_then(|()| self.sync_dir())
     }
 
-    /// Leaves one empty segment at the log's end. It comes first and the others go from the oldest on, so that no
-    /// crash moves the end back: the replica may be in sync, and whoever elects it counts on that offset.
+    /// Rolls an empty segment at the log end, deletes all others, and returns the new one. The others go from the
+    /// oldest on, so that no crash moves the log end back: the replica may be in sync, and an election relies on that
+    /// offset.
     fn discard_all_before_end(&self, writer: &mut Writer) -> Result<Arc<Segment>, StorageError> {
         let config = self.config.load_full();
         let active = self.roll(writer, &config, 0)?;
@@ -299,8 +315,8 @@ impl Log {
         Ok(active)
     }
 
-    /// Before the log start moves up: after a crash the old file would make it look as if segments had been
-    /// [lost](super::holes). A start finds the epochs of the batches that are left.
+    /// Removes `leader-epoch-checkpoint` before the log start moves up. After a crash the old file would make it look
+    /// as if segments had been [lost](super::holes). Without it, a start finds the epochs in the batches that are left.
     fn remove_epoch_checkpoint(&self) -> Result<(), StorageError> {
         remove(&self.location().dir.join(LEADER_EPOCH_CHECKPOINT))
     }

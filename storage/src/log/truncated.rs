@@ -22,11 +22,12 @@ use crate::segment::{LOG_SUFFIX, Segment, base_offset_of, file_name};
 
 const SUFFIX: &str = ".truncated";
 const MAX_AGE_MS: i64 = 7 * 24 * 3600 * 1000;
-/// The files of a log directory take at most this part of its disk, and no more than is free there.
+/// The `.truncated` files of a log directory take at most one part in this many of its disk, and no more than is free
+/// there.
 const DISK_DIVISOR: u64 = 10;
 const MAX_FILES_PER_LOG: usize = 1000;
 
-/// One such file.
+/// One `.truncated` file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TruncatedFile {
     offset: i64,
@@ -35,7 +36,7 @@ pub(super) struct TruncatedFile {
 }
 
 impl TruncatedFile {
-    /// Without its size. `None` for any other file.
+    /// Parses the name of a `.truncated` file, and leaves `bytes` at 0. `None` for any other name.
     pub(super) fn parse(name: &str) -> Option<Self> {
         let (segment, time_ms) = name.strip_suffix(SUFFIX)?.rsplit_once('.')?;
         Some(Self {
@@ -52,8 +53,8 @@ impl TruncatedFile {
 }
 
 impl Log {
-    /// Keeps a copy of the batches of `segment` from `position` on, of which none is before `offset`. On a full disk the
-    /// truncation goes on without it. Needs the rewriting lock.
+    /// Copies the batches of `segment` from `position` on into a `.truncated` file named after `offset`, below which
+    /// none of them lies. On a full disk the truncation goes on without the copy. The caller holds the rewriting lock.
     pub(super) fn keep_tail(
         &self,
         segment: &Segment,
@@ -87,7 +88,8 @@ impl Log {
         Ok(())
     }
 
-    /// Renames the batches of a segment that leaves the log, which takes no space. Needs the rewriting lock.
+    /// Keeps a whole segment that leaves the log by renaming its `.log` file to a `.truncated` one, which takes no
+    /// space. The caller holds the rewriting lock.
     pub(super) fn keep_segment(&self, segment: &Segment, now_ms: i64) -> Result<(), StorageError> {
         if segment.size() == 0 {
             return Ok(());
@@ -102,6 +104,7 @@ impl Log {
         Ok(())
     }
 
+    /// Chooses the name of a new `.truncated` file. If the name with `now_ms` is taken, it counts the time up.
     fn unused_truncated_file(
         &self,
         offset: i64,
@@ -126,6 +129,7 @@ impl Log {
         !self.truncated.lock().is_empty()
     }
 
+    /// Logs that a `.truncated` file was written, and adds it to the log's list.
     fn on_kept(&self, file: TruncatedFile) {
         tracing::warn!(
             topic_partition = %self.topic_partition, first_offset = file.offset, bytes = file.bytes,
@@ -136,8 +140,9 @@ impl Log {
         self.note_use();
     }
 
+    /// Deletes a `.truncated` file, unless the rewriting lock is taken or the log is closed.
     fn remove_truncated_file(&self, file: TruncatedFile) {
-        // Not during a move. The next sweep comes soon.
+        // A move may be copying the file. The next sweep tries again.
         let Some(_rewriting) = self.rewriting.try_lock() else {
             return;
         };
@@ -152,7 +157,8 @@ impl Log {
     }
 }
 
-/// Removes the files that exceed the bounds. `logs` are all those of `log_dir` that have any.
+/// Deletes the `.truncated` files in `log_dir` that are too old, too many or too large together. `logs` are all logs of
+/// that directory that have such files.
 pub(crate) fn limit_truncated_files(log_dir: &LogDir, logs: &[Arc<Log>], now_ms: i64) {
     let mut files = Vec::new();
     for (index, log) in logs.iter().enumerate() {
@@ -167,8 +173,8 @@ pub(crate) fn limit_truncated_files(log_dir: &LogDir, logs: &[Arc<Log>], now_ms:
     }
 }
 
-/// Those of `files`, each with the number of its log, that have to go from a disk with so many total and usable bytes.
-/// The latest truncations stay, and of each the lowest offsets, which are the most likely to have been committed.
+/// Selects the `files` to delete, given the total and usable bytes of their disk. Each file comes with the index of its
+/// log. The latest truncations stay, and of each the lowest offsets, which are the most likely to have been committed.
 fn excess(
     mut files: Vec<(usize, TruncatedFile)>,
     (total_bytes, usable_bytes): (u64, u64),

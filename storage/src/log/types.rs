@@ -1,4 +1,4 @@
-//! What the verbs of a log take and give.
+//! The results of a log's operations.
 
 use bytes::Bytes;
 
@@ -21,7 +21,7 @@ pub struct AppendInfo {
     pub duplicate: bool,
     /// The largest timestamp of the records.
     pub max_timestamp: i64,
-    /// The last offset of the batch that holds it.
+    /// The last offset of the batch with that timestamp.
     pub offset_of_max_timestamp: i64,
     /// How much was written.
     pub size_bytes: usize,

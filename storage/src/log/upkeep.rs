@@ -1,5 +1,12 @@
-//! What is done in the background for a log that is appended to, so that appends do not wait for the disk and a start
-//! after a crash has little to check. The log is right without any of it.
+//! Upkeep: the background work for a log that is appended to. The log is correct without any of it.
+//!
+//! - Reserving disk space ahead of appends, and starting writeback right behind them, so that appends do not wait for
+//!   the disk.
+//! - Writing [recovery marks](super::recovery_mark), so that a start after a killed process has little to verify.
+//! - Flushing the active segment now and then, so that a start after a power cut has little to verify.
+//!
+//! An append only puts its log into one of the [queues](crate::upkeep) of its directory, each time the active segment
+//! has grown by a step.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -18,19 +25,20 @@ use crate::segment::Segment;
 use crate::types::CLUSTER_METADATA_TOPIC;
 use crate::upkeep::{UpkeepSettings, can_reserve, is_disk_behind, space_to_reserve, step_bytes};
 
-/// A sweep marks a log that has gone this part of the way to its next mark.
+/// A sweep asks for a recovery mark once the log has grown by the usual distance between marks divided by this.
 const SWEEP_DIVISOR: u32 = 16;
-/// A sweep flushes the active segment when it is this many marks further.
+/// A sweep flushes the active segment each time the log has grown by this many distances between marks.
 const MARKS_PER_FLUSH: u64 = 64;
-/// A mark copies all producers while appends wait, so marks are further apart by one step for each this many.
+/// A recovery mark copies all producers while appends wait, so each this many producers add one distance between marks.
 const PRODUCERS_PER_STEP: u64 = 256;
-/// A log gives back its space when that is this many times what it has lately appended.
+/// A log releases its reserved space when that exceeds this many times what it has lately appended.
 const IDLE_FACTOR: u64 = 32;
 
 type PreparedMark = (RecoveryMark, Vec<Arc<Segment>>);
 
 impl Log {
-    /// None for the metadata log: what is [reserved](Log::reserve_space) there is promised and must stay.
+    /// The upkeep settings, or `None` if the log gets no upkeep. The metadata log gets none: the quorum relies on the
+    /// space that is [reserved](Log::reserve_space) there, which upkeep would release.
     fn upkeep_settings(&self, log_dir: &LogDir) -> Option<UpkeepSettings> {
         let settings = log_dir.upkeep.settings.get().copied();
         settings.filter(|_| *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC)
@@ -40,7 +48,8 @@ impl Log {
         self.appended_bytes.load(Ordering::Relaxed)
     }
 
-    /// Asks for the work that is due now that the active segment has grown. Needs the writer lock.
+    /// Counts an append that grew the active segment from `old_size` to `size`, and queues the log for the background
+    /// work that this makes due. The caller holds the writer lock.
     pub(super) fn ask_for_upkeep(&self, old_size: u32, size: u32) {
         self.note_use();
         let before = self.appended_bytes();
@@ -69,6 +78,7 @@ impl Log {
         }
     }
 
+    /// Starts the writeback of the completed pieces of all segments from the recovery point on.
     pub(crate) fn start_writeback(&self) {
         let piece_bytes = self.location().log_dir.upkeep.writeback_bytes();
         let segments = self.segments.load_full();
@@ -77,7 +87,8 @@ impl Log {
         }
     }
 
-    /// Runs `work` unless segments are being replaced: other logs must not wait for that, and the next turn comes soon.
+    /// Runs `work` with the rewriting lock and the active segment. Skips it if the log is closed or the lock is taken:
+    /// other logs must not wait for that, and the next step or sweep comes soon.
     fn try_upkeep(&self, work: impl FnOnce(&mut Rewrites, &Arc<Segment>)) {
         if let Some(mut rewrites) = self.rewriting.try_lock()
             && self.check_open().is_ok()
@@ -87,7 +98,8 @@ impl Log {
         }
     }
 
-    /// One step for a busy log.
+    /// Does one step of upkeep for a busy log: reserves space, writes pending index entries, and asks for a recovery
+    /// mark if one is due.
     pub(crate) fn keep_up(&self) {
         self.try_upkeep(|rewrites, active| {
             let log_dir = &self.location().log_dir;
@@ -104,12 +116,14 @@ impl Log {
             if let Err(error) = active.write_pending() {
                 tracing::warn!(%error, "cannot write index entries, trying again later");
             }
-            // Steps are not evenly apart.
+            // Half the distance, since steps are unevenly spaced and a mark would otherwise often come a whole step
+            // late.
             self.mark_if_due(rewrites, settings.recovery_mark_bytes.div_ceil(2));
         });
     }
 
-    /// Marks a log that is too slow to ask for it, and gives back the space of rolled segments and of an idle log.
+    /// The sweep's share of upkeep: asks for a recovery mark for a log that grows too slowly to ask itself, and
+    /// releases the reserved space of rolled segments and of a log that has slowed down.
     pub(crate) fn sweep_upkeep(&self, now_ms: i64) {
         self.try_upkeep(|rewrites, active| {
             if let Some(settings) = self.upkeep_settings(&self.location().log_dir) {
@@ -124,6 +138,8 @@ impl Log {
         });
     }
 
+    /// Reserves disk space for `bytes` behind the end of `active`, up to `segment.bytes`. Does nothing if the disk is
+    /// short of space or cannot reserve.
     fn reserve_ahead(&self, log_dir: &LogDir, active: &Arc<Segment>, bytes: u32) {
         let (upkeep, size) = (&log_dir.upkeep, active.size());
         let end = size
@@ -156,11 +172,13 @@ impl Log {
         }
     }
 
+    /// Releases the reserved space of all segments, for a disk that is nearly full.
     pub(crate) fn release_all_space(&self) {
         self.try_upkeep(|_, _| self.release_space(true));
     }
 
-    /// Needs the rewriting lock, without which a truncation could make a rolled segment the active one.
+    /// Releases the reserved space of the rolled segments, and optionally of the active one. The caller holds the
+    /// rewriting lock, without which a truncation could make a rolled segment the active one.
     fn release_space(&self, also_of_active: bool) {
         let segments = self.segments.load_full();
         let Some((active, rolled)) = segments.as_slice().split_last() else {
@@ -173,7 +191,8 @@ impl Log {
         }
     }
 
-    /// Asks for a recovery mark if the last one is `distance` bytes back; never if that is 0.
+    /// Queues the log for a recovery mark if `distance` bytes are not covered by one; a log with many producers waits
+    /// longer. A `distance` of 0 turns marks off.
     fn mark_if_due(&self, rewrites: &Rewrites, distance: u32) {
         let steps = 1 + rewrites.marked_producers / PRODUCERS_PER_STEP;
         let appended = self.appended_bytes() - rewrites.appended_at_mark;
@@ -185,7 +204,7 @@ impl Log {
 
     /// Writes a recovery mark at the log's present end, once the disk has taken all that is before it.
     pub(crate) fn mark(&self) {
-        // After a crash, thousands of idle logs may be due at once.
+        // The files are closed again at once: after a crash, thousands of idle logs may be due together.
         let written = self
             .active_segment()
             .and_then(|active| active.look_briefly(|| self.write_mark()));
@@ -195,6 +214,8 @@ impl Log {
         }
     }
 
+    /// Prepares a recovery mark, waits without a lock for the writeback of what it covers, and writes it unless those
+    /// segments have changed meanwhile.
     fn write_mark(&self) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let Some((mark, segments)) = self.prepare_mark(&mut rewrites)? else {
@@ -224,7 +245,8 @@ impl Log {
         written.map_err(|error| StorageError::io("write", dir.join(RECOVERY_MARK), error))
     }
 
-    /// A mark for the log's end, and the segments that it vouches for beyond the recovery point.
+    /// Builds a recovery mark for the log end, and writes the pending index entries. Returns it with the unflushed
+    /// segments that it covers, or `None` if no mark is possible.
     fn prepare_mark(&self, rewrites: &mut Rewrites) -> Result<Option<PreparedMark>, StorageError> {
         (rewrites.unmarked_bytes, rewrites.appended_at_mark) = (0, self.appended_bytes());
         if self.check_open().is_err() || self.active_segment()?.cache_id().is_none() {
@@ -254,7 +276,8 @@ impl Log {
         Ok(mark.map(|mark| (mark, unflushed.to_vec())))
     }
 
-    /// For a log whose end is about to change, or has changed its place. The next upkeep writes a new mark.
+    /// Removes the recovery mark before a truncation or after a move, and counts the whole log as unmarked, so that
+    /// upkeep soon writes a new one.
     pub(super) fn forget_mark(&self, rewrites: &mut Rewrites, writer: &mut Writer) {
         self.remove_mark();
         rewrites.unmarked_bytes = self.size_in_bytes();
@@ -262,6 +285,7 @@ impl Log {
         self.note_use();
     }
 
+    /// Deletes the `recovery-mark` file, if there may be one.
     pub(super) fn remove_mark(&self) {
         if self.has_mark.swap(false, Ordering::SeqCst)
             && let Err(error) = remove(&self.location().dir.join(RECOVERY_MARK))
@@ -270,7 +294,8 @@ impl Log {
         }
     }
 
-    /// Limits what a start after a power cut reads: flushes a busy log, and takes a producer snapshot there.
+    /// Flushes a log that has grown by [`MARKS_PER_FLUSH`] mark distances, and takes a producer snapshot at the flushed
+    /// offset. That bounds what a start after a power cut has to read.
     pub(super) fn advance_recovery_point(&self) -> Result<(), StorageError> {
         let log_dir = &self.location().log_dir;
         let settings = self.upkeep_settings(log_dir);
@@ -279,7 +304,7 @@ impl Log {
         let mut due = None;
         self.try_upkeep(|rewrites, _| {
             if distance > 0 && self.appended_bytes() - rewrites.appended_at_snapshot >= distance {
-                // Never twice in a row: bursts may come as regularly as sweeps.
+                // A burst postpones the flush, but never twice in a row: bursts may come as regularly as sweeps.
                 rewrites.is_flush_put_off =
                     !rewrites.is_flush_put_off && log_dir.upkeep.bursts.is_resting();
                 if rewrites.is_flush_put_off {
@@ -309,7 +334,7 @@ impl Log {
         let Ok(rewrites) = self.lock_unless_truncated(truncations) else {
             return Ok(());
         };
-        // A roll at this offset would write the same file. Only a log that has been idle since can still do that.
+        // A roll at this offset would write the same file, so the lock is kept while the log still ends there.
         let writer = Some(self.writer.lock()).filter(|_| self.log_end_offset() == offset);
         if self.active_segment()?.base_offset() >= offset {
             return Ok(());

@@ -4,6 +4,10 @@
 //! start must take the gap between the two segments neither for a [hole](super::holes) nor for records that a crash has
 //! lost, and the log must never end in it. So the segment gets its name only when the batch is on disk and the gap is
 //! [listed](super::gaps).
+//!
+//! For example, the follower's log ends at offset 500 and the leader's next batch begins at 3,000,000,000. An index
+//! entry has 31 bits for the distance from the base offset, so the batch goes into a new segment 3,000,000,000, and
+//! `500..3000000000` is listed as a gap.
 
 use std::io::IoSlice;
 use std::sync::Arc;
@@ -32,7 +36,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<Arc<Segment>, AppendError> {
         let gap = self.log_end_offset()..header.base_offset;
-        // The rewriting lock comes before the writer's.
+        // The rewriting lock must be taken before the writer lock.
         let mut rewrites = MutexGuard::unlocked(writer, || self.rewriting.lock());
         self.check_open()?;
         if self.log_end_offset() != gap.start {
@@ -62,7 +66,8 @@ impl Log {
 }
 
 impl OpenLog {
-    /// Whether a follower has crossed the gap from `end_offset` to `next`, so that no records were ever in it.
+    /// Whether the gap from `end_offset` to the segment `next` is a listed wide gap, and so no sign of records lost in
+    /// a crash.
     pub(super) fn is_wide_gap(
         &self,
         listing: &Listing,

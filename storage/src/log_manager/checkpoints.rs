@@ -9,7 +9,7 @@ use crate::errors::StorageError;
 use crate::log::Log;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
-/// What a checkpoint is to have of a log.
+/// Gives the offset that a checkpoint stores for a log, or `None` for no entry.
 type OffsetOf = fn(&Log) -> Option<i64>;
 
 const RECOVERY_POINT: OffsetOf = |log| Some(log.for_checkpoint(log.recovery_point()));
@@ -26,6 +26,8 @@ impl LogManager {
         self.write_checkpoints_of(&Vec::from_iter(self.awake.names().iter().filter_map(due)))
     }
 
+    /// Updates the entries of `logs` in the recovery point, high watermark and log start checkpoints of every
+    /// directory, and writes the files that changed. After an error it still tries the others.
     pub(super) fn write_checkpoints_of(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
         logs.iter().for_each(|log| log.save_last_deleted_epoch());
         let mut result = Ok(());
@@ -44,8 +46,8 @@ impl LogManager {
         result
     }
 
-    /// Gives a checkpoint the offsets of `logs`. If those are all, as after a start or a retention check, it also loses
-    /// the entries of logs that are gone.
+    /// Puts the offsets of those `logs` that are in `log_dir` into `checkpoint`, and writes it. If `logs` are all logs,
+    /// as after a start or a retention check, it also removes the entries of logs that are gone.
     fn write_checkpoint(
         &self,
         log_dir: &LogDir,
@@ -69,7 +71,8 @@ impl LogManager {
         checkpoint.save_all()
     }
 
-    /// A log that could not be opened is not gone: it needs its entries when it comes back.
+    /// Whether the partition has neither an open log nor a directory in `log_dir`. A log that could not be opened is
+    /// not gone: it needs its checkpoint entries when it comes back.
     fn is_gone(&self, log_dir: &LogDir, topic_partition: &TopicPartition) -> bool {
         let open = self.find(topic_partition);
         if open.is_some_and(|log| log.lies_in(log_dir)) {
@@ -80,7 +83,8 @@ impl LogManager {
             .is_err_and(|error| error.kind() == ErrorKind::NotFound)
     }
 
-    /// After logs were opened: without any recovery points, a start takes a gap that a power cut left for an old one.
+    /// Writes the recovery point checkpoint of each directory that has none, after the logs were opened. Without that
+    /// file, a start would take a gap that a power cut left for an old one.
     pub(super) fn write_missing_recovery_points(&self) {
         let logs = self.logs_where(|log| *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC);
         for log_dir in &self.dirs {
@@ -95,8 +99,8 @@ impl LogManager {
         }
     }
 
-    /// After `logs` were opened: a high watermark beyond the end of a log that lost its tail would, after another
-    /// crash, commit whatever gets those offsets next.
+    /// Rewrites the high watermark checkpoints that lie beyond the end of one of the `logs` just opened. Such a log has
+    /// lost its tail, and after another crash the old value would commit whatever records got those offsets.
     pub(super) fn lower_high_watermark_checkpoints(&self, logs: &[Arc<Log>]) {
         for log_dir in &self.dirs {
             let checkpoint = &log_dir.high_watermarks;

@@ -22,7 +22,8 @@ pub(super) struct Passes {
 struct Running {
     /// `log.cleaner.threads`.
     threads: usize,
-    /// The memory of each pass. A log has only one, since two would write the same files.
+    /// The memory for the offset map of each running pass, by log. A log has one pass at a time, since two would write
+    /// the same files.
     map_bytes: BTreeMap<TopicPartition, usize>,
 }
 
@@ -36,8 +37,9 @@ impl Default for Running {
 }
 
 impl Running {
-    /// Gives a pass its even share of `buffer_bytes`, if it may begin. After a change of the settings, the passes that
-    /// run may hold more than theirs.
+    /// Registers a pass over `log` and returns its even share of `buffer_bytes`. `None` if no thread or not enough
+    /// memory is free, or the log has a pass already. After a change of the settings, running passes may hold more than
+    /// their share.
     fn begin(&mut self, log: &TopicPartition, buffer_bytes: usize) -> Option<usize> {
         let threads = self.threads.max(1);
         let share = buffer_bytes / threads;
@@ -123,6 +125,8 @@ impl LogManager {
         }
     }
 
+    /// Claims a cleaner thread and its memory for compacting `log`; `None` if none is free or the log is being
+    /// compacted.
     fn begin_pass<'a>(&'a self, running: &mut Running, log: &'a Log) -> Option<Pass<'a>> {
         let buffer_bytes = self.settings.load().cleaner_dedupe_buffer_bytes;
         let map_bytes = running.begin(log.topic_partition(), buffer_bytes)?;
@@ -133,8 +137,8 @@ impl LogManager {
         })
     }
 
-    /// Compacts on up to `log.cleaner.threads` threads until no log is due. While any of them is at work, it looks every
-    /// `backoff` whether there is work for more.
+    /// Compacts on up to `log.cleaner.threads` threads, and returns when no log is due. While any thread is at work, it
+    /// checks every `backoff` whether there is work for more.
     #[doc(hidden)]
     pub fn run_cleaners(&self, backoff: Duration) {
         // Nothing is sent: the channel ends with the last thread.
@@ -163,7 +167,8 @@ impl LogManager {
         });
     }
 
-    /// The logs at which another thread could begin, the dirtiest first.
+    /// The logs that are due for compaction and have no pass yet, the dirtiest first. Empty if the cleaner is off or no
+    /// thread is free.
     fn due_logs(&self, now_ms: i64) -> Vec<Arc<Log>> {
         let is_on = self.settings.load().cleaner_enabled && !self.cleaner_throttle.is_stopped();
         if !is_on || self.passes.running.lock().free_threads() == 0 {
@@ -181,6 +186,8 @@ impl LogManager {
         due.into_iter().map(|(log, _)| log).collect()
     }
 
+    /// The part of `log` that is due for compaction. `None` if nothing is, the log is being moved, or its compaction
+    /// has failed for good.
     fn due_range(&self, log: &Log, now_ms: i64) -> Option<DirtyRange> {
         let topic_partition = log.topic_partition();
         // A move would have to copy the compacted segments again.
@@ -193,8 +200,9 @@ impl LogManager {
         })
     }
 
-    /// Compacts the dirtiest log, if one is due; whether one was. Takes as long as the log is large, so it wants
-    /// a thread of its own.
+    /// Compacts the dirtiest log that is due. Returns whether to call again at once: `false` if no log was due, or the
+    /// pass ended for a reason that a later one may not meet. Takes time in proportion to the log, so run it on a
+    /// thread of its own.
     pub fn run_cleaner(&self, now_ms: i64) -> bool {
         let due = self.due_logs(now_ms);
         let begun = due.iter().find_map(|log| {

@@ -9,10 +9,11 @@ use super::folders::{check_link, is_folder};
 use super::names::{DirName, parse_dir_name};
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 
-/// A snapshot of the metadata.
+/// The suffix of a snapshot of the cluster metadata.
 const SNAPSHOT_SUFFIX: &str = ".checkpoint";
 const LOG_SUFFIX: &str = ".log";
-/// What a controller syncs. After a power cut it may have all the metadata, and the segments none.
+/// The name of the controller's own log file, which it syncs. After a power cut that file may have all the metadata,
+/// and the segments none.
 pub const QUORUM_LOG: &str = "quorum-log";
 /// The size of a [`QUORUM_LOG`] without any record.
 pub const QUORUM_LOG_HEADER_BYTES: u64 = 12;
@@ -38,7 +39,7 @@ impl LogManager {
         self.find_filled(&[LOG_SUFFIX], is_other)
     }
 
-    /// A directory whose name is wanted and that has a file that is not empty and has one of these suffixes.
+    /// The first partition directory whose name `is_wanted` and that has a non-empty file with one of the `suffixes`.
     fn find_filled(
         &self,
         suffixes: &[&str],
@@ -54,6 +55,7 @@ impl LogManager {
     }
 }
 
+/// Does the search of [`LogManager::find_filled`] in one log directory.
 fn find_in(
     log_dir: &Path,
     suffixes: &[&str],
@@ -80,6 +82,7 @@ fn find_in(
     Ok(None)
 }
 
+/// Whether `dir` has a file with one of the `suffixes` that holds any data.
 fn is_filled(dir: &Path, suffixes: &[&str]) -> io::Result<bool> {
     for entry in highwater_host::fs::read_dir(dir)? {
         let entry = entry?;

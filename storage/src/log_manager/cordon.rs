@@ -21,8 +21,9 @@ impl LogManager {
         !cordoned.is_empty() && cordoned.contains(&absolute(dir))
     }
 
-    /// Where to try to create a log, in this order. If all directories are cordoned, none counts as such: the
-    /// controller has assigned the replica before it knew.
+    /// The directories in which to try to create a log, in order: `preferred`, then round robin from number `turn`,
+    /// with those that hang last. Cordoned ones are left out, unless all are cordoned: the controller then assigned the
+    /// replica before it knew.
     pub(super) fn dirs_for_new_log<'a>(
         &'a self,
         preferred: Option<&'a Arc<LogDir>>,

@@ -9,7 +9,7 @@ use super::names::Fate;
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
-/// Why partitions were not taken away.
+/// The error of each partition that could not be deleted or set aside.
 type Failures = BTreeMap<TopicPartition, StorageError>;
 
 impl LogManager {
@@ -36,7 +36,7 @@ impl LogManager {
     /// log that belongs to no partition of this broker. Nothing is ever deleted there.
     ///
     /// # Errors
-    /// As [`LogManager::delete`].
+    /// Those of [`LogManager::delete`].
     pub fn set_aside(
         &self,
         topic_partition: &TopicPartition,
@@ -52,6 +52,8 @@ impl LogManager {
         self.take_away(partitions, now_ms, Fate::Stray)
     }
 
+    /// Closes the logs of `partitions`, renames their directories to `-delete` or `-stray` as `removal` says, and drops
+    /// their checkpoint entries. Returns the errors by partition.
     fn take_away(&self, partitions: &[TopicPartition], now_ms: i64, fate: Fate) -> Failures {
         let mut failures = Failures::new();
         if partitions.is_empty() {
@@ -108,7 +110,8 @@ impl LogManager {
         failures
     }
 
-    /// Forgets a log, and returns for how long its files are kept; `None` if there is no such log.
+    /// Takes a log out of the manager and closes it without a flush. Returns the delay before its files may be removed,
+    /// or `None` if there is no such log.
     fn end_log(&self, topic_partition: &TopicPartition) -> Option<i64> {
         let log = self.logs.write().remove(topic_partition);
         self.uncleanable.lock().remove(topic_partition);

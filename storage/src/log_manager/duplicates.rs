@@ -1,4 +1,5 @@
-//! Two directories of one partition: a disk that is back has a replica that was made anew elsewhere while it was away.
+//! Two directories of one partition, as when a disk comes back whose replica was created again on another disk
+//! meanwhile.
 
 use std::sync::Arc;
 
@@ -9,8 +10,9 @@ use crate::errors::StorageError;
 use crate::log::Log;
 
 impl LogManager {
-    /// Settles which of two logs of a partition counts: the one in use, or `second`, one of those that
-    /// [`LogManager::load_logs`] gave. The other is closed, and its directory renamed to `….<unique>-stray`.
+    /// Decides between two logs of a partition: the one in use, and `second`, which [`LogManager::load_logs`] has
+    /// returned. With `second_counts`, `second` is used from now on. The other log is closed, and its directory renamed
+    /// to `….<unique>-stray`.
     ///
     /// # Errors
     /// When the directory cannot be renamed. The log that counts is in use all the same.

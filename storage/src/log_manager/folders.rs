@@ -16,16 +16,19 @@ use crate::log_dir::LogDir;
 use crate::segment::base_offset_of;
 use crate::types::TopicPartition;
 
-/// A link counts even if it leads nowhere: its disk may only be unmounted, and no empty log must take its place.
+/// Whether an entry of this `kind` is a directory or a symbolic link. A broken link counts too: its disk may only be
+/// unmounted, and no empty log must take its place.
 fn may_be_dir(kind: FileType) -> bool {
     kind.is_dir() || kind.is_symlink()
 }
 
+/// Whether `dir` exists as a directory or a symbolic link, even a broken one.
 pub(super) fn is_present(dir: &Path) -> bool {
     dir.symlink_metadata()
         .is_ok_and(|found| may_be_dir(found.file_type()))
 }
 
+/// Whether `entry` is a directory or a symbolic link, even a broken one.
 pub(super) fn is_folder(entry: &DirEntry) -> io::Result<bool> {
     entry.file_type().map(may_be_dir)
 }
@@ -44,7 +47,8 @@ pub fn check_link(path: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Renames a partition's directory as its `fate` says. A deleted one is removed after `delay_ms`.
+/// Renames a partition's directory to a unique `-delete` or `-stray` name, as `removal` says. A deleted one is removed
+/// after `delay_ms`.
 pub(super) fn rename_away(
     log_dir: &LogDir,
     dir: &Path,
@@ -60,7 +64,7 @@ pub(super) fn rename_away(
     if fate == Fate::Stray {
         return Ok(());
     }
-    // At once: later, and above all after a restart, the link's target may hold another log.
+    // The target of a link is emptied at once: later, and above all after a restart, it may hold another log.
     let emptied = if to.is_symlink() && to.is_dir() {
         log_dir.sync_names().and_then(|()| {
             remove_log_files(&to)
@@ -73,7 +77,8 @@ pub(super) fn rename_away(
     emptied
 }
 
-/// The target of a link is the operator's, and so is whatever else is in it.
+/// Removes a log's own files from `dir`, the target of a link. The directory itself, and any other file in it, belongs
+/// to the operator.
 fn remove_log_files(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let name = entry?.file_name();
@@ -100,6 +105,7 @@ pub(super) struct MoveFolder {
 }
 
 impl MoveFolder {
+    /// The `-future` and `-moved` directories in `log_dir`.
     pub(super) fn list(log_dir: &Arc<LogDir>) -> Result<Vec<Self>, StorageError> {
         let failed = |error| StorageError::io("list", log_dir.path(), error);
         let mut found = Vec::new();
@@ -121,7 +127,7 @@ impl MoveFolder {
         Ok(found)
     }
 
-    /// What stays in `source` when the log moves from there into this `-future` directory.
+    /// The `-moved` directory that the log leaves in `source` when it moves into this `-future` directory.
     pub(super) fn moved_from(&self, source: &Arc<LogDir>) -> Self {
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
         Self {

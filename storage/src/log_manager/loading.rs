@@ -17,12 +17,12 @@ use crate::log_dir::LogDir;
 use crate::types::TopicPartition;
 
 impl LogManager {
-    /// Opens every log in the directories, but not the metadata log, on a few threads. A log that cannot be
-    /// opened is reported and offline; the others are not affected. If space, descriptors or memory were short,
+    /// Opens every log in the directories, except the metadata log, on a few threads. A log that cannot be opened is
+    /// reported and stays offline, and the others are not affected. If it lacked space, descriptors or memory,
     /// [`LogManager::get_or_create`] tries it again.
     ///
-    /// Gives the logs of partitions that are in use from another directory already: which one counts is for the caller
-    /// to [`settle`](LogManager::settle).
+    /// If a partition has logs in several directories, one is used and the others are returned. The caller decides
+    /// which counts, with [`LogManager::settle`].
     #[must_use = "another log may be the one that counts"]
     pub fn load_logs(
         &self,
@@ -97,7 +97,8 @@ impl LogManager {
         second
     }
 
-    /// Fails if the start could not open the partition's log, unless that error has passed and the log opens now.
+    /// Opens a log again that the start could not open for lack of space, descriptors or memory. Fails if the partition
+    /// stays offline, and does nothing if it was not.
     pub(super) fn load_again_if_offline(
         &self,
         topic_partition: &TopicPartition,
@@ -114,7 +115,8 @@ impl LogManager {
         let name = topic_partition.to_string();
         let dirs = self.data_dirs().iter();
         let dirs = Vec::from_iter(dirs.filter(|dir| is_present(&dir.path().join(&name))));
-        // Only a start decides which of two logs counts, and whose records those without a topic id are.
+        // With two directories the log stays offline: only a start decides which one counts. The same goes for records
+        // without a topic id, below.
         let ([log_dir], true) = (&dirs[..], error.is_passing()) else {
             return Err(offline(error.to_string()));
         };
@@ -136,7 +138,7 @@ impl LogManager {
         Ok(())
     }
 
-    /// The partitions' directories in a log directory. What was deleted before is put on the list to be removed.
+    /// The partitions' directories in `log_dir`, without the metadata log's. Queues `-delete` directories for removal.
     fn find_logs(&self, log_dir: &Arc<LogDir>) -> Vec<(TopicPartition, PathBuf)> {
         let path = log_dir.path();
         let entries = match highwater_host::fs::read_dir(path) {
@@ -168,7 +170,8 @@ impl LogManager {
         found
     }
 
-    /// Whether `entry` holds another directory of this node, or is only a link to its namesake in one.
+    /// Whether `entry` is no partition of its own: it contains another log directory of this node, or is a link to the
+    /// directory of the same name in one.
     fn leads_to_other_log_dir(&self, entry: &DirEntry) -> bool {
         let (path, is_link) = (
             entry.path(),
@@ -184,6 +187,7 @@ impl LogManager {
             || (is_link && self.data_dirs().iter().any(has_target))
     }
 
+    /// Reports that a log could not be opened, and keeps `error` as the reason why its partition is offline.
     fn put_offline(&self, topic_partition: &TopicPartition, error: StorageError) {
         tracing::error!(%topic_partition, %error, "cannot open the log, the partition is offline");
         self.offline.lock().insert(topic_partition.clone(), error);

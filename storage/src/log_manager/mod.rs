@@ -1,5 +1,28 @@
-//! All of a broker's logs: opening them on a few threads, making and deleting them, checkpoints, and the sweeps
-//! that the server calls with the time.
+//! All of a broker's logs: loading, creating, moving and deleting them, their checkpoints, and their periodic work.
+//!
+//! The manager has no timers. The server calls [`LogManager::run_flush`], [`LogManager::run_retention`],
+//! [`LogManager::run_cleaner`], [`LogManager::write_checkpoints`] and [`LogManager::delete_renamed`] at their
+//! intervals.
+//!
+//! # Invariants
+//!
+//! - Each log directory is locked against other brokers for as long as the manager has it.
+//! - A partition has one log in use. A log that cannot be opened stays offline, and no empty one is created in its
+//!   place.
+//! - The clean-shutdown markers are removed before the first log is opened, and written as the last step of
+//!   [`LogManager::close`].
+//! - A deleted log's entries leave the checkpoints before a new log of that name is created, so the new one inherits no
+//!   offset.
+//!
+//! # Example
+//!
+//! A broker with `log.dirs=/a,/b` stopped cleanly while `orders-0`, in `/a`, ended at offset 130.
+//!
+//! 1. [`LogManager::open`] locks both directories and reads their checkpoints.
+//! 2. [`LogManager::load_logs`] removes the markers, and opens `orders-0` without verifying checksums.
+//! 3. [`LogManager::get_or_create`] creates `orders-1` and `orders-2`, one in each directory.
+//! 4. The process is killed when `orders-0` ends at 180. The next start finds no marker, and verifies that log from its
+//!    recovery point, 130.
 
 mod checkpoints;
 mod cleaner;
@@ -54,7 +77,7 @@ pub struct LogManager {
     dirs: Vec<Arc<LogDir>>,
     data_dir_count: usize,
     moves: Moves,
-    /// Those of `log.dirs` that are not among `dirs`.
+    /// The directories of `log.dirs` that could not be used at the start.
     unusable: Vec<UnusableLogDir>,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     awake: Arc<Awake>,
@@ -63,17 +86,17 @@ pub struct LogManager {
     uncleanable: Mutex<HashSet<TopicPartition>>,
     passes: Passes,
     cleaner_throttle: Throttle,
-    /// One log is made, deleted or relocated at a time.
+    /// Held to create, delete or move a log, so that those changes happen one at a time.
     changing: Mutex<()>,
-    /// Where the next new log goes.
+    /// The round-robin counter that picks the directory of the next new log.
     next_dir: AtomicUsize,
     /// The absolute paths of those of `log.dirs` that get no new logs.
     cordoned: ArcSwap<Vec<PathBuf>>,
 }
 
 impl LogManager {
-    /// Makes and locks the directories, and reads their checkpoints; opens no log yet. The marks of a clean stop
-    /// stay on the disk until the first log is opened, so that a start that ends before that changes nothing.
+    /// Creates and locks the log directories, and reads their checkpoints; opens no log yet. The clean-shutdown markers
+    /// stay until the first log is opened, so that a start that ends before then changes nothing.
     ///
     /// # Errors
     /// [`StorageError::DirectoryInUse`] when another broker has one of them; else when one cannot be used.
@@ -85,11 +108,14 @@ impl LogManager {
     /// [unusable](LogManager::unusable_dirs) ones.
     ///
     /// # Errors
-    /// As there, for the directory of the metadata log, and if none of `log.dirs` is left.
+    /// Those of [`LogManager::open`], if they concern the directory of the metadata log, leave none of `log.dirs`
+    /// usable, or are no failure of a disk.
     pub fn open_usable(settings: LogManagerSettings) -> Result<Self, StorageError> {
         Self::open_with(settings, true)
     }
 
+    /// Opens the log directories and completes interrupted moves. With `skips_failed`, a directory whose disk has
+    /// failed is listed as unusable, unless the node cannot start without it.
     fn open_with(settings: LogManagerSettings, skips_failed: bool) -> Result<Self, StorageError> {
         let (mut dirs, mut unusable, mut move_folders) = (Vec::new(), Vec::new(), Vec::new());
         for path in &settings.log_dirs {
@@ -119,6 +145,7 @@ impl LogManager {
         Ok(manager)
     }
 
+    /// A manager of the opened directories `dirs`, with no logs yet.
     fn over(settings: LogManagerSettings, dirs: Vec<Arc<LogDir>>) -> Self {
         Self {
             cleaner_throttle: Throttle::new(settings.cleaner_io_max_bytes_per_second),
@@ -168,16 +195,17 @@ impl LogManager {
             .collect()
     }
 
-    /// Has `listener` told of every log that fails from now on ([`Log::failure`]), once; only the first call does
-    /// anything. It is called while the log is locked, so it must not wait.
+    /// Registers `listener` to be called once for each log that goes offline from now on ([`Log::failure`]). Only the
+    /// first registration counts. The listener runs under the log's locks, so it must not wait.
     pub fn watch_failures(&self, listener: Arc<dyn Fn(&TopicPartition) + Send + Sync>) {
         for log_dir in &self.dirs {
             log_dir.watch_failures(FailureListener(Arc::clone(&listener)));
         }
     }
 
-    /// One look of the watchdog at each directory. Returns those that have begun (true) or ceased to hang, which is to
-    /// have a call that has outlasted `max_looks` intervals between looks. Does not touch the disk.
+    /// Does one round of the disk watchdog. A directory hangs while one of its disk operations has lasted for more than
+    /// `max_looks` rounds. Returns the directories that have begun (`true`) or ceased (`false`) to hang. Does not touch
+    /// the disk.
     #[doc(hidden)]
     pub fn look_at_calls(&self, max_looks: u64) -> Vec<(&Path, bool)> {
         let dirs = self.data_dirs().iter();
@@ -185,14 +213,14 @@ impl LogManager {
             .collect()
     }
 
-    /// Whether the last look has found a directory that hangs.
+    /// Whether the watchdog's last round has found a directory that hangs.
     #[doc(hidden)]
     pub fn hangs(&self) -> bool {
         self.data_dirs().iter().any(|dir| dir.calls.hangs())
     }
 
-    /// Puts back the marks of a clean stop that were found, for a start that ends after logs were opened and before
-    /// anything was written to them. The manager must not be used afterwards.
+    /// Restores the clean-shutdown markers that the start found, for a start that ends after logs were opened but
+    /// before anything was written to them. The manager must not be used afterwards.
     ///
     /// # Errors
     /// When a mark cannot be written; the next start recovers that directory's logs.
@@ -204,12 +232,14 @@ impl LogManager {
         result
     }
 
+    /// Removes the clean-shutdown markers of all directories, which must precede the opening of any log.
     fn take_marks_off(&self) -> Result<(), StorageError> {
         self.dirs
             .iter()
             .try_for_each(|log_dir| log_dir.take_mark_off())
     }
 
+    /// Opens and recovers the existing log in `dir`, with the offsets that the checkpoints of `log_dir` have for it.
     fn open_log(
         &self,
         log_dir: &Arc<LogDir>,
@@ -240,12 +270,13 @@ impl LogManager {
             .filter(|log| log.failure().is_none())
     }
 
+    /// The partition's open log, even if it has gone offline since.
     fn find(&self, topic_partition: &TopicPartition) -> Option<Arc<Log>> {
         self.logs.read().get(topic_partition).cloned()
     }
 
-    /// The partition's log, opened or made. Also how the metadata log is opened, before
-    /// [`LogManager::load_logs`].
+    /// Returns the partition's log, after opening or creating it if need be, and gives it `topic_id`. `config` applies
+    /// only to a log that was not open yet. The metadata log is opened this way too, before [`LogManager::load_logs`].
     ///
     /// # Errors
     /// When the partition is offline, its directory belongs to another topic id, or cannot be made.
@@ -288,6 +319,7 @@ impl LogManager {
         }
     }
 
+    /// Opens the partition's directory if a log directory has one, and otherwise creates a new log.
     fn create_or_open(
         &self,
         topic_partition: &TopicPartition,
@@ -303,7 +335,7 @@ impl LogManager {
                 return self.open_log(log_dir, topic_partition, &dir, config, now_ms);
             }
         }
-        // Where the turn is, or where there is space and a disk that works.
+        // Picks the log directory round robin, and goes on to the next if one is full or has failed.
         let turn = self.next_dir.fetch_add(1, Ordering::Relaxed);
         let mut error = StorageError::UnknownPartition(topic_partition.clone());
         let candidates: Vec<_> = if *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
@@ -324,6 +356,7 @@ impl LogManager {
         Err(error)
     }
 
+    /// Creates the directory and the empty log of a new partition in `log_dir`.
     fn create_in(
         &self,
         log_dir: &Arc<LogDir>,
@@ -333,7 +366,7 @@ impl LogManager {
     ) -> Result<Log, StorageError> {
         let _call = log_dir.calls.begin();
         let dir = log_dir.path().join(topic_partition.to_string());
-        // A new partition must not begin where an old one of the same name did.
+        // The new log must not inherit the checkpointed offsets of a deleted one with the same name.
         log_dir.forget(std::slice::from_ref(topic_partition))?;
         log_dir.high_watermarks.lower(topic_partition, 0)?;
         if *topic_partition.topic != *CLUSTER_METADATA_TOPIC {
@@ -356,7 +389,7 @@ impl LogManager {
         }
         .open();
         log.inspect_err(|_| {
-            // Half a directory would be in the way of the next try.
+            // A half-created directory would be in the way of the next attempt.
             let _ = fs::remove_dir_all(&dir);
         })
     }
@@ -366,21 +399,21 @@ impl LogManager {
         self.logs_where(|_| true)
     }
 
-    /// Makes `log` that of its partition, and returns the one before.
+    /// Makes `log` the log of its partition, and returns the one that it replaces.
     fn insert(&self, log: &Arc<Log>) -> Option<Arc<Log>> {
         let before = (self.logs.write()).insert(log.topic_partition().clone(), Arc::clone(log));
         self.awake.adopt(log);
         before
     }
 
-    /// The logs that are not at rest.
+    /// The logs that are not idle, and so need a sweep.
     fn awake_logs(&self) -> Vec<Arc<Log>> {
         let logs = self.awake.names().into_iter();
         let logs = logs.filter_map(|name| self.find(&name));
         logs.filter(|log| !log.is_at_rest()).collect()
     }
 
-    /// `is_wanted` runs under the lock of all logs, so it must not wait.
+    /// The open logs for which `is_wanted` holds. It runs under the lock of the table of logs, so it must not wait.
     fn logs_where(&self, is_wanted: impl Fn(&Log) -> bool) -> Vec<Arc<Log>> {
         let logs = self.logs.read();
         logs.values()

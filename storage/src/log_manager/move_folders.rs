@@ -13,7 +13,8 @@ use crate::log_dir::LogDir;
 use crate::types::{TopicId, TopicPartition};
 
 impl LogManager {
-    /// Finishes the moves that a crash interrupted between their two renames, before anybody looks for logs.
+    /// Completes the moves that a crash interrupted between their two renames, and remembers the other `-future` and
+    /// `-moved` directories that were `found`. Runs before any log is loaded.
     pub(super) fn recover_moves(&self, found: Vec<MoveFolder>) -> Result<(), StorageError> {
         if found.iter().any(|folder| !folder.is_future) {
             // A process that was killed may not have synced its renames.
@@ -68,6 +69,7 @@ impl LogManager {
         self.moves.running.lock().contains_key(topic_partition)
     }
 
+    /// The known `-future` and `-moved` directories for which `is_wanted` holds.
     fn move_folders(&self, is_wanted: impl Fn(&MoveFolder) -> bool) -> Vec<MoveFolder> {
         let folders = self.moves.folders.lock();
         folders
@@ -77,7 +79,7 @@ impl LogManager {
             .collect()
     }
 
-    /// The partitions with a copy in `log_dir`. Its checkpoints may name them already.
+    /// The partitions with a `-future` copy in `log_dir`, whose checkpoints may have entries for them already.
     pub(super) fn futures_in(&self, log_dir: &LogDir) -> BTreeSet<TopicPartition> {
         let futures =
             self.move_folders(|folder| folder.is_future && folder.log_dir.path() == log_dir.path());
@@ -87,7 +89,8 @@ impl LogManager {
             .collect()
     }
 
-    /// Whether a log of this topic has left a directory behind, so that it may not be where the metadata say.
+    /// Whether the partition has a `-moved` directory that may be of `topic_id`. Its log may then be in another log
+    /// directory than the cluster metadata says.
     pub fn has_moved(&self, topic_partition: &TopicPartition, topic_id: TopicId) -> bool {
         let moved = self
             .move_folders(|folder| !folder.is_future && folder.topic_partition == *topic_partition);
@@ -95,7 +98,8 @@ impl LogManager {
         paths.any(|path| !matches!(read_partition_metadata(&path), Ok(Some(id)) if id != topic_id))
     }
 
-    /// Deletes what earlier moves have left of the partitions whose place `is_settled` with the controller.
+    /// Deletes the directories that finished or abandoned moves have left, for each partition whose log directory
+    /// `is_settled` with the controller.
     pub fn clean_up_moves(&self, is_settled: &dyn Fn(&TopicPartition) -> bool) {
         if !self.leftovers_of(is_settled).is_empty() {
             let _changing = self.changing.lock();
@@ -103,6 +107,7 @@ impl LogManager {
         }
     }
 
+    /// The `-future` and `-moved` directories of the wanted partitions that no running move uses.
     fn leftovers_of(&self, is_wanted: &dyn Fn(&TopicPartition) -> bool) -> Vec<MoveFolder> {
         let mut idle = self
             .move_folders(|folder| !(folder.is_future && self.is_moving(&folder.topic_partition)));
@@ -110,7 +115,7 @@ impl LogManager {
         idle
     }
 
-    /// Needs the `changing` lock.
+    /// Deletes the [leftovers](Self::leftovers_of) of the wanted partitions. The caller holds the `changing` lock.
     pub(super) fn discard_leftovers(&self, is_wanted: &dyn Fn(&TopicPartition) -> bool) {
         for folder in self.leftovers_of(is_wanted) {
             let log = self.find(&folder.topic_partition);

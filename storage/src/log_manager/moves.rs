@@ -1,4 +1,19 @@
-//! Moves of logs between log directories: starting, cancelling and running them.
+//! Moves logs between log directories (AlterReplicaLogDirs): starts, cancels and runs the moves.
+//!
+//! A move copies the log's files into a `-future` directory, step by step, while the log stays in use. When the copy
+//! has nearly caught up, appends wait for the last bytes, and the open [`Log`] switches to the copy.
+//!
+//! # Invariants
+//!
+//! - A log has at most one move, and the cleaner begins no pass over a log that is moving.
+//! - Until the switch, the original counts and the copy may be thrown away.
+//! - The original stays as a `-moved` directory until the controller knows the new place.
+//!
+//! # Example
+//!
+//! `orders-0` ends at offset 500 in `/a`, and is moved to `/b`. The steps fill `/b/orders-0.<id>-future`, while
+//! producers take the log to offset 520. The switch copies those last records, and renames `/a/orders-0` to
+//! `orders-0.<id>-moved` and the copy to `/b/orders-0`. The next append gets offset 520, in `/b`.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -21,7 +36,7 @@ use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 const STEP_BYTES: u64 = 1 << 20;
 /// The most that is ever copied while appends wait.
 const MAX_REST_BYTES: u64 = 256 << 20;
-/// Anybody can name partitions that will never exist.
+/// Bounds the remembered targets of logs that do not exist, since a client can name any partition.
 const MAX_PREFERRED_DIRS: usize = 100_000;
 
 /// The state of all moves. It is changed under the manager's `changing` lock.
@@ -46,16 +61,18 @@ impl Moves {
     }
 }
 
+/// One running move: the log, and the `-future` directory of its copy.
 #[derive(Debug)]
 pub(super) struct Move {
     log: Arc<Log>,
     folder: MoveFolder,
-    /// Only [`LogManager::run_move`] takes this.
+    /// Only [`LogManager::run_move`] takes this lock.
     work: Mutex<Work>,
     /// Size and end offset of the copy.
     progress: Mutex<(u64, Option<i64>)>,
 }
 
+/// The state of a move that its steps change.
 #[derive(Debug)]
 struct Work {
     future: FutureLog,
@@ -109,13 +126,14 @@ impl LogManager {
         if log.log_dir() == target.path() {
             return Ok(());
         }
-        // As in Kafka: it may hold another copy.
+        // Refused as in Kafka, since the unusable directory may hold another copy of the log.
         if let Some(unusable) = self.unusable.first() {
             return Err(MoveError::UnusableLogDir(unusable.path.clone()));
         }
         Ok(self.start_move(log, target, &name)?)
     }
 
+    /// Creates the `-future` directory `name` in `target`, and registers the move of `log` into it.
     pub(super) fn start_move(
         &self,
         log: Arc<Log>,
@@ -158,6 +176,7 @@ impl LogManager {
         Ok(())
     }
 
+    /// Ends a move, deletes its copy, and removes the partition from the target's checkpoints.
     fn cancel_move(&self, running: &Move) -> Result<(), StorageError> {
         let MoveFolder {
             topic_partition,
@@ -170,6 +189,7 @@ impl LogManager {
         Ok(())
     }
 
+    /// Renames a `-future` or `-moved` directory for removal after `delay_ms`, and forgets it.
     pub(super) fn discard_move_folder(
         &self,
         folder: &MoveFolder,
@@ -209,6 +229,8 @@ impl LogManager {
         }
     }
 
+    /// Copies up to `max_bytes` for the move, and tries to switch the log over if the copy has caught up. Returns the
+    /// bytes copied and the outcome.
     fn step(&self, running: &Arc<Move>, max_bytes: u64) -> Result<(u64, MoveStep), StorageError> {
         let Move { log, folder, .. } = &**running;
         let Work { future, rest_bytes } = &mut *running.work.lock();
@@ -243,22 +265,24 @@ impl LogManager {
         Ok((copied, MoveStep::Moved))
     }
 
+    /// Whether `asked` is still its log's current move, and was not cancelled or replaced.
     fn is_running(&self, asked: &Arc<Move>) -> bool {
         let running = self.moves.running.lock();
         let found = running.get(asked.log.topic_partition());
         found.is_some_and(|found| Arc::ptr_eq(found, asked))
     }
 
+    /// Ends a move after a step has failed with `error`. The copy is deleted, unless the log is closed or offline.
     fn give_up_move(&self, running: &Arc<Move>, error: &StorageError) {
         running.log.fail_if_unreadable();
         let _changing = self.changing.lock();
-        // A cancellation takes the directory away under the step.
+        // The step may have failed because a cancellation removed its directory.
         if !self.is_running(running) {
             return;
         }
         let topic_partition = running.log.topic_partition();
         if running.log.check_open().is_err() {
-            // The copy may be the one that counts.
+            // The switch may have got halfway, so the copy stays for the next start to judge.
             tracing::warn!(%topic_partition, %error, "the move of the log continues after a restart");
             self.moves.running.lock().remove(topic_partition);
             return;

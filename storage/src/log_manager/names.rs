@@ -41,6 +41,7 @@ pub(super) fn parse_dir_name(name: &str) -> DirName {
     plain.or_else(with_suffix).unwrap_or(DirName::Other)
 }
 
+/// Parses `<topic>-<partition>`.
 fn parse_partition(name: &str) -> Option<TopicPartition> {
     let (topic, partition) = name.rsplit_once('-')?;
     let is_number = partition.bytes().all(|byte| byte.is_ascii_digit());
@@ -54,6 +55,7 @@ pub(super) fn future_dir_name(topic_partition: &TopicPartition) -> Option<String
     (name.len() <= MAX_NAME_BYTES).then_some(name)
 }
 
+/// The `-moved` name with the same partition and id as a `-future` name.
 pub(super) fn moved_dir_name(future_dir_name: &str) -> String {
     format!("{}{MOVED}", future_dir_name.trim_end_matches(FUTURE))
 }
@@ -63,11 +65,12 @@ pub(super) fn moved_dir_name(future_dir_name: &str) -> String {
 pub(super) enum Fate {
     /// Its topic was deleted: the files go.
     Deleted,
-    /// Nothing says whose it is: the files stay.
+    /// The log belongs to no partition of this broker: the files stay.
     Stray,
 }
 
-/// A name for the directory of a partition that is taken away, which nothing else has.
+/// A new unique name, ending in `-delete` or `-stray`, for the directory of a partition that is taken away. The topic
+/// is shortened if the name would be too long.
 pub(super) fn unique_dir_name(topic_partition: &TopicPartition, fate: Fate) -> String {
     let suffix = format!(
         "-{}.{}-{}",

@@ -1,4 +1,4 @@
-//! What the server has done from time to time, and at the end.
+//! The periodic work on all logs (retention, flushes, removal of deleted files), and the clean shutdown.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -83,8 +83,9 @@ impl LogManager {
         }
     }
 
-    /// The end of a clean stop: flushes everything, writes snapshots and checkpoints, and the clean-shutdown mark
-    /// last. A directory in which something failed gets no mark, so the next start looks closely.
+    /// Shuts down cleanly: flushes and closes all logs, writes snapshots and checkpoints, and last the clean-shutdown
+    /// markers with `broker_epoch`. A directory in which something failed gets no marker, so the next start recovers
+    /// its logs.
     ///
     /// # Errors
     /// The first failure; the rest has been done.
@@ -98,7 +99,7 @@ impl LogManager {
         let is_any_offline = !self.offline_partitions().is_empty();
         for log_dir in &self.dirs {
             let path = log_dir.path();
-            // An offline log was not looked after: it must be recovered when it comes back.
+            // An offline log was not flushed, so it must be recovered when it comes back.
             if is_any_offline || failed_dirs.iter().any(|failed| failed == path) {
                 continue;
             }
@@ -110,7 +111,7 @@ impl LogManager {
     }
 }
 
-/// Returns the errors, each with its log directory.
+/// Closes `logs`, on several threads if many need a flush. Returns the errors, each with its log directory.
 fn close_all(logs: &[Arc<Log>]) -> Vec<(PathBuf, StorageError)> {
     let failures = Mutex::new(Vec::new());
     on_flushing_threads(logs, Log::log_end_offset, |log| {
@@ -122,8 +123,8 @@ fn close_all(logs: &[Arc<Log>]) -> Vec<(PathBuf, StorageError)> {
     failures.into_inner()
 }
 
-/// Does `work`, which flushes a log below its `flush_offset`, for each of `logs`. The more of them have to wait for the
-/// disk, the more threads it takes.
+/// Runs `work` for each of `logs`, on more threads the more of them have to wait for the disk. A log has to if its
+/// recovery point is below its `flush_offset`.
 fn on_flushing_threads(
     logs: &[Arc<Log>],
     flush_offset: impl Fn(&Log) -> i64,

@@ -10,7 +10,6 @@ use crate::types::TopicPartition;
 /// One of `log.dirs` as found at start.
 #[derive(Debug, Clone)]
 pub struct LogDirStatus {
-    /// The directory.
     pub path: PathBuf,
     /// Whether the last stop was clean and no flushed record is known to be missing, see
     /// [`LogManager::verify_clean_shutdown`](super::LogManager::verify_clean_shutdown).
@@ -26,16 +25,14 @@ pub struct LogDirStatus {
 /// One of `log.dirs` that could not be used at start. What lies in it is offline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnusableLogDir {
-    /// The directory.
     pub path: PathBuf,
-    /// What is wrong with it.
+    /// The error that made the directory unusable.
     pub reason: String,
 }
 
 /// The copy of a log that is being moved to another log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FutureReplica {
-    /// Whose copy it is.
     pub topic_partition: TopicPartition,
     /// Where the log is going.
     pub log_dir: PathBuf,

@@ -1,4 +1,5 @@
-//! Between taking the directories and loading their logs, while a broker waits for current metadata.
+//! What a broker can do after it has locked its log directories and before it loads their logs, while it waits for
+//! current metadata.
 
 use std::collections::HashSet;
 use std::ffi::OsStr;
@@ -63,6 +64,8 @@ impl LogManager {
     }
 }
 
+/// Checks each log against its recovery point from the clean shutdown. If one has changed, that shutdown counts as
+/// unclean for `log_dir`.
 fn verify(log_dir: &LogDir, recovery_points: &[(TopicPartition, i64)]) {
     for (topic_partition, recovery_point) in recovery_points {
         if let Err(error) = check_complete(log_dir, topic_partition, *recovery_point) {

@@ -1,4 +1,4 @@
-//! Log directories that the broker is started without: what lies in them must not be made anew elsewhere.
+//! Log directories that could not be used at the start. The logs in them must not be created again elsewhere.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::log_dir;
 use crate::types::TopicPartition;
 
 impl LogManager {
-    /// Whether a log directory could be opened: without locking it.
+    /// Checks whether a log directory could be opened, without locking it.
     ///
     /// # Errors
     /// When it cannot be written to, or the mark of the last stop cannot be read.
@@ -19,7 +19,7 @@ impl LogManager {
         CleanShutdownMark::read(log_dir).map(drop)
     }
 
-    /// Takes note of directories that belong to the broker and could not be used.
+    /// Adds `unusable` to the directories that belong to the broker but could not be used.
     #[must_use]
     pub fn without(mut self, unusable: Vec<UnusableLogDir>) -> Self {
         self.unusable.extend(unusable);

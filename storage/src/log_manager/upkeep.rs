@@ -20,7 +20,8 @@ impl LogManager {
         queues
     }
 
-    /// Serves the logs that are in `queue` now. May wait for the disk, and for the end of a burst of appends.
+    /// Does the background work of the logs that are in `queue` now. May wait for the disk, and for the end of a burst
+    /// of appends.
     pub fn run_upkeep(&self, queue: &Arc<UpkeepQueue>) {
         let due = || {
             queue
@@ -42,7 +43,7 @@ impl LogManager {
         }
     }
 
-    /// Gives back all that is reserved in a directory whose disk is nearly full.
+    /// Releases the reserved space of all logs in `log_dir` if its disk is nearly full.
     pub(super) fn release_space_if_short(&self, log_dir: &Arc<LogDir>) {
         let reserved = log_dir.upkeep.reserved_bytes();
         if reserved > 0 && (log_dir.is_full() || must_release(log_dir.space().1, reserved)) {

@@ -1,8 +1,9 @@
-//! The descriptors and maps of all [`MappedFile`](super::MappedFile)s, which are limited for the whole process.
+//! Limits the descriptors and maps of all [`MappedFile`](super::MappedFile)s of the process.
 //!
-//! Above the limit, those that were opened first and not used lately are closed; their next user opens them again.
-//! Whoever uses one holds a reference of its own, and so do [unsynced writes](super::unsynced), so closing takes nothing
-//! from anybody. Together with those of unsynced writes, they take at most three quarters of the descriptors.
+//! Above the limit, the files that were opened first and not used lately are closed, and their next user opens them
+//! again. Closing disturbs nobody: each user holds a reference of its own, and so do [unsynced
+//! writes](super::unsynced). Together with those of unsynced writes, these descriptors are at most three quarters of
+//! the process's limit.
 #![deny(unsafe_code)]
 
 use std::collections::BTreeMap;
@@ -30,12 +31,14 @@ static OPEN: Mutex<Queue> = Mutex::new(Queue {
     last_place: 0,
 });
 
+/// The open files, in the order in which they are considered for closing.
 struct Queue {
     files: BTreeMap<u64, Weak<Handles>>,
     last_place: u64,
 }
 
 impl Queue {
+    /// Puts `handles` at the end of the queue.
     fn push(&mut self, handles: &Arc<Handles>) {
         self.last_place += 1;
         handles.place.store(self.last_place, Ordering::SeqCst);
@@ -48,7 +51,8 @@ impl Queue {
 pub(super) struct Handles {
     pub(super) file: ArcSwapOption<File>,
     pub(super) map: ArcSwapOption<FileMap>,
-    /// In the queue; 0 if they are closed. Changes under its lock, after they were stored and before they are closed.
+    /// The key in the queue, or 0 if closed. It is set after a descriptor or map is stored and cleared before they are
+    /// closed, under the queue's lock.
     place: AtomicU64,
     was_used: AtomicBool,
 }
@@ -58,14 +62,15 @@ impl Handles {
         self.place.load(Ordering::SeqCst) != 0
     }
 
+    /// Marks the file as used, which spares it once when files are closed.
     pub(super) fn note_use(&self) {
-        // Read first: all readers of the file share this.
+        // A load before the store, since all readers of the file share this cache line.
         if !self.was_used.load(Ordering::Relaxed) {
             self.was_used.store(true, Ordering::Relaxed);
         }
     }
 
-    /// To be called after a descriptor or a map was stored.
+    /// Adds the file to the queue, and closes others if too many are open. Call it after storing a descriptor or a map.
     pub(super) fn note_opened(self: &Arc<Self>) {
         let mut open = OPEN.lock();
         if self.is_open() {
@@ -80,7 +85,7 @@ impl Handles {
         }
     }
 
-    /// Whether anything was open.
+    /// Leaves the queue and drops descriptor and map. Returns whether either was open.
     pub(super) fn close(&self) -> bool {
         if self.is_open() {
             let mut open = OPEN.lock();
@@ -98,8 +103,10 @@ impl Drop for Handles {
     }
 }
 
+/// Closes the oldest files until at most `limit` are open. A file that was used since its last turn goes to the end of
+/// the queue instead.
 fn close_above(limit: usize) {
-    // Closed and dropped without the lock.
+    // Collected here, to be closed and dropped after the lock is released.
     let (mut closing, mut spared) = (Vec::new(), Vec::new());
     let mut open = OPEN.lock();
     while open.files.len() > limit
@@ -144,7 +151,7 @@ pub(crate) fn check_spare_descriptors(dir: &Path) -> Result<(), StorageError> {
     with_room(open).map_err(|error| StorageError::io("open", dir, error))
 }
 
-/// Something that stays open beside the queue, and counts in a total for as long.
+/// A descriptor or map that stays open outside the queue, and counts in a process-wide total until it is dropped.
 #[derive(Debug)]
 pub(super) struct Counted<T>(pub(super) Arc<T>, &'static AtomicUsize);
 

@@ -1,4 +1,4 @@
-//! A file whose path is given to another one, or goes, while readers may still hold it.
+//! Retiring a file: it is deleted, or its path is given to another file, while readers may still hold it.
 //!
 //! Slices that were handed out stay good by themselves. For readers that come later the file is mapped beforehand, but
 //! only so many files are: one deletion or move may retire more than a process can map. Readers of the others get
@@ -16,7 +16,7 @@ use crate::errors::Retired;
 const MAX_KEPT_MAPS: usize = 768;
 static KEPT_MAPS: AtomicUsize = AtomicUsize::new(0);
 
-/// Whether a file still has its path.
+/// Whether a file is retired, and the map that is kept for its last readers.
 #[derive(Debug, Default)]
 pub(super) struct Fate {
     is_retired: AtomicBool,
@@ -26,6 +26,7 @@ pub(super) struct Fate {
 }
 
 impl Fate {
+    /// Fails if the path no longer names this file: with [`Retired`], or with `NotFound` if the whole log is gone.
     pub(super) fn check_path(&self) -> io::Result<()> {
         if !self.is_retired.load(Ordering::SeqCst) {
             Ok(())
@@ -36,10 +37,12 @@ impl Fate {
         }
     }
 
+    /// Whether the file is retired while its log lives on.
     pub(super) fn has_successor(&self) -> bool {
         self.is_retired.load(Ordering::SeqCst) && !self.is_abandoned.load(Ordering::SeqCst)
     }
 
+    /// The map that was made when the file was retired, if there was room for one.
     pub(super) fn kept_map(&self) -> Option<Arc<FileMap>> {
         self.kept_map.get().map(|map| Arc::clone(&map.0))
     }
@@ -51,7 +54,8 @@ impl MappedFile {
         self.fate.is_retired.load(Ordering::SeqCst)
     }
 
-    /// To be called before the path is given to another file. `end` gives the published length.
+    /// Marks the file as retired, before its path is given to another file. If there is room, it first maps the
+    /// published bytes, whose length `end` gives, for readers that come late.
     pub(crate) fn retire(&self, end: impl FnOnce() -> io::Result<u64>) {
         let was_open = self.has_descriptor();
         if KEPT_MAPS.load(Ordering::Relaxed) < MAX_KEPT_MAPS {

@@ -26,6 +26,7 @@ type Key = (u64, u64, usize);
 /// Every map of the process. A reader may hold one longer than the segment or the log that made it.
 static MAPPINGS: Mutex<BTreeMap<Key, Weak<Mapping>>> = Mutex::new(BTreeMap::new());
 
+/// One memory map of a file, and the parts of it that readers hold.
 struct Mapping {
     map: Mmap,
     key: Key,
@@ -34,12 +35,13 @@ struct Mapping {
 }
 
 impl Mapping {
+    /// Registers `range` as held by a reader until the returned loan is dropped.
     fn lend(self: &Arc<Self>, range: Range<usize>) -> Loan {
         self.lent.lock().push(range.clone());
         Loan(Arc::clone(self), range)
     }
 
-    /// Makes what is lent of the bytes in `cut` independent of the file.
+    /// Replaces the pages of `cut` that readers hold by a copy in memory, so that the file can be shortened.
     fn keep(&self, cut: &Range<usize>) -> io::Result<()> {
         let lent = self.lent.lock().clone();
         for pages in pages_to_copy(lent, cut, system::page_size()) {
@@ -79,7 +81,7 @@ fn pages_to_copy(
 pub(super) struct Loan(Arc<Mapping>, Range<usize>);
 
 impl Loan {
-    /// All of a new `map` of `file`.
+    /// Registers a new `map` of `file` for truncations and for the SIGBUS handler, and returns a loan of all of it.
     pub(super) fn of(map: Mmap, file: &File, is_unreadable: &Arc<AtomicBool>) -> io::Result<Self> {
         let (file, all) = (file.metadata()?, 0..map.len());
         let key = (file.dev(), file.ino(), map.as_ptr().addr());
@@ -90,7 +92,7 @@ impl Loan {
         Ok(loan)
     }
 
-    /// A part of a loan of the whole map.
+    /// A new loan of `range`, in positions of the whole map.
     pub(super) fn part(&self, range: Range<usize>) -> Self {
         self.0.lend(range)
     }
@@ -112,8 +114,8 @@ impl Drop for Loan {
 }
 
 impl MappedFile {
-    /// Cuts off what lies behind `len`, which a sync then makes durable. Whoever has published those bytes must be
-    /// [retired](super::retire), and nobody may write meanwhile.
+    /// Truncates the file to `len` without changing what readers hold. A later sync makes that durable. The
+    /// `MappedFile` that published the removed bytes must be [retired](super::retire), and nobody may write meanwhile.
     pub(crate) fn shorten(&self, len: u64) -> io::Result<()> {
         // The map that is kept for later calls would count as a reader's.
         self.close();

@@ -5,10 +5,11 @@ use std::io;
 /// Why a file may not be on disk.
 #[derive(Debug)]
 pub(crate) enum SyncError {
-    /// It came to no try. What is in the page cache stays there, and a later try may work.
+    /// The sync was never started, as when the file could not be opened. The dirty pages stay, and a later sync may
+    /// work.
     NotTried(io::Error),
-    /// The system tried and failed. It may have dropped what it could not write, so that a later try would succeed
-    /// without it.
+    /// The sync ran and failed. The kernel may have dropped the pages that it could not write, so a later sync could
+    /// succeed without them.
     Failed(io::Error),
 }
 
@@ -19,7 +20,7 @@ impl From<io::Error> for SyncError {
 }
 
 impl SyncError {
-    /// What the system said.
+    /// The operating system's error.
     pub(crate) fn into_source(self) -> io::Error {
         match self {
             Self::NotTried(error) | Self::Failed(error) => error,
@@ -33,7 +34,7 @@ impl SyncError {
     }
 }
 
-/// As `result`, but fine when there is no such file.
+/// Treats a sync of a file that does not exist as a success.
 pub(crate) fn unless_absent(result: Result<(), SyncError>) -> Result<(), SyncError> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -41,7 +42,7 @@ pub(crate) fn unless_absent(result: Result<(), SyncError>) -> Result<(), SyncErr
     }
 }
 
-/// As `result`, but fine when there was no space.
+/// Treats a sync that failed for lack of space as a success.
 pub(crate) fn unless_full(result: Result<(), SyncError>) -> Result<(), SyncError> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),

@@ -24,23 +24,26 @@ use super::{MappedFile, SyncError};
 
 static UNSYNCED_FILES: AtomicUsize = AtomicUsize::new(0);
 
-/// How many descriptors are kept open for the sake of their writes.
+/// How many descriptors are kept open because of unsynced writes.
 pub(super) fn unsynced_count() -> usize {
     UNSYNCED_FILES.load(Ordering::Relaxed)
 }
 
+/// Whether unsynced writes hold more than half of the process's descriptors.
 fn are_too_many_unsynced() -> bool {
     unsynced_count() > system::descriptor_limit() / 2
 }
 
+/// A file's writes whose outcome is not known, and the first error that the kernel has reported for it.
 #[derive(Debug, Default)]
 pub(super) struct Unsynced {
     /// Held for moments only.
     writes: Mutex<Writes>,
-    /// Held while the system is asked.
+    /// The first writeback or sync error. The lock is held while the kernel is asked for one.
     failure: Mutex<Option<io::Error>>,
 }
 
+/// The descriptor that unsynced writes went through, and a count that shows whether more came during a sync.
 #[derive(Debug, Default)]
 struct Writes {
     file: Option<Counted<File>>,
@@ -54,8 +57,9 @@ impl Writes {
 }
 
 impl MappedFile {
-    /// Keeps `file` open, or waits for its writeback if too many are. To be called after each write through it, also
-    /// after one that has failed. It must be open for reading too.
+    /// Records a write through `file`, and keeps that descriptor open until the write's outcome is known. If too many
+    /// are open, it waits for the writeback instead. Call it after each write, even a failed one. `file` must be open
+    /// for reading too.
     pub(crate) fn note_written(&self, file: Arc<File>) -> io::Result<()> {
         let mut writes = self.unsynced.writes.lock();
         let is_new = writes.file.is_none();
@@ -75,13 +79,13 @@ impl MappedFile {
         self.unsynced.writes.lock().file()
     }
 
-    /// For a file whose contents no longer matter.
+    /// Drops the descriptor with unsynced writes without checking them, for a file whose contents no longer matter.
     pub(crate) fn forget_writes(&self) {
         self.unsynced.writes.lock().file = None;
     }
 
-    /// Puts a new file with `bytes` in the place of this one, which may be mapped. `before_rename` returns a guard that
-    /// keeps readers out, and gets it back with the result.
+    /// Writes `bytes` to the file `temporary` and renames that over this file, which may be mapped. `before_rename` is
+    /// called between the two, to take a guard that keeps readers out. That guard is returned with the result.
     pub(crate) fn replace<G>(
         &self,
         temporary: &Path,
@@ -114,7 +118,8 @@ impl MappedFile {
         (guard, replaced)
     }
 
-    /// Forces the data to disk. Of a retired file, what is kept is its successor's to sync.
+    /// Forces the file's data to disk. For a retired file without a descriptor it does nothing: the segment that has
+    /// replaced it syncs the bytes that stay.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         let file = match self.unsynced_file().map_or_else(|| self.file(), Ok) {
             Err(_) if self.fate.has_successor() => None,
@@ -134,8 +139,9 @@ impl MappedFile {
         self.ask(None, fs::check_writeback, false)
     }
 
-    /// Calls `call` with the descriptor that is kept open, or else with `other`. If it `ends_writes`, that descriptor
-    /// is given up, unless more was written meanwhile.
+    /// Runs `call`, a sync or a check of writeback, on the descriptor with unsynced writes, or else on `other`. Returns
+    /// the first error that any such call has had. With `ends_writes` that descriptor is closed afterwards, unless more
+    /// was written meanwhile.
     fn ask(
         &self,
         other: Option<Arc<File>>,
@@ -163,8 +169,8 @@ impl MappedFile {
         }
     }
 
-    /// Makes reads from the position `from` on show what the disk has, rather than pages that it failed to take from an
-    /// earlier process. Only while nobody reads.
+    /// Drops the file's pages from position `from` on out of the page cache. Later reads then show what the disk has,
+    /// and not pages whose writeback failed in an earlier process. Only for a file without readers.
     pub(crate) fn read_from_disk_again(&self, from: u64) -> io::Result<()> {
         self.close();
         let file = match self.file() {

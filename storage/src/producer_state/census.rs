@@ -1,4 +1,5 @@
-//! How much memory the producers of all logs take. Memory is the process's, and so is this count.
+//! Counts the memory that the producers of all logs take, and limits it. The count is global, since memory is shared by
+//! the whole process.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -7,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use arc_swap::ArcSwapOption;
 use highwater_host::loan::Loan;
 
-/// Of one producer in one partition, with its last batches and its place in the table.
+/// The estimated memory of one producer in one partition, with its last batches and its slot in the table.
 const PRODUCER_BYTES: usize = 400;
 
 static PRODUCERS: AtomicUsize = AtomicUsize::new(0);
@@ -26,13 +27,14 @@ pub fn limit_producer_state(max_bytes: usize) {
     MAX_BYTES.store(max_bytes, Relaxed);
 }
 
-/// Adds to that limit what `loan` gives at the time.
+/// Lets producer state exceed the limit of [`limit_producer_state`] by the memory that `loan` can spare at the time.
 #[doc(hidden)]
 pub fn lend_to_producers(loan: Option<Box<dyn Loan>>) {
     LOAN.store(loan.map(Arc::new));
 }
 
-/// The limit with what can be borrowed now. Asking also gives back what is no longer used.
+/// The bytes that producer state may take now: its own limit and what it can borrow. The call also returns borrowed
+/// memory that is no longer used.
 #[doc(hidden)]
 pub fn producer_limit() -> usize {
     let own = MAX_BYTES.load(Relaxed);
@@ -48,11 +50,12 @@ pub fn exceeded_producer_limit() -> Option<usize> {
     limit.filter(|limit| bytes > *limit)
 }
 
-/// The producers that one log adds to that count.
+/// One log's share of the global count of producers, which is given back on drop.
 #[derive(Debug, Default)]
 pub(super) struct Counted(usize);
 
 impl Counted {
+    /// Changes this log's share to `producers`.
     #[inline]
     pub(super) fn set(&mut self, producers: usize) {
         if producers != self.0 {

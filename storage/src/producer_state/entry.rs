@@ -5,7 +5,7 @@ use crate::record_batch::{BatchHeader, NO_SEQUENCE, decrement_sequence};
 /// How many batches of a producer are remembered: as many as a client may have in flight.
 pub const RETAINED_BATCHES: usize = 5;
 
-/// A batch that was appended, as far as a repetition of it needs to be recognised and answered.
+/// What is remembered of an appended batch: enough to recognise a retry of it, and to answer with its offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchMetadata {
     /// Sequence number of its last record.
@@ -70,9 +70,9 @@ impl ProducerStateEntry {
         }
     }
 
-    /// An entry of which the last batch alone is known. One that begins with sequence 0 is taken for
-    /// the epoch's first: if sequences have wrapped just then, a repetition of an older batch is out
-    /// of order instead of a duplicate, which is as safe.
+    /// An entry from a snapshot, which has only the producer's last batch. A batch that begins with sequence 0 is taken
+    /// for the epoch's first. If sequences have wrapped just then, the retry of an older batch is refused as out of
+    /// order and not answered as a duplicate, which is just as safe.
     pub(super) fn restored(
         producer_epoch: i16,
         coordinator_epoch: i32,
@@ -116,7 +116,7 @@ impl ProducerStateEntry {
         self.history_complete || self.batches.len() == RETAINED_BATCHES
     }
 
-    /// The remembered batch that this one repeats exactly.
+    /// The remembered batch with the same epoch and sequence range as `header`, if there is one.
     pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
         if header.producer_epoch != self.producer_epoch {
             return None;
@@ -132,6 +132,7 @@ impl ProducerStateEntry {
             .copied()
     }
 
+    /// Remembers a data batch of `epoch`, and forgets the oldest if five are known.
     pub(super) fn add_batch(&mut self, epoch: i16, batch: BatchMetadata) {
         self.set_epoch(epoch);
         if self.batches.len() == RETAINED_BATCHES {
@@ -142,6 +143,7 @@ impl ProducerStateEntry {
         self.last_timestamp = batch.timestamp;
     }
 
+    /// Applies a transaction marker: closes the open transaction, and takes the marker's epochs and timestamp.
     pub(super) fn end_transaction(&mut self, epoch: i16, coordinator_epoch: i32, timestamp: i64) {
         self.set_epoch(epoch);
         self.coordinator_epoch = coordinator_epoch;
@@ -149,6 +151,7 @@ impl ProducerStateEntry {
         self.current_txn_first_offset = None;
     }
 
+    /// Takes the epoch and timestamp of a marker that compaction has emptied, unless its epoch is older.
     pub(super) fn advance_epoch(&mut self, epoch: i16, timestamp: i64) {
         if epoch >= self.producer_epoch {
             self.set_epoch(epoch);
@@ -156,6 +159,7 @@ impl ProducerStateEntry {
         }
     }
 
+    /// Switches to `epoch`. If that is a change, the batches are forgotten, since each epoch has its own sequences.
     fn set_epoch(&mut self, epoch: i16) {
         if epoch != self.producer_epoch {
             self.producer_epoch = epoch;
@@ -164,7 +168,8 @@ impl ProducerStateEntry {
         }
     }
 
-    /// Puts older batches (oldest first) before the known ones; there are no others then.
+    /// Puts the `older` batches that a search of the log has found (oldest first) before the known ones, and marks the
+    /// history as complete.
     pub(super) fn complete_history(&mut self, older: &[BatchMetadata]) {
         let room = RETAINED_BATCHES - self.batches.len();
         let kept = &older[older.len().saturating_sub(room)..];

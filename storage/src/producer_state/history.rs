@@ -27,6 +27,7 @@ pub struct HistoryScan {
 }
 
 impl HistoryScan {
+    /// A search for the batches before the oldest one that `entry` knows; `None` if it knows none.
     pub(super) fn new(producer_id: i64, entry: &ProducerStateEntry) -> Option<Self> {
         let oldest = entry.batches().first()?;
         Some(Self {
@@ -51,13 +52,13 @@ impl HistoryScan {
         self.before_offset
     }
 
-    /// Shows a batch of the segment that is being walked over, in order.
+    /// Takes the next batch header of the segment that is being scanned.
     pub fn observe(&mut self, header: &BatchHeader) {
         if header.producer_id != self.producer_id || header.base_offset >= self.before_offset {
             return;
         }
         if header.producer_epoch != self.producer_epoch {
-            // An older epoch: what was before it is of older ones still.
+            // A batch of an older epoch, so no batch before it can be of the wanted one.
             self.epoch_began = true;
             self.in_segment.clear();
             return;
@@ -71,7 +72,7 @@ impl HistoryScan {
         self.in_segment.push_back(BatchMetadata::of(header));
     }
 
-    /// Tells that the segment is through; the next one shown is older.
+    /// Ends the current segment. The next headers must come from an older one.
     pub fn end_segment(&mut self) {
         while self.found.len() < self.wanted {
             let Some(batch) = self.in_segment.pop_back() else {
@@ -88,6 +89,7 @@ impl HistoryScan {
         self.epoch_began || self.found.len() >= self.wanted
     }
 
+    /// The batches that were found, oldest first.
     pub(super) fn into_batches(self) -> Vec<BatchMetadata> {
         self.found.into()
     }

@@ -32,7 +32,6 @@ pub enum SequenceCheck {
 /// A transaction whose marker was appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompletedTxn {
-    /// Whose it was.
     pub producer_id: i64,
     /// Offset of its first record.
     pub first_offset: i64,
@@ -40,7 +39,7 @@ pub struct CompletedTxn {
     pub last_offset: i64,
     /// Aborted, or else committed. Only aborted ones go into the transaction index.
     pub is_aborted: bool,
-    /// Where the last stable offset stood once the marker was in, replication aside.
+    /// The last stable offset right after the marker, as if everything were replicated.
     pub last_stable_offset: i64,
 }
 
@@ -136,12 +135,15 @@ impl ProducerStateManager {
         Ok(SequenceCheck::Append)
     }
 
+    /// The producer's last sequence number, if it has written a batch in `epoch` and that is its current epoch.
     pub(crate) fn last_sequence(&self, producer_id: i64, epoch: i16) -> Option<i32> {
         let entry = self.producers.get(&producer_id)?;
         let batch = entry.last_batch().filter(|_| entry.producer_epoch == epoch);
         batch.map(|batch| batch.last_sequence)
     }
 
+    /// Returns the guard for verifying the producer's transaction with its coordinator, or `None` if the transaction is
+    /// open here already. Fails if `epoch` is fenced.
     pub(crate) fn begin_verification(
         &mut self,
         producer_id: i64,
@@ -155,10 +157,12 @@ impl ProducerStateManager {
         guard
     }
 
+    /// Reports the number of producers and verifications to the process-wide memory count.
     fn count(&mut self) {
         (self.counted).set(self.producers.len() + self.verifications.len());
     }
 
+    /// The state of the batch's producer, which is created if the producer is new.
     fn entry(&mut self, header: &BatchHeader) -> &mut ProducerStateEntry {
         let (known, id) = (
             self.producers.len() + self.verifications.len(),
@@ -173,6 +177,7 @@ impl ProducerStateManager {
         self.producers.contains_key(&producer_id)
     }
 
+    /// Checks a batch that is no duplicate against what `check` requires of its transaction.
     pub(crate) fn check_transaction(
         &self,
         header: &BatchHeader,
@@ -182,6 +187,7 @@ impl ProducerStateManager {
         self.verifications.check(entry, header, check)
     }
 
+    /// Refuses a batch whose producer epoch is older than the one in `entry`.
     fn check_epoch(
         &self,
         entry: &ProducerStateEntry,
@@ -200,6 +206,7 @@ impl ProducerStateManager {
         )))
     }
 
+    /// Refuses a marker from an older coordinator epoch than that of the producer's last marker.
     fn check_coordinator_epoch(
         &self,
         entry: &ProducerStateEntry,
@@ -248,7 +255,8 @@ impl ProducerStateManager {
             return None;
         }
         if header.is_control() {
-            // No marker can be refused. This one ends nothing, and the coordinator fences its producer too.
+            // Markers cannot be refused, so when memory is short, one of an unknown producer is not remembered. It ends
+            // no transaction here, and the coordinator fences the producer too.
             let id = header.producer_id;
             if super::exceeded_producer_limit().is_some()
                 && !self.has(id)
@@ -284,6 +292,7 @@ impl ProducerStateManager {
         None
     }
 
+    /// Applies a commit or abort marker. Returns the transaction that it ends, or `None` if the producer had none open.
     fn apply_marker(
         &mut self,
         header: &BatchHeader,
@@ -318,7 +327,7 @@ impl ProducerStateManager {
         }
     }
 
-    /// Compaction keeps a producer's last marker without its record, for its epoch.
+    /// Applies a marker whose record compaction has removed. Such a batch stays in the log for its producer epoch.
     fn apply_emptied_marker(&mut self, header: &BatchHeader) {
         if header.records_count == 0 {
             self.entry(header)
@@ -384,6 +393,7 @@ impl ProducerStateManager {
         })
     }
 
+    /// Forgets the producers for which `is_meant` holds, and returns their number.
     fn remove(&mut self, is_meant: impl Fn(&ProducerStateEntry) -> bool) -> usize {
         let before = self.producers.len();
         self.producers.retain(|_, entry| !is_meant(entry));
@@ -395,7 +405,7 @@ impl ProducerStateManager {
         removed
     }
 
-    /// Forgets everything and stands at `offset`.
+    /// Forgets all producers and transactions, and continues as if the batches below `offset` were applied.
     pub fn clear(&mut self, offset: i64) {
         self.producers = HashMap::new();
         self.ongoing_txns.clear();
@@ -498,6 +508,7 @@ impl ProducerStateManager {
     }
 }
 
+/// Whether a producer has no open transaction and has written nothing for `expiration_ms`.
 fn is_expired(entry: &ProducerStateEntry, now_ms: i64, expiration_ms: i64) -> bool {
     entry.current_txn_first_offset.is_none()
         && now_ms.saturating_sub(entry.last_timestamp) >= expiration_ms

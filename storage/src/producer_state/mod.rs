@@ -1,14 +1,26 @@
 //! What a partition knows of its idempotent and transactional producers (KIP-98).
 //!
-//! For each producer id: its epoch, its last five batches and the transaction it has open. From that
-//! follow the answer to a repeated batch, the refusal of a gap or of an old epoch, and the offset up
-//! to which readers with isolation level read_committed may read.
+//! For each producer id it keeps the epoch, the last five batches and the open transaction. With these the leader
+//! recognises a retry, refuses a gap in the sequence or an old epoch, and computes the last stable offset.
 //!
-//! The state is a function of the log: every batch that was appended is [applied], in order, and a
-//! [snapshot](ProducerSnapshot) of it lets a start skip what came before. Everything here is memory
-//! and arithmetic, time is an argument; only [`snapshot_file`] touches files.
+//! # Invariants
 //!
-//! [applied]: ProducerStateManager::apply
+//! - The state follows from the log: every appended batch is [applied](ProducerStateManager::apply), in order. A
+//!   [snapshot](ProducerSnapshot) only lets a start skip the batches before it.
+//! - A producer has at most one open transaction.
+//! - A transaction holds back the last stable offset until its marker is below the high watermark.
+//! - Only [`snapshot_file`] touches files, and the time is an argument.
+//!
+//! # Example
+//!
+//! Producer 7 has written sequences 0 to 4 at offsets 100 to 104, in a transaction.
+//!
+//! | next from producer 7 | result |
+//! |---|---|
+//! | sequences 5 to 9 | appended |
+//! | sequences 0 to 4 again | a duplicate: answered with offset 100, and not appended |
+//! | sequences 8 to 9 | refused as out of order |
+//! | a commit marker, at offset 105 | the last stable offset stays at 100 until the high watermark reaches 106 |
 
 mod census;
 mod compaction;

@@ -11,7 +11,7 @@ const VERSION: i16 = 1;
 const CRC_AT: usize = 2;
 const ENTRIES_AT: usize = 6;
 const ENTRY_BYTES: usize = 46;
-/// For an entry without batches or without an open transaction.
+/// The offset that stands for "no batch" and for "no open transaction".
 const NONE: i64 = -1;
 
 /// Why a snapshot cannot be used. The state is then rebuilt from the log.
@@ -84,6 +84,7 @@ impl SnapshotEntry {
         })
     }
 
+    /// The producer's state as far as a snapshot has it: with its last batch only.
     pub(super) fn to_entry(self) -> ProducerStateEntry {
         ProducerStateEntry::restored(
             self.producer_epoch,

@@ -38,9 +38,8 @@ pub fn list_snapshots(dir: &Path) -> Result<Vec<(i64, PathBuf)>, StorageError> {
     Ok(snapshots)
 }
 
-/// Writes the snapshot at `offset`, beside and then in place of any other at it, and gives its path.
-/// `sync` forces it to disk first; without, a crash of the machine may leave a file that
-/// [`read_snapshot`] refuses.
+/// Writes `snapshot` as the file for `offset`, by way of a temporary file, and returns its path. Without `sync`, a
+/// power cut may leave a file that [`read_snapshot`] refuses.
 ///
 /// # Errors
 /// [`StorageError::Io`]; the old file, if any, is whole then.
@@ -64,8 +63,8 @@ pub fn write_snapshot(
 /// Reads a snapshot.
 ///
 /// # Errors
-/// [`StorageError::Corrupt`] if it is not what was written: the caller deletes it and falls back to
-/// an older one. [`StorageError::Io`] if it cannot be read.
+/// [`StorageError::Corrupt`] if the file is damaged: the caller sets it aside and falls back to an older one.
+/// [`StorageError::Io`] if it cannot be read.
 pub fn read_snapshot(path: &Path) -> Result<ProducerSnapshot, StorageError> {
     let bytes = fs::read(path).map_err(|error| StorageError::io("read", path, error))?;
     ProducerSnapshot::decode(&bytes).map_err(|error| StorageError::corrupt(path, error.to_string()))

@@ -18,6 +18,7 @@ const EPOCH_BUMP_FROM: i16 = 2;
 pub struct VerificationGuard(u64);
 
 impl VerificationGuard {
+    /// A guard that no other verification in this process has.
     fn unique() -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         Self(NEXT.fetch_add(1, Ordering::Relaxed))
@@ -54,12 +55,13 @@ impl TxnCheck {
     }
 }
 
+/// A producer's pending verification.
 #[derive(Debug)]
 struct Verification {
     guard: VerificationGuard,
-    /// The newest epoch that asked.
+    /// The newest producer epoch for which a verification was begun.
     epoch: i16,
-    /// The lowest sequence that asked in this epoch.
+    /// The lowest first sequence of the batches that wait for it in that epoch.
     lowest_sequence: i32,
     last_asked_ms: i64,
 }
@@ -69,7 +71,8 @@ struct Verification {
 pub(crate) struct Verifications(HashMap<i64, Verification>);
 
 impl Verifications {
-    /// The guard for a batch of the producer whose state is `entry`; `None` if its transaction is open.
+    /// Begins or joins the verification of the producer whose state is `entry`, and returns its guard; `None` if its
+    /// transaction is open already. Fails if `epoch` is fenced.
     pub(super) fn begin(
         &mut self,
         entry: Option<&ProducerStateEntry>,
@@ -97,7 +100,8 @@ impl Verifications {
         Ok(Some(verification.guard))
     }
 
-    /// Judges a batch that is no duplicate.
+    /// Checks a batch that is no duplicate against what `check` requires: an open transaction of its epoch, a guard
+    /// that is still valid, or for a marker a bumped epoch.
     pub(super) fn check(
         &self,
         entry: Option<&ProducerStateEntry>,
@@ -114,7 +118,8 @@ impl Verifications {
         check_not_fenced(entry, producer_id, epoch)?;
         match open_epoch(entry) {
             Some(open) if open == epoch => return Ok(()),
-            // Readers know producer ids only, and would take both for one transaction. The producer's abort ends it.
+            // Consumers know only producer ids, and would take both epochs for one transaction. The producer's abort
+            // ends the older one.
             Some(open) => {
                 return Err(AppendError::InvalidTxnState(format!(
                     "producer {producer_id} still has an open transaction of epoch {open}"
@@ -143,9 +148,11 @@ impl Verifications {
         Ok(())
     }
 
-    /// Takes note of a transactional batch or a marker that the leader has appended.
+    /// Ends the producer's verification, and so invalidates its guard, after the leader has appended a transactional
+    /// batch or a marker of it.
     pub(crate) fn on_append(&mut self, header: &BatchHeader, check: TxnCheck) {
-        // The next transaction often asks before this marker is in. The ended one is fenced by the marker's epoch.
+        // The next transaction often begins its verification before this marker arrives. That guard may stay, since the
+        // marker's epoch fences the transaction that ended.
         let is_of_next_transaction = check == TxnCheck::BumpedMarker
             && (self.0.get(&header.producer_id))
                 .is_some_and(|verification| verification.epoch >= header.producer_epoch);
@@ -158,6 +165,7 @@ impl Verifications {
         self.0.contains_key(&producer_id)
     }
 
+    /// Drops the verifications that no batch has asked for in `expiration_ms`.
     pub(super) fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) {
         self.0
             .retain(|_, pending| now_ms.saturating_sub(pending.last_asked_ms) < expiration_ms);
@@ -180,6 +188,7 @@ fn open_epoch(entry: Option<&ProducerStateEntry>) -> Option<i16> {
     open.map(|entry| entry.producer_epoch)
 }
 
+/// Refuses a producer `epoch` that is older than the one in `entry`.
 fn check_not_fenced(
     entry: Option<&ProducerStateEntry>,
     producer_id: i64,
@@ -193,8 +202,9 @@ fn check_not_fenced(
     }
 }
 
-/// A marker with the epoch of the open transaction belongs to the one before, unless no higher epoch exists. Without an
-/// open transaction it is a retry, which has to succeed.
+/// Checks a marker of transaction version 2, whose epoch must be above that of the transaction it ends. One with the
+/// epoch of the open transaction is a late marker of the previous one, unless no higher epoch exists. Without an open
+/// transaction the marker is a retry, which must succeed.
 fn check_bumped_marker(
     entry: Option<&ProducerStateEntry>,
     header: &BatchHeader,

@@ -245,6 +245,7 @@ impl RecordBatchBuilder {
         self.with_payload(self.codec.compression, deflater.finish()?)
     }
 
+    /// Counts a record in the batch's header fields, and returns its timestamp delta and offset delta.
     fn place(&mut self, timestamp: i64, offset_delta: i32) -> (i64, i32) {
         let base = self
             .delete_horizon_ms
@@ -282,7 +283,8 @@ impl RecordBatchBuilder {
         }
     }
 
-    /// Puts the header in front of `batch`, its payload. A coordinator's batch may be too large to have twice.
+    /// Makes the finished batch by putting the header, with its checksum, in front of the payload in `batch`. That is
+    /// done in place, since a coordinator's batch may be too large to hold twice.
     fn with_payload(
         &self,
         compression: Compression,

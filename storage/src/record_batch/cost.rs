@@ -46,8 +46,9 @@ pub fn inflating_cost(records: &[u8], config: &LogConfig) -> usize {
     }
 }
 
-/// The turn at the decoders' gate for validating `records`, whose [`inflating_cost`] is taken from `effort`. `None` if that
-/// is too little, or if the gate is closed. With an effort of `usize::MAX` it waits, and there always is a turn.
+/// Takes a turn at the decoders' gate for validating `records`, and subtracts their [`inflating_cost`] from the budget
+/// `effort`. `None` if the budget is too small or the turn would need a wait. With a budget of `usize::MAX` it waits,
+/// and always returns a turn.
 pub(crate) fn turn_to_validate(
     records: &[u8],
     config: &LogConfig,
@@ -68,7 +69,7 @@ pub(crate) fn turn_to_validate(
     Turn::take(lane, bytes, may_wait).inspect(|_| *effort = left)
 }
 
-/// The cost of compressing a byte.
+/// The cost of compressing one byte with `codec`, in the unit of [`inflating_cost`].
 fn compressing(codec: CompressionCodec) -> usize {
     match (codec.compression, codec.level) {
         (Compression::Zstd, Some(10..)) => 4096,

@@ -84,6 +84,7 @@ pub struct BatchHeader {
     pub records_count: i32,
 }
 
+/// The `N` bytes of a header from index `at` on.
 fn array<const N: usize>(bytes: &[u8; BATCH_HEADER_BYTES], at: usize) -> [u8; N] {
     let mut out = [0; N];
     out.copy_from_slice(&bytes[at..at + N]);
@@ -215,6 +216,7 @@ impl BatchHeader {
         self.producer_id > NO_PRODUCER_ID
     }
 
+    /// Packs codec, timestamp type and flags into a header's `attributes` field.
     pub(crate) fn attributes_of(
         compression: Compression,
         timestamp_type: TimestampType,

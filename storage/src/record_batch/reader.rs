@@ -63,7 +63,8 @@ pub struct KeptRecord {
     pub header_count: usize,
 }
 
-/// Is shown each field in pieces, whatever is kept of it, and told whether a piece is its field's last.
+/// A callback that gets every field in pieces, whether or not it is kept: the field's kind, the piece, and whether it
+/// is the last.
 pub type OnPiece<'a> = &'a mut dyn FnMut(FieldKind, &[u8], bool);
 
 /// The records of one stored batch, in order. The checksum is not looked at.
@@ -74,7 +75,8 @@ pub struct RecordReader<'a> {
 }
 
 impl<'a> RecordReader<'a> {
-    /// For a compressed batch, this may wait until other readers are dropped.
+    /// A reader of the batch at the start of `batch`. For a compressed batch, this may wait until other readers are
+    /// dropped.
     ///
     /// # Errors
     /// When `batch` does not begin with a whole batch.
@@ -139,6 +141,7 @@ impl<'a> RecordReader<'a> {
         }))
     }
 
+    /// Reads the key, value and headers of the current record, and keeps as much of them as `keep` says.
     fn read_fields(&mut self, keep: Keep, on_piece: OnPiece<'_>) -> Result<KeptRecord, Fault> {
         let of_field = (keep.field_bytes, keep.is_whole_or_nothing);
         let key = self.field(FieldKind::Key, of_field, on_piece)?;
@@ -165,6 +168,7 @@ impl<'a> RecordReader<'a> {
         })
     }
 
+    /// Reads one field, passes it to `on_piece`, and keeps up to `keep` of its bytes. `None` if the field is null.
     fn field(
         &mut self,
         kind: FieldKind,

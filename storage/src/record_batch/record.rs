@@ -1,4 +1,4 @@
-//! Records, the things inside a batch.
+//! Decodes and encodes the records inside a batch.
 
 use bytes::{BufMut, Bytes};
 
@@ -184,6 +184,7 @@ impl<'a> RawRecord<'a> {
         Ok(record)
     }
 
+    /// Parses a record from the bytes after its length. The error is the reason.
     fn parse_body(body: &'a [u8]) -> Result<Self, &'static str> {
         let mut at = 1; // attributes, of which none are in use
         if body.is_empty() {
@@ -204,6 +205,7 @@ impl<'a> RawRecord<'a> {
         })
     }
 
+    /// Calls `visit` with the key and value of each header.
     fn for_each_header(&self, mut visit: impl FnMut(&'a [u8], Option<&'a [u8]>)) {
         let mut at = 0;
         let Some(count) = read_varint(self.headers, &mut at) else {
@@ -221,6 +223,7 @@ impl<'a> RawRecord<'a> {
     }
 }
 
+/// Checks that `headers` is a count followed by exactly that many well-formed headers. The error is the reason.
 fn check_headers(headers: &[u8]) -> Result<(), &'static str> {
     let mut at = 0;
     let count = read_varint(headers, &mut at).ok_or("its count of headers is cut off")?;
@@ -242,7 +245,8 @@ fn check_headers(headers: &[u8]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Length and bytes; any negative length is null, as the Java client reads it.
+/// Reads a varint length and that many bytes at `*at`, and moves on. `None` if they are cut off; `Some(None)` for any
+/// negative length, which the Java client reads as null.
 fn read_nullable_bytes<'a>(bytes: &'a [u8], at: &mut usize) -> Option<Option<&'a [u8]>> {
     let Ok(length) = usize::try_from(read_varint(bytes, at)?) else {
         return Some(None);
@@ -314,6 +318,7 @@ pub(super) fn put_record_head(
     Ok(())
 }
 
+/// The encoded size of a field with its varint length.
 fn nullable_bytes_size(bytes: Option<&[u8]>) -> usize {
     match bytes {
         None => 1,

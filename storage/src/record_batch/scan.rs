@@ -38,8 +38,9 @@ pub(super) trait RecordSource {
     fn skip(&mut self, count: usize) -> Result<(), SourceError>;
     /// Reads `count` bytes, which are at most [`PIECE_BYTES`](super::stream::PIECE_BYTES).
     fn piece(&mut self, count: usize) -> Result<&[u8], SourceError>;
-    /// Reads a record of the usual form in one go: its timestamp delta and whether it has a key.
-    /// `None` leaves everything as it was, for the long way.
+    /// The fast path for the record with this `index`, if it has no headers and only small numbers before its key:
+    /// reads it, and returns its timestamp delta and whether it has a key. For any other record it returns `None` and
+    /// consumes nothing.
     fn usual_record(&mut self, index: usize) -> Result<Option<(i64, bool)>, SourceError>;
     /// Whether nothing follows.
     fn is_at_end(&mut self) -> Result<bool, SourceError>;
@@ -164,7 +165,7 @@ impl<'a> InflatingSource<'a> {
         }
     }
 
-    /// Has at least `count` unread bytes in the window, or all that are left.
+    /// Inflates until the window has at least `count` unread bytes, or the payload ends.
     fn fill(&mut self, count: usize) -> Result<(), SourceError> {
         if self.end - self.start >= count {
             return Ok(());
@@ -265,7 +266,8 @@ pub(super) fn scan_records<S: RecordSource>(
     let mut max_timestamp = NO_TIMESTAMP;
     let count = usize::try_from(header.records_count).unwrap_or(0);
     for index in 0..count {
-        // The short way does not compare sizes. Of an inflated payload it reads no record larger than the window.
+        // The fast path does not check `max_record_bytes`, but of an inflated payload it reads no record larger than
+        // the window.
         let usual = if max_record_bytes >= WINDOW_BYTES {
             source.usual_record(index)
         } else {
@@ -306,7 +308,7 @@ pub(super) enum Fault {
 }
 
 impl Fault {
-    /// The error of the batch in which the record has this place.
+    /// Turns this fault of the record with this `index` into the error of its batch.
     pub(super) fn at(self, index: usize) -> BatchError {
         match self {
             Self::Malformed(reason) => BatchError::MalformedRecord { index, reason },
@@ -357,6 +359,7 @@ fn scan_record<S: RecordSource>(
     Ok((timestamp_delta, has_key))
 }
 
+/// Checks and skips `count` headers of the record that ends at position `end`.
 pub(super) fn scan_headers<S: RecordSource + ?Sized>(
     source: &mut S,
     count: i32,
@@ -377,7 +380,7 @@ pub(super) fn scan_headers<S: RecordSource + ?Sized>(
     Ok(())
 }
 
-/// Leaves out length and bytes; gives whether they are not null.
+/// Skips a field of the record that ends at `end`, with its length. Returns whether the field is not null.
 #[inline]
 pub(super) fn skip_nullable_bytes<S: RecordSource + ?Sized>(
     source: &mut S,

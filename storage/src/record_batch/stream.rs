@@ -39,7 +39,8 @@ pub(super) struct Fields {
     pub(super) has_value: bool,
 }
 
-/// The records of one batch. After [`Self::next_head`], the rest of that record may be read in one of two ways.
+/// The records of one batch. After [`Self::next_head`], the rest of that record is read with [`Self::read_fields`] or
+/// [`Self::next_piece`], or skipped by the next call.
 pub(crate) struct RecordStream<'a> {
     pub(super) source: Box<dyn RecordSource + 'a>,
     pub(super) header: BatchHeader,
@@ -50,7 +51,8 @@ pub(crate) struct RecordStream<'a> {
 }
 
 impl<'a> RecordStream<'a> {
-    /// `batch` is the whole batch that has this `header`. One with a large window may wait for other decoders.
+    /// A stream over `batch`, the whole batch that has this `header`. A decoder with a large window may wait for
+    /// memory.
     pub(crate) fn new(
         header: &BatchHeader,
         batch: &'a [u8],
@@ -84,6 +86,7 @@ impl<'a> RecordStream<'a> {
         .map_err(|fault| fault.at(index))
     }
 
+    /// Skips what is left of the current record, and reads the next one up to its key.
     fn read_head(&mut self) -> Result<RecordHead, Fault> {
         self.source.skip(self.rest_bytes())?;
         let size = usize::try_from(self.source.varint()?)
@@ -142,7 +145,7 @@ impl<'a> RecordStream<'a> {
     }
 }
 
-/// The lengths of the pieces of so many bytes.
+/// The lengths of the pieces, of at most [`PIECE_BYTES`], into which `bytes` are split.
 pub(super) fn pieces(bytes: usize) -> impl Iterator<Item = usize> {
     let starts = (0..bytes).step_by(PIECE_BYTES);
     starts.map(move |start| PIECE_BYTES.min(bytes - start))

@@ -197,7 +197,8 @@ pub(crate) fn validate_within(
     Ok(stamp(batch, log_append_time, max_timestamp))
 }
 
-/// Sets the header's timestamp fields to what they must be; the producer's may lie.
+/// Builds the validated batch, with a header whose timestamp type and largest timestamp are the broker's
+/// `log_append_time` or else the records' true `max_timestamp`. The producer's values may be wrong.
 fn stamp(batch: Bytes, log_append_time: Option<i64>, max_timestamp: i64) -> ValidatedBatch {
     let mut header = [0; BATCH_HEADER_BYTES];
     header.copy_from_slice(&batch[..BATCH_HEADER_BYTES]);
@@ -264,7 +265,7 @@ fn framed_size(bytes: &[u8]) -> Result<Option<usize>, AppendError> {
     Ok((size <= bytes.len()).then_some(size))
 }
 
-/// Checks one batch but for its records.
+/// Checks a batch's header, size and checksum, but not its records.
 fn check_batch(
     batch: &[u8],
     rules: &ValidationRules,
@@ -307,6 +308,7 @@ fn check_batch(
     Ok(header)
 }
 
+/// Refuses a batch above `max.message.bytes`, unless the controller appends it.
 fn check_size(
     size_bytes: usize,
     rules: &ValidationRules,
@@ -353,6 +355,7 @@ impl RecordCheck {
         }
     }
 
+    /// Checks one record's key and timestamp, and collects its error, if any.
     #[inline]
     fn record(&mut self, record: ScannedRecord) {
         if self.requires_key && !record.has_key {
@@ -389,6 +392,7 @@ impl RecordCheck {
         }
     }
 
+    /// Fails with the collected errors, if there are any: as an invalid timestamp if one of them is that.
     fn finish(self) -> Result<(), AppendError> {
         if self.errors_count == 0 {
             return Ok(());

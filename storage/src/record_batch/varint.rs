@@ -42,6 +42,7 @@ pub(crate) fn read_varlong(bytes: &[u8], position: &mut usize) -> Option<i64> {
     None
 }
 
+/// Maps the zigzag encoding 0, 1, 2, 3 back to 0, -1, 1, -2.
 pub(crate) fn zigzag_decode_32(value: u32) -> i32 {
     (value >> 1) as i32 ^ -((value & 1) as i32)
 }

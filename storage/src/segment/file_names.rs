@@ -1,11 +1,9 @@
 //! Kafka's names of the files of a partition.
 
-/// Of a segment's batches.
+/// The file with a segment's batches.
 pub(crate) const LOG_SUFFIX: &str = ".log";
-/// Of an offset index.
 pub(crate) const INDEX_SUFFIX: &str = ".index";
 pub(crate) const TIME_INDEX_SUFFIX: &str = ".timeindex";
-/// Of a transaction index.
 pub(crate) const TXN_INDEX_SUFFIX: &str = ".txnindex";
 /// Added to a file that waits to be unlinked.
 pub(crate) const DELETED_SUFFIX: &str = ".deleted";
@@ -14,14 +12,14 @@ pub(crate) const CLEANED_SUFFIX: &str = ".cleaned";
 /// Added to what compaction has written and is putting in place.
 pub(crate) const SWAP_SUFFIX: &str = ".swap";
 
-/// The files of one segment, the log first.
+/// The suffixes of a segment's four files, in the order for operations that must reach the `.log` file first.
 pub(crate) const LOG_FIRST: [&str; 4] = [
     LOG_SUFFIX,
     INDEX_SUFFIX,
     TIME_INDEX_SUFFIX,
     TXN_INDEX_SUFFIX,
 ];
-/// The files of one segment, the log last.
+/// The same suffixes, for operations that must reach the `.log` file last.
 pub(crate) const LOG_LAST: [&str; 4] = [
     TXN_INDEX_SUFFIX,
     TIME_INDEX_SUFFIX,

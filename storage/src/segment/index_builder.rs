@@ -12,7 +12,7 @@ pub(crate) struct IndexBuilder {
 }
 
 impl IndexBuilder {
-    /// At the start of a segment.
+    /// A builder for the start of a segment.
     pub(crate) fn new() -> Self {
         Self {
             bytes_since_last_entry: 0,
@@ -20,7 +20,7 @@ impl IndexBuilder {
         }
     }
 
-    /// At the batch of an index entry, with what is known of the batches before it.
+    /// A builder that resumes at the batch of an index entry. `max_timestamp` is the largest timestamp up to there.
     pub(crate) fn after(max_timestamp: Option<TimeEntry>) -> Self {
         Self {
             bytes_since_last_entry: 0,
@@ -28,7 +28,8 @@ impl IndexBuilder {
         }
     }
 
-    /// The next batch lies at `position`. Gives the entries that are due.
+    /// Takes the next batch, which begins at `position`. Returns its offset and time index entries if more than
+    /// `index_interval_bytes` lie between it and the last indexed batch.
     pub(crate) fn on_batch(
         &mut self,
         header: &BatchHeader,

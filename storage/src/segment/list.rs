@@ -23,7 +23,8 @@ impl SegmentList {
         self.0.last()
     }
 
-    /// Index of the segment that `offset` lies in or, if it has gone, the first one after it.
+    /// The index of the last segment whose base offset is at most `offset`, or 0 if there is none. With segments at 100
+    /// and 200, the offsets 50 and 199 give 0, and 200 gives 1.
     pub(crate) fn floor(&self, offset: i64) -> usize {
         self.0
             .partition_point(|segment| segment.base_offset() <= offset)
@@ -36,7 +37,7 @@ impl SegmentList {
         found.is_some_and(|found| Arc::ptr_eq(found, segment))
     }
 
-    /// Where the segment at `index` ends: at the next one's beginning, or at the log's end.
+    /// The end offset of the segment at `index`: the next one's base offset, or `log_end_offset` for the last.
     pub(crate) fn end_offset_of(&self, index: usize, log_end_offset: i64) -> i64 {
         self.0
             .get(index + 1)
@@ -48,7 +49,7 @@ impl SegmentList {
         self.0.iter().map(|segment| u64::from(segment.size())).sum()
     }
 
-    /// This list and one more segment.
+    /// A copy of this list with `segment` as its new last one.
     pub(crate) fn with(&self, segment: Arc<Segment>) -> Self {
         let mut segments = self.0.clone();
         segments.push(segment);

@@ -14,8 +14,8 @@ impl Segment {
         *self.max_timestamp.lock() = max;
     }
 
-    /// The largest timestamp, and the last offset of the batch that has it; None for an empty segment. Asks the
-    /// time index of a segment that was not appended to since the start.
+    /// The largest timestamp, and the last offset of the batch that has it; `None` for an empty segment. The first call
+    /// for a segment that was not appended to since the start reads the time index, and may wait for the disk.
     pub(crate) fn max_timestamp(&self) -> Result<Option<TimeEntry>, StorageError> {
         if let Some(max) = *self.max_timestamp.lock() {
             return Ok(Some(max));
@@ -26,11 +26,13 @@ impl Segment {
         }
         let max = self.look_briefly(|| self.read_max_timestamp(size))?;
         let mut known = self.max_timestamp.lock();
-        // What an append has set meanwhile is newer.
+        // A value that an append has set meanwhile is newer.
         *known = known.or(max);
         Ok(*known)
     }
 
+    /// Reads the largest timestamp from the last time index entry. If that is missing, or contradicted by the first
+    /// `size` bytes of batches, it scans all batch headers instead.
     fn read_max_timestamp(&self, size: u32) -> Result<Option<TimeEntry>, StorageError> {
         let max = match self.time_index.last() {
             Ok(Some(entry)) if !self.is_entry_of_batch(&entry, size)? => {
@@ -42,7 +44,7 @@ impl Segment {
                 self.scan_max_timestamp(size)?
             }
             Ok(Some(entry)) => Some(entry),
-            // Never written, or damaged: the batches know.
+            // The index has no entry, or is damaged.
             Ok(None) => self.scan_max_timestamp(size)?,
             Err(error) => {
                 self.note_index_error(&error);

@@ -1,4 +1,27 @@
-//! One segment of a log: the file with the batches and its indexes.
+//! One segment of a log: a `.log` file of batches, with its offset, time and transaction index.
+//!
+//! An *offset* numbers a record in the partition; a *position* is a byte in the `.log` file.
+//!
+//! # Invariants
+//!
+//! - No batch has an offset below the segment's base offset, which is in the names of its files.
+//! - Readers look only at the first [`Segment::size`] bytes, which are *published*. An append writes behind them and
+//!   raises the size afterwards. The size is at most `i32::MAX`.
+//! - The size of a `Segment` that readers can reach never shrinks. Truncation and compaction *retire* it, and put a new
+//!   `Segment` in its place.
+//! - Sparse index entries are hints. A lookup checks the batch that an entry points at, and scans from the segment's
+//!   start if it is wrong.
+//!
+//! # Example
+//!
+//! ```text
+//! 00000000000000000100.log     position   0         3000      6000      9000
+//!                              offsets    100-109   110-119   120-129   130-139
+//! 00000000000000000100.index                                  129 at 6000
+//! ```
+//!
+//! To find offset 135, the index gives position 6,000, and a walk over the batch headers from there ends at 9,000. For
+//! offset 115 the index has no entry, so the walk begins at position 0.
 
 mod file_names;
 mod index_builder;
@@ -37,14 +60,14 @@ use crate::mapped_file::{FileMap, MappedFile, SyncError, unless_full};
 pub(crate) struct Segment {
     base_offset: i64,
     log: MappedFile,
-    /// Bytes that readers may look at. Grows, and never shrinks while the log is open.
+    /// The published bytes, at which readers may look.
     size: AtomicU32,
-    /// What was appended by this process begins here.
+    /// The size when the segment was opened: the bytes from here on were appended by this process.
     appended_from: u32,
     map_capacity: u64,
-    /// Space may be reserved up to here. Changed under the log's rewriting lock.
+    /// The position up to which disk space may be reserved. Changed under the log's rewriting lock.
     reserved_until: AtomicU32,
-    /// Writeback was started up to here.
+    /// The position up to which writeback was started.
     written_back_until: AtomicU32,
     /// Whether a job is loading what a consumer will ask for next.
     is_reading_ahead: AtomicBool,
@@ -63,6 +86,7 @@ pub(crate) struct Segment {
 }
 
 impl Segment {
+    /// A segment of `size` bytes whose file names end in `suffix`. Touches no file.
     fn new(dir: &Arc<Path>, base_offset: i64, suffix: &str, size: u32, config: &LogConfig) -> Self {
         let name = |kind: &str| format!("{}{suffix}", file_name(base_offset, kind));
         let index_bytes = config.segment_index_bytes;
@@ -92,7 +116,8 @@ impl Segment {
         }
     }
 
-    /// Makes the empty files of a new segment in `dir`; what was there under their names is gone.
+    /// Creates the empty files of a new segment in `dir`, replacing any with the same names. With `preallocate` it
+    /// reserves `segment.bytes` of disk space.
     pub(crate) fn create(
         dir: &Arc<Path>,
         base_offset: i64,
@@ -116,7 +141,8 @@ impl Segment {
             segment.txn_index.create()
         };
         let failed = |action, error| {
-            // The segment before it may go on growing. If the file stays, the next start removes it.
+            // The file must go, since the previous segment may grow past this base offset. If it stays, the next start
+            // removes it.
             segment.log.close();
             let _ = fs::remove_file(segment.path());
             StorageError::io(action, segment.path(), error)
@@ -132,7 +158,7 @@ impl Segment {
         Ok(segment)
     }
 
-    /// A segment whose files are there. Only the log's length is looked at.
+    /// Opens a segment whose files exist. Reads only the length of its `.log` file, and verifies nothing.
     pub(crate) fn open(
         dir: &Arc<Path>,
         base_offset: i64,
@@ -164,12 +190,12 @@ impl Segment {
         self.log.path()
     }
 
-    /// The published bytes.
+    /// The number of published bytes, which is also the position of the next append.
     pub(crate) fn size(&self) -> u32 {
         self.size.load(Ordering::Acquire)
     }
 
-    /// Publishes what was written; the log end must have been published before.
+    /// Makes the bytes up to `size` visible to readers. The log end offset must have been raised first.
     pub(crate) fn publish_size(&self, size: u32) {
         self.size.store(size, Ordering::Release);
     }
@@ -196,8 +222,8 @@ impl Segment {
             .map_err(|error| StorageError::io("cut", self.path(), error))
     }
 
-    /// Truncates the segment to `size`; only while nobody reads, as when a log is opened. Without `sync` a flush of
-    /// the segment must still be to come.
+    /// Truncates the `.log` file to `size`. Only for a segment without readers, as during recovery. Without `sync`, the
+    /// caller must know that a flush of the segment is still to come.
     pub(crate) fn truncate_to(&mut self, size: u32, sync: bool) -> Result<(), StorageError> {
         self.check_readable()?;
         self.log.close();
@@ -217,8 +243,9 @@ impl Segment {
         Ok(())
     }
 
+    /// Marks the segment as used, so that the next sweep leaves its files open.
     fn note_use(&self) {
-        // Read first: all readers of the segment share this.
+        // A load before the store, since all readers of the segment share this cache line.
         if !self.was_used.load(Ordering::Relaxed) {
             self.was_used.store(true, Ordering::Relaxed);
         }
@@ -227,7 +254,8 @@ impl Segment {
     /// A map over the published bytes up to `end`.
     pub(crate) fn map(&self, end: u32) -> Result<Arc<FileMap>, StorageError> {
         self.note_use();
-        // Addresses far apart take page tables of their own, so only a segment that grows gets room for it.
+        // Only a growing segment is mapped at its full capacity, since addresses far apart cost page tables of their
+        // own.
         let capacity = match self.size() {
             size if size == self.appended_from => u64::from(size),
             _ => self.map_capacity,
@@ -244,8 +272,8 @@ impl Segment {
         Ok(slice)
     }
 
-    /// Checks that what the maps have shown so far is what was written. To be called after they were read and before
-    /// anything is concluded from it.
+    /// Fails if the segment has had a read error, or its file was shortened from outside; its maps show zeros then.
+    /// Call it after reading from a map and before drawing conclusions from the bytes.
     pub(crate) fn check_readable(&self) -> Result<(), StorageError> {
         self.log
             .check_len(u64::from(self.size()))
@@ -262,7 +290,8 @@ impl Segment {
         Some(StorageError::io("read", file.path(), unreadable()))
     }
 
-    /// Where the index says to look for `offset`, unproved.
+    /// The position that the offset index gives for `offset`, without checking the batch there. 0 if there is no entry
+    /// below `end`.
     fn indexed_position(&self, offset: i64, end: u32) -> u32 {
         match self.offset_index.lookup(offset) {
             Ok(Some(entry)) if entry.position < end => entry.position,
@@ -270,38 +299,38 @@ impl Segment {
         }
     }
 
-    /// When the log file was last changed, in ms.
+    /// The modification time of the `.log` file, in ms since 1970.
     pub(crate) fn modified_ms(&self) -> Option<i64> {
         let modified = fs::modified(self.path()).ok()?;
         let since = modified.duration_since(UNIX_EPOCH).ok()?;
         i64::try_from(since.as_millis()).ok()
     }
 
-    /// Notes that an index does not fit the log; the log builds it again soon.
+    /// Records that an index does not match the batches, so that the next sweep rebuilds the sparse indexes.
     pub(crate) fn note_damage(&self, reason: &str) {
         if !self.needs_repair.swap(true, Ordering::Relaxed) {
             tracing::warn!(segment = %self.path().display(), reason, "index does not fit its log, it will be built again");
         }
     }
 
-    /// Notes that an index could not be read, which is damage unless the fault is the process's.
+    /// Records an index's read error as damage, unless the process merely lacks descriptors or memory.
     pub(crate) fn note_index_error(&self, error: &io::Error) {
         if !is_transient(error) {
             self.note_damage(&error.to_string());
         }
     }
 
-    /// Whether an index is to be built again; asking clears the mark.
+    /// Whether the indexes need a rebuild. Clears the flag.
     pub(crate) fn take_needs_repair(&self) -> bool {
         self.needs_repair.swap(false, Ordering::Relaxed)
     }
 
-    /// Forces the log to disk, without its indexes.
+    /// Forces the `.log` file to disk, without the indexes.
     pub(crate) fn sync_batches(&self) -> Result<(), SyncError> {
         self.log.sync()
     }
 
-    /// Forces log and indexes to disk.
+    /// Forces the `.log` file and the indexes to disk. A sparse index that finds no space is no error.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         self.log.sync()?;
         unless_full(self.offset_index.sync())?;
@@ -317,6 +346,7 @@ impl Segment {
             .map_err(|error| StorageError::io("write the indexes of", self.path(), error))
     }
 
+    /// The segment's four files: batches, offset index, time index and transaction index.
     fn mapped_files(&self) -> [&MappedFile; 4] {
         [
             &self.log,
@@ -338,8 +368,8 @@ impl Segment {
         }
     }
 
-    /// Runs `look`, and closes the descriptors again at once if the segment was not in use: retention, or one request,
-    /// may look at more segments between two sweeps than the process has descriptors.
+    /// Runs `look`, then closes the segment's descriptors if the `.log` file had none open before. Retention, or one
+    /// request, may visit more segments between two sweeps than the process has descriptors.
     pub(crate) fn look_briefly<T>(&self, look: impl FnOnce() -> T) -> T {
         let was_in_use = self.log.has_descriptor();
         let result = look();
@@ -372,8 +402,8 @@ impl Segment {
         self.txn_index.close();
     }
 
-    /// To be called before another segment gets the names of this one's files: readers that still hold this one
-    /// go on with what is mapped now, or get an error that [says so](StorageError::is_retired).
+    /// Detaches the segment from its paths, before its files are deleted or replaced. Readers that still hold it
+    /// continue with what is mapped now, or get an error that [says so](StorageError::is_retired).
     pub(crate) fn retire(&self) {
         self.release_space();
         self.log.retire(|| Ok(self.size().into()));
@@ -381,14 +411,16 @@ impl Segment {
         self.time_index.retire();
     }
 
-    /// Makes the files as old as those of `other`, which they replace.
+    /// Gives the `.log` file the modification time of that of `other`, which it replaces, so that retention sees the
+    /// same age.
     pub(crate) fn copy_modified_time(&self, other: &Self) -> io::Result<()> {
         let modified = fs::modified(other.path())?;
         let file = fs::open_with(self.path(), std::fs::File::options().write(true))?;
         fs::set_modified(&file, modified)
     }
 
-    /// Gives the files of a segment with names in `from` names in `to`. `order` says which goes when.
+    /// Renames the files of the segment at `base_offset` from the extra suffix `from` to the extra suffix `to`, such as
+    /// from `.cleaned` to `.swap`, in the given `order`. Absent files are skipped.
     pub(crate) fn rename_files(
         dir: &Path,
         base_offset: i64,
@@ -418,8 +450,8 @@ impl Segment {
             .collect()
     }
 
-    /// Renames the files to `….deleted` and gives their new paths; the log goes first, so that a crash in
-    /// between leaves indexes without a log, which the next start removes.
+    /// Retires the segment, renames its files to `.deleted` and returns their new paths. The `.log` file goes first, so
+    /// that a crash in between leaves only indexes, which the next start removes.
     pub(crate) fn rename_to_deleted(&self) -> Result<Vec<PathBuf>, StorageError> {
         self.retire();
         let mut renamed = Vec::new();
@@ -433,7 +465,8 @@ impl Segment {
     }
 }
 
-/// A sparse index whose entries find no space stays as it is; that must not keep the log from being flushed.
+/// Ignores a full disk in the `result` of writing a sparse index. The index may lack entries, and that must not keep
+/// the log from being flushed.
 fn without_space(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),

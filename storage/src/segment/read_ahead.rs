@@ -32,7 +32,7 @@ fn plan_read_ahead(read: Range<usize>) -> Option<(usize, usize)> {
     (step >= MIN_SENDFILE_BYTES).then(|| (after(2), after(4)))
 }
 
-/// A segment's one job of reading ahead, from when it is planned until it is dropped.
+/// The right to read ahead in a segment, which one job has at a time. Dropping it allows the next job.
 struct ReadingAhead(Arc<Segment>);
 
 impl Drop for ReadingAhead {
@@ -47,7 +47,8 @@ impl Segment {
         position >= self.appended_from && position >= self.size().saturating_sub(HOT_BYTES)
     }
 
-    /// Whether finding `offset` and reading `bytes` from there can do without [`Self::read_ahead`].
+    /// Whether the index pages for finding `offset`, and `bytes` of batches from there, are in the page cache. If not,
+    /// a read would wait for the disk, and [`Self::read_ahead`] should come first.
     pub(crate) fn is_resident_from(&self, offset: i64, bytes: usize) -> Result<bool, StorageError> {
         if !self
             .offset_index
@@ -64,7 +65,8 @@ impl Segment {
         Ok(is_resident(self.map(end)?.get(range)))
     }
 
-    /// Whether `read` is large enough for `sendfile`, but not followed by the cached bytes that it needs.
+    /// Whether the byte range `read` is large enough for `sendfile`, but the [`SENDFILE_MARGIN_BYTES`] behind it are
+    /// not cached, so that sending it could wait for the disk.
     pub(crate) fn lacks_margin(&self, read: &Range<usize>) -> bool {
         read.len() >= MIN_SENDFILE_BYTES && !self.has_page(read.end + SENDFILE_MARGIN_BYTES)
     }
@@ -98,7 +100,8 @@ impl Segment {
         })
     }
 
-    /// Reads what finding `offset` and reading `bytes` from there will touch, and a little more.
+    /// Loads into the page cache what finding `offset` and reading `bytes` from there will touch, and a little more.
+    /// Waits for the disk.
     pub(crate) fn read_ahead(&self, offset: i64, bytes: usize) -> Result<(), StorageError> {
         if self.is_resident_from(offset, bytes)? {
             return Ok(());
@@ -118,11 +121,12 @@ impl Segment {
     pub(crate) fn load_for_fetch(&self, range: Range<usize>) {
         let end = (range.end + EXTRA_BYTES).min(self.size() as usize);
         let load = |file: Arc<_>| load_pages(&file, range.start as u64..end as u64);
-        // Some file systems read into a cache of their own. The map also turns a read error into an offline log.
+        // Falls back to the map, because some file systems read into a cache of their own, and because a read error
+        // under the map takes the log offline.
         if !(self.log.file().is_ok_and(load) && self.has_page(end))
             && let Err(error) = self.load(range.start as u32, end as u32)
         {
-            // The read of these bytes finds it again, unless the segment has been replaced.
+            // The read of these bytes reports the error, unless the segment has been replaced.
             tracing::debug!(%error, "cannot read ahead");
         }
     }
@@ -156,6 +160,7 @@ impl Segment {
     }
 }
 
+/// The range of `bytes` from `position`, cut off at `end`.
 fn range_from(position: u32, bytes: usize, end: u32) -> Range<usize> {
     position as usize..(position as usize).saturating_add(bytes).min(end as usize)
 }

@@ -1,4 +1,4 @@
-//! A segment whose files are in another directory now.
+//! Opens a segment again after its files were moved or renamed, and loads its sparse indexes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ impl Segment {
         new
     }
 
-    /// Fails if the process cannot open the sparse indexes now, which must not be taken for their damage.
+    /// Opens the sparse indexes, and fails only if the process lacks descriptors or memory for that. Recovery calls it
+    /// first, so that it does not take such a shortage for damage.
     pub(crate) fn open_indexes(&self) -> Result<(), StorageError> {
         let opened = [
             self.offset_index.lookup(i64::MAX).map(drop),

@@ -12,12 +12,12 @@ use super::{IndexBuilder, Segment};
 const NEAR_BYTES: usize = 128 << 10;
 /// Of larger batches it is cheaper to read the headers one by one than to read ahead.
 const LARGE_BATCH_BYTES: usize = 256 << 10;
-/// By how much.
+/// How much a long walk reads ahead at a time.
 const READ_AHEAD_BYTES: usize = 8 << 20;
-/// With more than this behind its last entry, an index probably lacks some.
+/// If more bytes than this follow its last entry, an index probably lacks entries.
 const TAIL_BYTES: u32 = 2 << 20;
 
-/// A batch that was found.
+/// A batch in a segment: its position and its header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Found {
     pub(crate) position: u32,
@@ -48,8 +48,8 @@ impl Segment {
         (fits && header.base_offset >= self.base_offset).then_some(header)
     }
 
-    /// Where to begin to look for `offset`: at the batch of an index entry, or at the segment's start. An entry
-    /// is believed when a batch lies there that begins at or before `offset`.
+    /// The position from which to search for `offset`: that of the nearest index entry, or the segment's start. An
+    /// entry is used only if it points at a batch that begins at or before `offset`.
     fn floor_position(&self, map: &FileMap, offset: i64, end: u32) -> u32 {
         let entry = match self.offset_index.lookup(offset) {
             Ok(None) => return 0,
@@ -72,14 +72,15 @@ impl Segment {
         }
     }
 
-    /// The first batch, before `end`, whose last offset is at least `offset`.
+    /// The first batch before position `end` whose last offset is at least `offset`: the batch that holds `offset`, or
+    /// the one after its gap.
     pub(crate) fn find(&self, offset: i64, end: u32) -> Result<Option<Found>, ReadError> {
         let map = self.map(end)?;
         let start = self.floor_position(&map, offset, end);
         self.find_from(&map, start, end, |header| header.last_offset() >= offset)
     }
 
-    /// The first batch from `start` on, before `end`, for which `is_it` holds.
+    /// The first batch between the positions `start` and `end` whose header satisfies `is_it`.
     pub(crate) fn find_from(
         &self,
         map: &FileMap,
@@ -88,7 +89,8 @@ impl Segment {
         is_it: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<Found>, ReadError> {
         let mut batches = Batches::new(map.get(start as usize..end as usize));
-        // Behind an index entry the batch is near, and asking costs more than finding it.
+        // No read-ahead at first: behind an index entry the batch is near, and the system call costs more than the
+        // walk.
         let mut steps = 0;
         let far = start as usize + NEAR_BYTES;
         let mut asked_for = far;
@@ -146,7 +148,8 @@ impl Segment {
         Ok(last)
     }
 
-    /// The error for bytes that do not parse, which may be because they could not be read, or their decoder got no memory.
+    /// The error for bytes at `position` that do not parse. It is a storage error if the file could not be read or the
+    /// decoder got no memory, and otherwise a corrupt message with `reason`.
     pub(crate) fn corrupt_at(&self, position: u32, reason: &str) -> ReadError {
         if let Err(error) = self.check_readable() {
             return error.into();
@@ -161,8 +164,8 @@ impl Segment {
         ))
     }
 
-    /// The end of the last batch that ends at or before `limit`, given that a batch begins at `start`; `start`
-    /// itself when the first one is longer.
+    /// The last batch boundary at or before position `limit`, for cutting a read to whole batches. A batch must begin
+    /// at `start`, and the batches end at `end`. Returns `start` if the first batch reaches beyond `limit`.
     pub(crate) fn boundary_below(
         &self,
         start: u32,
@@ -198,8 +201,8 @@ impl Segment {
         Ok(boundary)
     }
 
-    /// Shows every batch from `start` to `end` to `visit`, which says what is wrong with one, if anything.
-    /// Ends at the first that does not parse, is cut off, or is refused.
+    /// Calls `visit` with the position, header and bytes of each batch from position `start` to `end`. Stops at the
+    /// first batch that does not parse, is cut off, or for which `visit` returns an error, and reports that as damage.
     pub(crate) fn scan(
         &self,
         start: u32,
@@ -209,8 +212,9 @@ impl Segment {
         self.scan_with(start, end, true, visit)
     }
 
-    /// As [`Self::scan`]. Unless `visit` `reads_records`, the few batches behind the last index entry are not read
-    /// ahead: a start looks at those of every log, and one page of each is enough.
+    /// Like [`Self::scan`]; `reads_records` says whether `visit` reads more than headers. If not, the few batches
+    /// behind the last index entry are not read ahead: a start visits those of every log, and one page of each is
+    /// enough.
     pub(crate) fn scan_with(
         &self,
         start: u32,
@@ -244,14 +248,15 @@ impl Segment {
                     Err(reason) => Some(reason),
                 },
             };
-            // What could not be read is no damage, least of all a torn tail.
+            // Bytes that could not be read must not be reported as damage, or recovery would cut them off as a torn
+            // tail.
             self.check_readable()?;
             return Ok(ScanEnd { position, damage });
         }
     }
 
-    /// Shows the batches from `start` on to `visit`. After one that does not parse it continues at the next index
-    /// entry. Returns whether it saw all of them.
+    /// Calls `visit` for each batch from position `start` on, and skips from a damaged batch to the next index entry.
+    /// Returns whether nothing was skipped.
     pub(crate) fn scan_readable(
         &self,
         start: u32,
@@ -331,8 +336,8 @@ impl Segment {
         Ok(builder.max_timestamp())
     }
 
-    /// Builds both sparse indexes again from the batches' headers; must not run beside an append. Gives the
-    /// builder's state at the end.
+    /// Rebuilds both sparse indexes from the batch headers, and returns the builder's state after the last batch. Must
+    /// not run during an append. Unless the segment `is_active`, the time index ends with the largest timestamp.
     pub(crate) fn rebuild_indexes(
         &self,
         index_interval_bytes: u32,

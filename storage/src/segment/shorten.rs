@@ -1,4 +1,4 @@
-//! A segment that a truncation ends earlier. A shorter one takes over its files.
+//! Truncating a segment that has readers: a new, shorter `Segment` takes over its files.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use crate::errors::StorageError;
 use crate::log_config::LogConfig;
 
 impl Segment {
-    /// The segment of the first `size` bytes, which end at `end_offset`. It takes over the indexes, without the entries
-    /// of later batches. The file of batches stays whole until [`Self::take_over_from`].
+    /// A new segment for the first `size` bytes of this one, which end at `end_offset`. It takes over the index files,
+    /// and cuts the entries of later batches from them. The `.log` file stays whole until [`Self::take_over_from`].
     pub(crate) fn prefix(
         &self,
         dir: &Arc<Path>,
@@ -28,8 +28,8 @@ impl Segment {
         Ok(new)
     }
 
-    /// Shortens the file of batches to this [prefix](Self::prefix) of `old`, which must have left the log: readers
-    /// that still hold `old` and none of its bytes are sent back there.
+    /// Shortens the `.log` file to the size of this segment, a [prefix](Self::prefix) of `old`. `old` must have left
+    /// the log's list: readers that hold it but none of its bytes get an error that makes them load the list again.
     pub(crate) fn take_over_from(&self, old: &Self) -> Result<(), StorageError> {
         old.log.retire_unmapped();
         self.log

@@ -1,4 +1,4 @@
-//! A segment's space on disk, and the way of its bytes there.
+//! Reserving disk space for a segment, and starting the writeback of its bytes.
 //!
 //! An append that has to find a block waits whenever the file system is busy writing back the same file. So blocks are
 //! reserved ahead of the appends, and writeback follows them closely instead of coming in bursts.
@@ -26,7 +26,8 @@ impl Segment {
             .saturating_sub(self.size())
     }
 
-    /// Reserves space up to `end`. An append that comes meanwhile waits, but not on a network thread.
+    /// Reserves disk space up to position `end`. An append meanwhile has to wait, and leaves the network thread for
+    /// that.
     pub(crate) fn reserve_until(&self, end: u32) -> io::Result<()> {
         let start = self.reserved_until.load(Ordering::Relaxed).max(self.size());
         if start >= end {
@@ -36,14 +37,14 @@ impl Segment {
         self.is_reserving.store(true, Ordering::Relaxed);
         let result = fs::reserve_ahead(&file, start.into()..end.into());
         self.is_reserving.store(false, Ordering::Relaxed);
-        // A call that failed may have got a part.
+        // A failed call may still have reserved a part.
         if !matches!(&result, Err(error) if error.kind() == io::ErrorKind::Unsupported) {
             self.reserved_until.store(end, Ordering::Relaxed);
         }
         result
     }
 
-    /// Takes over the space that a crashed process has left reserved.
+    /// Looks for disk space that a crashed process has left reserved behind the file's end, so that it can be released.
     pub(crate) fn find_reserved_space(&self) {
         match fs::reserved_bytes(&self.path()) {
             Ok(bytes) => {
@@ -56,13 +57,13 @@ impl Segment {
         }
     }
 
-    /// Gives back the space beyond the end. It truncates the file, so it must not run beside an append.
+    /// Releases the reserved space behind the end. It truncates the file, so it must not run during an append.
     pub(crate) fn release_space(&self) {
         if self.reserved_bytes() == 0 || self.log.is_retired() {
             return;
         }
         self.look_briefly(|| {
-            // Retention goes by it where records have no usable timestamp.
+            // The modification time is restored, since retention uses it where records have no usable timestamp.
             let modified = fs::modified(self.path());
             if let Err(error) = self.truncate_unpublished() {
                 tracing::warn!(%error, "cannot give back reserved space");
@@ -81,8 +82,9 @@ impl Segment {
         self.size().saturating_sub(started.max(self.appended_from))
     }
 
-    /// Starts the writeback of the finished pieces of this size, or of none if that is 0. Waits while the disk's queue is
-    /// full. The piece that is being filled stays, since an append may have to wait for a page under writeback.
+    /// Starts the writeback of each completed piece of `piece_bytes` that has not had one; 0 turns that off. Waits
+    /// while the disk's queue is full. The piece being filled is left out, since an append may have to wait for a page
+    /// under writeback.
     pub(crate) fn start_writeback(&self, piece_bytes: u32) {
         let end = self.size().checked_div(piece_bytes).unwrap_or(0) * piece_bytes;
         let start = self.written_back_until.fetch_max(end, Ordering::Relaxed);
@@ -95,7 +97,7 @@ impl Segment {
         }
     }
 
-    /// See [`fs::cache_id`].
+    /// An id of the `.log` file that changes with a reboot, a new mount or a copy; see [`fs::cache_id`].
     pub(crate) fn cache_id(&self) -> Option<&str> {
         let file = self.log.file().ok()?;
         self.cache_id

@@ -14,6 +14,8 @@ use crate::errors::StorageError;
 use crate::mapped_file::MappedFile;
 
 impl Segment {
+    /// Calls `ask` on each of the segment's four files, and returns the first error. A full disk is no error for a
+    /// sparse index.
     fn ask_files(&self, ask: fn(&MappedFile) -> io::Result<()>) -> Result<(), StorageError> {
         let [log, offsets, times, txns] = self.mapped_files();
         let answers = [
@@ -27,29 +29,31 @@ impl Segment {
         })
     }
 
-    /// See [`MappedFile::finish_writeback`].
+    /// Waits until the disk has taken all writes to the segment's files, and fails if it has lost one.
     pub(crate) fn finish_writeback(&self) -> Result<(), StorageError> {
         self.ask_files(MappedFile::finish_writeback)
     }
 
-    /// See [`MappedFile::check_writeback`].
+    /// Fails if the writeback of one of the segment's files has failed by now. Does not wait for writes under way.
     pub(crate) fn check_writeback(&self) -> Result<(), StorageError> {
         self.ask_files(MappedFile::check_writeback)
     }
 
-    /// Closes all descriptors, also those that were written through, for which it waits for the disk.
+    /// Closes all maps and descriptors, and waits for the writeback of the files that were written to.
     pub(crate) fn finish_and_close(&self) -> Result<(), StorageError> {
         self.close();
         self.finish_writeback()
     }
 
-    /// The descriptors that are open for the sake of their writes, with the paths of their files.
+    /// The descriptors that stay open because their writes may not have reached the disk, with the paths of their
+    /// files.
     pub(crate) fn unsynced_files(&self) -> impl Iterator<Item = (PathBuf, Arc<File>)> {
         let files = self.mapped_files().into_iter();
         files.filter_map(|file| file.unsynced_file().map(|open| (file.path(), open)))
     }
 
-    /// Takes over a descriptor through which somebody else has written, if `path` names one of this segment's files.
+    /// Takes over `file`, a descriptor with unsynced writes, if the file name in `path` is one of this segment's. The
+    /// segment then reports a failure of those writes.
     pub(crate) fn adopt(&self, path: &Path, file: &Arc<File>) {
         for own in self.mapped_files() {
             if own.path().file_name() == path.file_name()
@@ -83,7 +87,8 @@ impl Segment {
         }
     }
 
-    /// Makes reads of the indexes, and of the batches from `offset` on, show what the disk has. Only while nobody reads.
+    /// Drops the indexes, and the batches from `offset` on, from the page cache, so that later reads show what the disk
+    /// has. Only for a segment without readers.
     pub(crate) fn read_from_disk_again(&self, offset: i64) -> Result<(), StorageError> {
         if self.size() == 0 {
             return Ok(());

@@ -10,12 +10,12 @@ pub struct ReplicaView<'a> {
     pub rack: Option<&'a str>,
     pub log_start_offset: i64,
     pub log_end_offset: i64,
-    /// How long ago it had everything, in ms.
+    /// How long ago the replica was last caught up with the leader, in ms.
     pub since_caught_up_ms: i64,
 }
 
 impl ReplicaView<'_> {
-    /// Whether it has what follows `fetch_offset`.
+    /// Whether `fetch_offset` lies between the replica's log start and log end offset.
     #[must_use]
     pub fn covers(&self, fetch_offset: i64) -> bool {
         (self.log_start_offset..=self.log_end_offset).contains(&fetch_offset)

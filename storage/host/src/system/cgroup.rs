@@ -12,6 +12,7 @@ pub(super) fn memory_limit() -> Option<u64> {
     use_linux().then(|| limit_in(|path| std::fs::read_to_string(path).ok()))?
 }
 
+/// The memory limit according to the files that `read` returns, which a test can replace.
 fn limit_in(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let mounts = read(Path::new("/proc/self/mountinfo"))?;
@@ -44,6 +45,7 @@ fn limit_in(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     limit.filter(|bytes| *bytes < UNLIMITED_BYTES)
 }
 
+/// Whether the comma-separated `list` has `word`.
 fn lists(list: &str, word: &str) -> bool {
     list.split(',').any(|listed| listed == word)
 }

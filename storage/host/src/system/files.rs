@@ -16,6 +16,7 @@ pub(crate) fn reserve(file: &File, len: u64) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// Fails with ENOSPC if the file system lacks the space to grow `file` to `len`.
 fn check_space(file: &File, len: u64) -> io::Result<()> {
     let needed = len.saturating_sub(file.metadata()?.len());
     let space = rustix::fs::fstatvfs(file)?;

@@ -12,10 +12,12 @@ const DEFAULT_MAX_MAPS: u64 = 65_530;
 /// The kernel takes up to 10 KiB for a map, with its page tables, and they count as the process's memory.
 const MEMORY_BYTES_PER_MAP: u64 = 128 << 10;
 
+/// The least of the control group's memory limit, a third of `RLIMIT_DATA`, and the machine's memory.
 pub(crate) fn memory_limit() -> Option<u64> {
     let limits = [
         cgroup::memory_limit(),
-        // It also counts stacks, space that was never touched, and what the allocator has freed but keeps mapped.
+        // A third, because this limit also counts stacks, space that was never touched, and what the allocator has
+        // freed but keeps mapped.
         getrlimit(Resource::Data).current.map(|bytes| bytes / 3),
         memory::physical_bytes(),
     ];

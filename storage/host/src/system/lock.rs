@@ -24,6 +24,7 @@ pub fn unlock(file: &File) -> io::Result<()> {
     Ok(apply(file, FlockOperation::Unlock)?)
 }
 
+/// Locks or unlocks `file` with `F_OFD_SETLK`, or with `flock` where that is not supported.
 fn apply(file: &File, operation: FlockOperation) -> Result<(), Errno> {
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     match set_open_file_lock(file, operation) {

@@ -1,4 +1,5 @@
-//! The way of bytes between the page cache and the disk. Other systems than Linux do without all of this.
+//! Controls writeback and the page cache, for the functions of the same names in [`crate::fs`]. Other systems than
+//! Linux do without most of it.
 
 use std::fs::File;
 use std::io;
@@ -130,7 +131,8 @@ pub(super) mod linux {
         matches!(file_system(file), Ok(EXT4 | XFS))
     }
 
-    /// Unlike an fsync, it neither commits the journal, for which appends would wait, nor flushes the disk's cache.
+    /// Writes the file's dirty pages and waits for them. Unlike an fsync, it neither commits the journal, for which
+    /// appends would wait, nor flushes the disk's cache.
     pub(super) fn finish_writeback(file: &File) -> io::Result<()> {
         let flags = libc::SYNC_FILE_RANGE_WAIT_BEFORE
             | libc::SYNC_FILE_RANGE_WRITE
@@ -138,12 +140,13 @@ pub(super) mod linux {
         sync_file_range(file, 0, 0, flags)
     }
 
-    /// Waits for a range that no file reaches. The error that a wait reports is that of the whole file.
+    /// Reports a failed writeback without waiting, by waiting for a range that no file reaches: the error that a wait
+    /// reports is that of the whole file.
     pub(super) fn check_writeback(file: &File) -> io::Result<()> {
         sync_file_range(file, 1 << 40, 1, libc::SYNC_FILE_RANGE_WAIT_BEFORE)
     }
 
-    /// A length of 0 means up to the end.
+    /// The system call of that name. A `len` of 0 means up to the end of the file.
     #[expect(unsafe_code)]
     fn sync_file_range(file: &File, start: i64, len: i64, flags: libc::c_uint) -> io::Result<()> {
         // SAFETY: the descriptor is open, and the call touches no memory of this process.
@@ -153,6 +156,8 @@ pub(super) mod linux {
         }
     }
 
+    /// Builds the id from the boot id, the mount, the inode number and the creation time; `None` on other than the
+    /// known local file systems.
     pub(super) fn cache_id(file: &File) -> Option<String> {
         let wanted =
             StatxFlags::INO | StatxFlags::BTIME | StatxFlags::from_bits_retain(UNIQUE_MOUNT_ID);
@@ -181,8 +186,8 @@ pub(super) mod linux {
         ))
     }
 
-    /// A file system's entry in sysfs gets a new inode number whenever the device is mounted anew. Unlike the id of a
-    /// mount, it stays the same when a container restarts.
+    /// An id of the mounted file system: the inode number of its entry in sysfs, which is new whenever the device is
+    /// mounted anew. Unlike the id of a mount, it stays the same when a container restarts.
     fn superblock_id(kind: &str, stat: &Statx) -> Option<u64> {
         let device = format!(
             "/sys/dev/block/{}:{}",

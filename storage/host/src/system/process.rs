@@ -29,7 +29,8 @@ pub(crate) fn set_socket_buffer(
     halve_until_accepted(bytes as u64, 0, |bytes| set(bytes as usize))
 }
 
-/// Gives up with the last error when the value would be `floor` or less.
+/// Calls `set` with `value`, and with half of it after each error. Gives up with the last error when the value would be
+/// `lower_bound` or less.
 fn halve_until_accepted(
     mut value: u64,
     floor: u64,

@@ -77,7 +77,8 @@ impl ProcessWork {
     }
 }
 
-/// These threads never end, so the sums never fall.
+/// The number of runs of jemalloc's background threads, and their processor time in seconds. These threads never end,
+/// so the sums never fall.
 fn purges() -> Option<(u64, f64)> {
     let of_thread = |thread: fs::DirEntry| {
         let read = |name| fs::read_to_string(thread.path().join(name)).ok();
@@ -105,6 +106,7 @@ fn cpu_seconds() -> Option<f64> {
     Some(seconds(usage.ru_utime) + seconds(usage.ru_stime))
 }
 
+/// The process's start in seconds since 1970, from the texts of `/proc/self/stat` and `/proc/stat`.
 fn start_seconds(process_stat: &str, system_stat: &str) -> Option<f64> {
     // The name in brackets may hold anything, brackets too.
     let mut fields = process_stat.rsplit_once(')')?.1.split_whitespace();

@@ -33,8 +33,8 @@ pub(crate) fn prepare_sendfile(file: &File) -> bool {
     false
 }
 
-/// To be called before `file`, which is at `path`, is cut at `position`, and once no map offers what follows to
-/// `sendfile` any more. May fill the file's last block with zeros.
+/// Takes the page at `position` out of the page cache, before `file`, which is at `path`, is cut there. Call it once no
+/// map offers the bytes behind the cut to `sendfile` any more. May fill the file's last block with zeros.
 ///
 /// A socket holds the very pages that `sendfile` gave it, until a time that nobody can learn. A truncation drops whole
 /// pages unchanged, but clears the rest of the one in which it ends. So that one is taken out of the page cache first.
@@ -87,7 +87,8 @@ mod linux {
     use crate::fs;
     use crate::system::page_cache::linux::{EXT4, file_system};
 
-    /// Unlike `MADV_WILLNEED` this gets large pages, and unlike a map it fills no page table.
+    /// Loads the range by sending it to `/dev/null`. Unlike `MADV_WILLNEED` this gets large pages, and unlike a map it
+    /// fills no page table.
     pub(super) fn load_pages(file: &File, mut range: Range<u64>) -> bool {
         let Ok(null) = File::options().write(true).open("/dev/null") else {
             return false;
@@ -137,6 +138,8 @@ mod linux {
         }
     }
 
+    /// Checks that the file system and the disk's read-ahead suit `sendfile`, and turns off the file's access times.
+    /// `None` if they do not, or that fails.
     pub(super) fn prepare_sendfile(file: &File) -> Option<()> {
         may_be_sent(file).then_some(())?;
         let device = file.metadata().ok()?.dev();

@@ -1,8 +1,9 @@
-//! The gate that every decoder passes, so that together they stay within their share of the memory.
+//! Limits the memory that all decompressors of the process use together.
 //!
-//! A decoder keeps a window of what it has put out. Small ones pass at once: a thread has one at a time. The others queue
-//! in the [`Lane`] of their work, so that nobody waits behind work that takes much longer. The first of a lane passes
-//! while the lane is below its limit, whatever its own size, so none waits for ever.
+//! A decoder keeps a window of its output in memory. Small decoders pass this gate at once, since a thread runs only
+//! one at a time. Larger ones need a [`Turn`], and queue for it in the [`Lane`] for their amount of work, so that none
+//! waits behind work that takes much longer. The first in a lane passes whenever the lane is below its limit, whatever
+//! its own size, so none waits for ever.
 
 use std::cell::Cell;
 use std::marker::PhantomData;
@@ -13,7 +14,7 @@ use parking_lot::{Condvar, Mutex};
 const SMALL_BYTES: usize = 1 << 20;
 const LANES: usize = 3;
 
-/// Memory is the process's, and so is the gate.
+/// One gate for the whole process, whose memory it limits.
 static GATE: Gate = Gate::new(32 << 20);
 
 thread_local! {
@@ -33,7 +34,7 @@ pub fn decoder_waits() -> u64 {
     GATE.state.lock().waits
 }
 
-/// For how long a turn may be held.
+/// The queue in which a decoder waits, chosen by how long it will hold its turn.
 #[derive(Clone, Copy)]
 pub(crate) enum Lane {
     /// A produced batch that takes a few milliseconds.
@@ -50,16 +51,17 @@ struct Gate {
 }
 
 struct State {
-    /// Of each lane.
+    /// The bytes from which on a lane admits no further decoder.
     limit: usize,
     lanes: [Queue; LANES],
     waits: u64,
 }
 
+/// One lane: the memory that its decoders hold, and their order of arrival.
 #[derive(Clone, Copy)]
 struct Queue {
     taken_bytes: usize,
-    /// How many have come, and how many of them have passed.
+    /// How many decoders have arrived, and how many of them have passed.
     come: u64,
     passed: u64,
 }
@@ -81,8 +83,10 @@ impl Gate {
         }
     }
 
+    /// Admits a decoder of `bytes` to `lane`, in order of arrival, once the lane is below its limit. `None` if it would
+    /// have to wait and `may_wait` is false.
     fn pass(&'static self, lane: Lane, bytes: usize, may_wait: bool) -> Option<Turn> {
-        // A thread that waited with a turn could be waiting for itself.
+        // A thread that has a turn passes at once, since it could otherwise wait for itself.
         if bytes <= SMALL_BYTES || HAS_TURN.get() {
             return Some(Turn(None, PhantomData));
         }
@@ -106,11 +110,12 @@ impl Gate {
     }
 }
 
-/// Lets this thread inflate until it is dropped.
+/// This thread's permission to run a decoder. Its memory counts against the limit until this is dropped.
 pub(crate) struct Turn(Option<(&'static Gate, Lane, usize)>, PhantomData<*const ()>);
 
 impl Turn {
-    /// For a decoder of so many bytes. `None` if it would have to wait, and may not.
+    /// Takes a turn for a decoder that needs `bytes` of memory. `None` if it would have to wait and `may_wait` is
+    /// false.
     pub(crate) fn take(lane: Lane, bytes: usize, may_wait: bool) -> Option<Self> {
         GATE.pass(lane, bytes, may_wait)
     }

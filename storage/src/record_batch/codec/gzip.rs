@@ -40,7 +40,8 @@ impl Read for GzipReader<'_> {
     }
 }
 
-/// A member ends with its size, but the decoder only compares that when all the work is done.
+/// An upper bound on the inflated size of `payload`: the size in its trailer, or the largest possible one if it may
+/// have several members. The decoder itself compares the trailer only after all the work is done.
 pub(super) fn size_bound(payload: &[u8]) -> usize {
     let most = payload.len().saturating_mul(MAX_RATIO);
     let (Some(size), [_, second @ ..], [_, _, third @ ..], [_, _, _, fourth @ ..]) =
@@ -60,7 +61,7 @@ pub(super) fn size_bound(payload: &[u8]) -> usize {
     }
 }
 
-/// Writes one member.
+/// An encoder that writes one gzip member.
 pub(super) fn encoder(level: Option<i32>) -> Box<dyn Encoder> {
     let level = match level {
         Some(level) if CompressionCodec::GZIP_LEVELS.contains(&level) => {

@@ -94,7 +94,7 @@ fn layout(payload: &[u8]) -> Option<Layout> {
     }
 }
 
-/// Of a payload that passes [`check_frame`].
+/// An upper bound on the inflated size of a payload that passes [`check_frame`].
 pub(super) fn size_bound(payload: &[u8]) -> usize {
     layout(payload).map_or(0, |frame| frame.inflated_bytes)
 }
@@ -146,7 +146,7 @@ pub(super) fn encoder(level: Option<i32>) -> io::Result<Box<dyn Encoder>> {
     }
 }
 
-/// The slower compressor with levels, which only the C library has.
+/// An encoder with LZ4's slower high-compression mode at `level`, which only the C library has.
 fn high_encoder(level: i32) -> io::Result<Box<dyn Encoder>> {
     let level = level.clamp(
         *CompressionCodec::LZ4_LEVELS.start(),

@@ -141,7 +141,7 @@ impl Default for DecompressLimits {
     }
 }
 
-/// The records of one compressed payload as a stream, never more than the cap of them.
+/// Decompresses one payload as a stream, and fails once the output exceeds its limit.
 pub(crate) struct Inflater<'a> {
     codec: Compression,
     stream: Stream<'a>,
@@ -159,7 +159,7 @@ enum Stream<'a> {
 }
 
 impl<'a> Inflater<'a> {
-    /// Waits at the [`gate`], unless this thread has a turn.
+    /// A decoder for `payload`. A large one waits at the [`gate`] for memory, unless this thread has a turn already.
     pub(crate) fn new(
         codec: Compression,
         payload: &'a [u8],
@@ -194,7 +194,7 @@ impl<'a> Inflater<'a> {
         })
     }
 
-    /// Fills the start of `buffer`; 0 is the end.
+    /// Decompresses into the start of `buffer`, and returns the number of bytes; 0 at the end.
     pub(crate) fn read(&mut self, buffer: &mut [u8]) -> Result<usize, BatchError> {
         let read = match &mut self.stream {
             Stream::Plain(reader) => reader.read(buffer),
@@ -221,6 +221,7 @@ impl<'a> Inflater<'a> {
     }
 }
 
+/// Wraps an error of the codec's library.
 fn failure(codec: Compression, error: &io::Error) -> BatchError {
     BatchError::Decompression {
         codec: codec.name(),
@@ -228,7 +229,7 @@ fn failure(codec: Compression, error: &io::Error) -> BatchError {
     }
 }
 
-/// At most how many bytes come of a payload that is appended, by the sizes that it declares.
+/// An upper bound on the inflated size of a produced payload, from the sizes that it declares.
 pub(super) fn size_bound(codec: Compression, payload: &[u8]) -> usize {
     match codec {
         Compression::None => payload.len(),
@@ -257,8 +258,9 @@ pub(super) fn decoder_bytes(codec: Compression, payload: &[u8]) -> usize {
     }
 }
 
-/// Checks the framing of a produced payload, where inflating accepts more than consumers do, or takes too much memory.
-/// Returns the size at which inflating must be stopped, for [`size_bound`] to hold or for the window to stay small.
+/// Checks the framing of a produced payload, since our decoders accept more than consumers do, and refuses one whose
+/// window takes too much memory. Returns the output size at which inflating must stop, so that [`size_bound`] holds and
+/// the window stays small.
 pub(super) fn check_framing(
     codec: Compression,
     payload: &[u8],
@@ -267,7 +269,7 @@ pub(super) fn check_framing(
     let max_bytes = MAX_WINDOW_BYTES.max(max_message_bytes);
     let window_bytes = match codec {
         Compression::None => Ok(0),
-        // The other decoders see to their declared sizes themselves.
+        // Only gzip needs a limit: the other decoders enforce their declared sizes themselves.
         Compression::Gzip => return Ok(gzip::size_bound(payload)),
         Compression::Snappy => snappy::window_bytes(payload),
         Compression::Lz4 => lz4::check_frame(payload).map(|()| 0),
@@ -306,6 +308,7 @@ pub(crate) fn decompress(
 trait Encoder {
     /// Takes more records, and returns the size of the payload so far.
     fn push(&mut self, records: &[u8]) -> io::Result<usize>;
+    /// Ends the stream, and returns the compressed payload.
     fn into_payload(self: Box<Self>) -> io::Result<Vec<u8>>;
 }
 

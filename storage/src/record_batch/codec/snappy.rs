@@ -123,7 +123,7 @@ fn for_each_block(
     Ok(())
 }
 
-/// Of a payload for which [`window_bytes`] succeeds.
+/// The sum of the inflated sizes that the blocks declare, for a payload for which [`window_bytes`] succeeds.
 pub(super) fn size_bound(payload: &[u8]) -> usize {
     let mut sum = 0usize;
     let added = for_each_block(payload, |_, inflated_bytes| {
@@ -136,7 +136,7 @@ pub(super) fn size_bound(payload: &[u8]) -> usize {
 /// The most that one block inflates to, as far as the payload can be read.
 pub(super) fn largest_block_bytes(payload: &[u8]) -> usize {
     let mut largest = 0;
-    // Inflating ends at the same fault, and reports it.
+    // The error is ignored: inflating stops at the same fault, and reports it.
     let _ = for_each_block(payload, |_, inflated_bytes| {
         largest = largest.max(inflated_bytes);
         Ok(())
@@ -144,7 +144,8 @@ pub(super) fn largest_block_bytes(payload: &[u8]) -> usize {
     largest
 }
 
-/// The most that inflating has to remember.
+/// The most output that the decoder of `payload` has to keep in memory. Fails if the framing or a long block is
+/// invalid.
 pub(super) fn window_bytes(payload: &[u8]) -> io::Result<usize> {
     let mut largest = LONG_BLOCK_BYTES;
     for_each_block(payload, |block, inflated_bytes| {

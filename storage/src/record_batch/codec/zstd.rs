@@ -95,7 +95,7 @@ impl Frame {
     }
 }
 
-/// The frames of a payload, up to and with the first that is wrong.
+/// The frames of a payload. The first invalid one gives `None`, and ends the iteration.
 fn frames(mut payload: &[u8]) -> impl Iterator<Item = Option<Frame>> {
     std::iter::from_fn(move || {
         let frame = (!payload.is_empty()).then(|| Frame::of(payload))?;
@@ -106,7 +106,7 @@ fn frames(mut payload: &[u8]) -> impl Iterator<Item = Option<Frame>> {
     })
 }
 
-/// Of a payload for which [`window_bytes`] succeeds.
+/// An upper bound on the inflated size of a payload for which [`window_bytes`] succeeds.
 pub(super) fn size_bound(payload: &[u8]) -> usize {
     frames(payload)
         .flatten()
@@ -175,6 +175,8 @@ impl Read for ZstdReader<'_> {
     }
 }
 
+/// Converts an error code of the zstd library. A failed allocation becomes `OutOfMemory`, so that it is not taken for
+/// damage.
 fn error_of(code: zstd_safe::ErrorCode) -> io::Error {
     if code.wrapping_neg() == ZSTD_ErrorCode::ZSTD_error_memory_allocation as usize {
         io::ErrorKind::OutOfMemory.into()

@@ -58,6 +58,7 @@ pub struct CompactionRules {
 }
 
 impl CompactionRules {
+    /// Whether this is the last batch of a producer that is still known, which must stay for its epoch and sequence.
     fn is_last_of_producer(&self, header: &BatchHeader) -> bool {
         header.has_producer_id()
             && self.producers.get(&header.producer_id).is_some_and(|last| {
@@ -210,12 +211,14 @@ pub fn compact_batch(
 }
 
 impl CompactionRules {
+    /// The delete horizon for a batch that gets one in this pass: now plus `delete.retention.ms`.
     fn new_horizon(&self) -> i64 {
         self.now_ms.saturating_add(self.delete_retention_ms)
     }
 }
 
-/// A batch without its records, if it is worth keeping.
+/// What becomes of a batch none of whose records stay: it is dropped, or with `is_kept` it stays as a header without
+/// records.
 pub(crate) fn emptied(header: &BatchHeader, is_kept: bool) -> Result<CompactedBatch, BatchError> {
     if !is_kept {
         return Ok(CompactedBatch::Dropped);
@@ -229,7 +232,8 @@ pub(crate) fn emptied(header: &BatchHeader, is_kept: bool) -> Result<CompactedBa
         .map(CompactedBatch::Replaced)
 }
 
-/// The records that `is_retained` picks by their places, at their offsets in a batch of the same range.
+/// Builds a batch with the same offset range that has only the records whose index `is_retained` accepts, each at its
+/// old offset.
 fn rewrite(
     header: &BatchHeader,
     batch: &[u8],

@@ -11,7 +11,7 @@ use crate::record_batch::stream::PIECE_BYTES;
 /// keys of a log share one is not to be expected, and cannot be brought about.
 #[derive(Debug)]
 pub struct OffsetMap {
-    /// A table that grows is there twice for a moment, so each has only a small share of the keys.
+    /// The keys are spread over many tables, because a table that grows needs its memory twice for a moment.
     tables: [HashMap<KeyHash, i64, BuildHasherDefault<HashOfHash>>; TABLES],
     len: usize,
     seeds: [RandomState; 2],
@@ -23,11 +23,12 @@ pub struct OffsetMap {
 const ENTRY_BYTES: usize = 64;
 const TABLES: usize = 64;
 
-/// Not a `u128`, whose alignment would make each slot a third larger.
+/// The 128-bit hash of a key. Not a `u128`, whose alignment would make each slot a third larger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct KeyHash(u64, u64);
 
 impl KeyHash {
+    /// The index of the table that holds this hash.
     fn table(self) -> usize {
         self.0 as usize % TABLES
     }
@@ -64,6 +65,7 @@ impl OffsetMap {
         self.put_hash(self.hash(key), offset)
     }
 
+    /// Like [`Self::put`], for a key that is hashed already.
     pub(super) fn put_hash(&mut self, hash: KeyHash, offset: i64) -> bool {
         let table = &mut self.tables[hash.table()];
         if self.len >= self.max_entries && !table.contains_key(&hash) {
@@ -88,6 +90,7 @@ impl OffsetMap {
         self.latest_offset
     }
 
+    /// Raises [`Self::latest_offset`] to `offset`, without adding a key.
     pub(super) fn advance_to(&mut self, offset: i64) {
         self.latest_offset = self.latest_offset.max(offset);
     }
@@ -114,7 +117,7 @@ impl OffsetMap {
     }
 }
 
-/// The keys are hashes already.
+/// The hasher of the tables, which passes its input through, since their keys are hashes already.
 #[derive(Debug, Default)]
 struct HashOfHash(u64);
 

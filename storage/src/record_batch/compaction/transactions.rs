@@ -97,6 +97,7 @@ impl TransactionFilter {
         })
     }
 
+    /// Marks the aborted transactions whose first offset is at most `offset` as begun.
     fn begin_up_to(&mut self, offset: i64) {
         while let Some(Reverse((first_offset, producer_id, last_offset, last_stable_offset))) =
             self.ahead.peek().copied()

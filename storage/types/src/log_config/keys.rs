@@ -55,6 +55,7 @@ pub(super) enum Support {
     DefaultOnly(&'static str),
 }
 
+/// One topic setting: its name, type, default, broker synonyms and allowed values.
 #[derive(Debug)]
 pub struct TopicConfigKey {
     /// Kafka's name of it.
@@ -133,7 +134,7 @@ impl TopicConfigKey {
     }
 }
 
-/// How a refused value is quoted: the faulty item of a list, else the text as given.
+/// How a refused value is quoted in the error: a list as its parsed items, anything else as the given `text`.
 fn shown(value: &ConfigValue, text: &str) -> String {
     match value {
         ConfigValue::List(items) => items.join(","),
@@ -142,6 +143,7 @@ fn shown(value: &ConfigValue, text: &str) -> String {
 }
 
 impl Limits {
+    /// Checks `value`, of the key `name`, against these limits. The error is the reason in Kafka's words.
     fn check(self, name: &str, value: &ConfigValue) -> Result<(), String> {
         match (self, value) {
             (Self::AtLeast(least), value) => in_bounds(value, least, i64::MAX),
@@ -194,6 +196,7 @@ fn is_broker_id(text: &str) -> bool {
     text.parse::<i32>().is_ok_and(|id| id >= 0)
 }
 
+/// An `Int` or `Long` value as `i64`; 0 for any other type.
 pub(super) fn number(value: &ConfigValue) -> i64 {
     match value {
         ConfigValue::Int(number) => i64::from(*number),
@@ -221,6 +224,7 @@ fn one_of(names: &[&str], text: &str) -> Result<(), String> {
     }
 }
 
+/// Whether `items` is the single `*`, or a list of `partition:broker` pairs.
 fn is_throttled_replicas(items: &[String]) -> bool {
     let is_pair = |item: &String| {
         item.split_once(':').is_some_and(|(partition, broker)| {

@@ -64,6 +64,7 @@ impl LogConfig {
         Ok(defaults)
     }
 
+    /// Refuses settings that contradict each other: a minimum compaction lag above the maximum.
     fn check_conflicts(&self) -> Result<(), ConfigError> {
         if self.min_compaction_lag_ms > self.max_compaction_lag_ms {
             return Err(ConfigError::Conflict(format!(

@@ -75,6 +75,7 @@ macro_rules! topic_keys {
     };
 }
 
+/// A key that is fully supported and sets no field, which the rows of the table then adjust.
 const fn key(
     name: &'static str,
     kind: ConfigType,
@@ -96,6 +97,7 @@ const fn key(
     }
 }
 
+/// Parses a default from the table into its field's type.
 fn default<T: Field>(text: &str) -> T {
     T::of(&ConfigValue::parse(T::KIND, text).expect("a default has the type of its key"))
 }

@@ -23,17 +23,11 @@ pub enum ConfigType {
 /// A value that was read by a key's type.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ConfigValue {
-    /// Of a [`ConfigType::Boolean`].
     Boolean(bool),
-    /// Of a [`ConfigType::String`].
     String(String),
-    /// Of a [`ConfigType::Int`].
     Int(i32),
-    /// Of a [`ConfigType::Long`].
     Long(i64),
-    /// Of a [`ConfigType::Double`].
     Double(f64),
-    /// Of a [`ConfigType::List`].
     List(Vec<String>),
 }
 

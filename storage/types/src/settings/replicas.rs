@@ -19,7 +19,7 @@ pub struct ReplicaSettings {
     pub replica_fetch_response_max_bytes: i32,
     /// `replica.fetch.wait.max.ms`: how long a fetch may wait.
     pub replica_fetch_wait_max_ms: i32,
-    /// `replica.fetch.backoff.ms`: how long a partition rests after an error.
+    /// `replica.fetch.backoff.ms`: how long a partition is not fetched after an error.
     pub replica_fetch_backoff_ms: i64,
     /// `leader.replication.throttled.rate`, with its window: what is sent to throttled followers.
     pub leader_throttle: QuotaConfig,

@@ -73,6 +73,7 @@ impl<'a> LongBlock<'a> {
     }
 }
 
+/// Takes the next literal or copy off `rest`, the unread part of a snappy block.
 fn next_element<'a>(rest: &mut &'a [u8]) -> io::Result<Element<'a>> {
     let mut take = |count: usize| {
         let taken = rest.split_off(..count);

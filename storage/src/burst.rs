@@ -17,7 +17,7 @@ const BURST_BYTES: u64 = 16 << 20;
 /// The bucket holds enough to outlast a stall of the producers, and is empty a quarter of a second after their end.
 const BUCKET_BYTES: u64 = 128 << 20;
 /// A longer burst is a steady load. The kernel would soon write back by itself, and less evenly.
-const MAX_REST: Duration = Duration::from_secs(3);
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 /// How often a paused thread checks the bucket.
 const LOOK_INTERVAL: Duration = Duration::from_millis(25);
 
@@ -38,7 +38,7 @@ impl Bucket {
             Some(lasted) if self.level_bytes > 0 => Some(lasted + elapsed),
             _ => (self.level_bytes >= BURST_BYTES).then_some(Duration::ZERO),
         };
-        self.burst.is_some_and(|lasted| lasted < MAX_REST)
+        self.burst.is_some_and(|lasted| lasted < MAX_PAUSE)
     }
 }
 
@@ -58,7 +58,7 @@ impl Bursts {
     }
 
     /// Whether writes that nobody waits for should be put off.
-    pub(crate) fn is_resting(&self) -> bool {
+    pub(crate) fn pauses_writeback(&self) -> bool {
         let (bucket, looked_at) = &mut *self.bucket.lock();
         let now = clock::now();
         let elapsed = now.saturating_duration_since(looked_at.replace(now).unwrap_or(now));
@@ -66,10 +66,10 @@ impl Bursts {
     }
 
     /// Blocks for as long as [writeback is paused](Self::pauses_writeback).
-    pub(crate) fn rest(&self) {
+    pub(crate) fn wait_while_paused(&self) {
         // The checks are counted too, because the clock may be that of a paused runtime.
-        let mut looks = 0..MAX_REST.as_millis() / LOOK_INTERVAL.as_millis();
-        while self.is_resting() && looks.next().is_some() {
+        let mut looks = 0..MAX_PAUSE.as_millis() / LOOK_INTERVAL.as_millis();
+        while self.pauses_writeback() && looks.next().is_some() {
             std::thread::sleep(LOOK_INTERVAL);
         }
     }
@@ -90,19 +90,19 @@ mod tests {
     }
 
     #[test]
-    fn a_moderate_load_never_rests_even_when_it_catches_up_after_a_stall() {
+    fn a_moderate_load_never_pauses_writeback_even_when_it_catches_up_after_a_stall() {
         let loads = [(400, 5000), (0, 30), (2000, 8), (400, 5000)];
         assert_eq!(rested_ms(loads), [0; 4]);
     }
 
     #[test]
-    fn a_rest_outlasts_a_stall_and_ends_soon_after_the_burst() {
+    fn a_pause_outlasts_a_stall_and_ends_soon_after_the_burst() {
         let loads = [(1500, 1000), (0, 100), (1500, 1000), (0, 1000)];
         assert_eq!(rested_ms(loads), [984, 100, 1000, 250]);
     }
 
     #[test]
-    fn a_steady_load_rests_only_at_its_beginning() {
+    fn a_steady_load_pauses_writeback_only_at_its_beginning() {
         let loads = [(1000, 20_000), (0, 1000), (1500, 1000)];
         assert_eq!(rested_ms(loads), [3000, 0, 984]);
     }

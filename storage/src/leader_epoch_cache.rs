@@ -116,7 +116,7 @@ impl LeaderEpochCache {
     }
 
     /// Whether `epoch` starting at `start_offset` would change anything.
-    pub(crate) fn is_news(&self, epoch: LeaderEpoch, start_offset: i64) -> bool {
+    pub(crate) fn would_change(&self, epoch: LeaderEpoch, start_offset: i64) -> bool {
         self.entries
             .last()
             .is_none_or(|last| epoch.0 != last.epoch || start_offset < last.start_offset)
@@ -124,7 +124,7 @@ impl LeaderEpochCache {
 
     /// Whether [`Self::before_append`] must run before a record of `epoch` is appended at `start_offset`.
     pub(crate) fn is_write_due(&self, epoch: LeaderEpoch, start_offset: i64) -> bool {
-        self.file_is_stale || self.is_news(epoch, start_offset)
+        self.file_is_stale || self.would_change(epoch, start_offset)
     }
 
     /// Records that `epoch` begins at `start_offset`, and writes the file if it is out of date. The file is not synced:
@@ -144,7 +144,7 @@ impl LeaderEpochCache {
 
     /// Notes that the log continues in `epoch` at `start_offset`. An epoch that began earlier keeps its start.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start_offset: i64) {
-        if epoch.0 >= 0 && self.is_news(epoch, start_offset) {
+        if epoch.0 >= 0 && self.would_change(epoch, start_offset) {
             let known = self
                 .entries
                 .binary_search_by_key(&epoch.0, |entry| entry.epoch);
@@ -296,7 +296,7 @@ impl LeaderEpochCache {
         let end_offset = self.entries.get(later)?.start_offset;
         Some(match later.checked_sub(1) {
             None => (epoch, end_offset),
-            Some(floor) => (LeaderEpoch(self.entries[floor].epoch), end_offset),
+            Some(earlier) => (LeaderEpoch(self.entries[earlier].epoch), end_offset),
         })
     }
 

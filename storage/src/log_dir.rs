@@ -226,7 +226,7 @@ impl LogDir {
 
     /// Removes the clean-shutdown marker, durably, so that the next start recovers the logs unless a new one is
     /// written.
-    pub(crate) fn take_mark_off(&self) -> Result<(), StorageError> {
+    pub(crate) fn remove_clean_mark(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
         if *is_marked {
             CleanShutdownMark::remove(&self.path)?;
@@ -236,7 +236,7 @@ impl LogDir {
     }
 
     /// Writes the clean-shutdown marker that the start found back to the disk, if it is still valid.
-    pub(crate) fn put_mark_back(&self) -> Result<(), StorageError> {
+    pub(crate) fn restore_clean_mark(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
         if let Some(mark) = self.valid_clean_mark()
             && !*is_marked

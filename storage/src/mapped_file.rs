@@ -44,7 +44,7 @@ use highwater_host::{fs, system};
 use memmap2::{Advice, MmapOptions};
 pub(crate) use open_files::check_spare_descriptors;
 use open_files::{Handles, with_room};
-use retire::Fate;
+use retire::Retirement;
 use shorten::Loan;
 pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
 use unsynced::Unsynced;
@@ -62,7 +62,7 @@ pub(crate) struct MappedFile {
     dir: Arc<Path>,
     name: Box<str>,
     open: Arc<Handles>,
-    fate: Fate,
+    retirement: Retirement,
     /// Set for good when published bytes could not be read. Shared with the maps, which may outlive this.
     is_unreadable: Arc<AtomicBool>,
     unsynced: Unsynced,
@@ -75,7 +75,7 @@ impl MappedFile {
             dir,
             name: name.into(),
             open: Arc::default(),
-            fate: Fate::default(),
+            retirement: Retirement::default(),
             is_unreadable: Arc::default(),
             unsynced: Unsynced::default(),
         }
@@ -109,7 +109,7 @@ impl MappedFile {
             .unsynced_file()
             .map_or_else(|| open().map(Arc::new), Ok);
         // Checked after the file was opened: a file is always retired before its path is given to another.
-        self.fate.check_path()?;
+        self.retirement.check_path()?;
         let file = file?;
         self.open.file.store(Some(Arc::clone(&file)));
         if let Some(map) = self.open.map.load().as_ref() {
@@ -140,7 +140,7 @@ impl MappedFile {
             return Ok(file.metadata()?.len());
         }
         let found = std::fs::metadata(self.path());
-        self.fate.check_path()?;
+        self.retirement.check_path()?;
         Ok(found?.len())
     }
 
@@ -167,7 +167,11 @@ impl MappedFile {
     /// A map that covers the first `end` bytes. It is made over `capacity` bytes, or `end` if that is more, and
     /// kept for later calls. `end` must not exceed the published length.
     pub(crate) fn map(&self, end: u64, capacity: u64) -> io::Result<Arc<FileMap>> {
-        let map = self.open.map.load_full().or_else(|| self.fate.kept_map());
+        let map = self
+            .open
+            .map
+            .load_full()
+            .or_else(|| self.retirement.kept_map());
         if let Some(map) = map.filter(|map| map.len() >= end) {
             self.open.note_use();
             return Ok(map);
@@ -204,7 +208,7 @@ impl MappedFile {
         let map = FileMap::new(file, len, advice, &self.is_unreadable)?;
         // Checked after the map is registered for `shorten`, whose caller retires the file first: either that sees the
         // map, or this check fails.
-        self.fate.check_path()?;
+        self.retirement.check_path()?;
         Ok(Arc::new(map))
     }
 

@@ -160,18 +160,18 @@ impl Log {
         let segments = self.segments.load_full();
         let aborted = aborted_transactions(&segments)?;
         let mut map = OffsetMap::new(map_bytes);
-        let notes = KeyNotes {
+        let builder = OffsetMapBuilder {
             dirty,
             limits,
             aborted: &aborted,
             throttle,
             now_ms,
         };
-        let noted = notes
-            .take(&segments, &mut map)
+        let filled = builder
+            .fill_map(&segments, &mut map)
             .inspect_err(|_| self.fail_if_unreadable());
         let rewriting = self.lock_unless_truncated(dirty.truncations)?;
-        noted?;
+        filled?;
         self.epochs.write().has_starts_in_gaps = true;
         LeaderEpochCache::flush_shared(&self.epochs)?;
         drop(rewriting);
@@ -222,7 +222,7 @@ impl Log {
 /// The map also gets the expired tombstones of the clean part, which this pass drops. Older values of their keys then
 /// go with them, even if the cleaner checkpoint is wrong about what was compacted. Such an error cannot be detected
 /// once a truncated log has grown past the checkpoint.
-struct KeyNotes<'a> {
+struct OffsetMapBuilder<'a> {
     dirty: &'a DirtyRange,
     limits: DecompressLimits,
     aborted: &'a [AbortedTxn],
@@ -230,9 +230,9 @@ struct KeyNotes<'a> {
     throttle: &'a Throttle,
 }
 
-impl KeyNotes<'_> {
+impl OffsetMapBuilder<'_> {
     /// Adds keys to `map` until it is full or the first uncleanable offset is reached.
-    fn take(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
+    fn fill_map(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
         let start = self.dirty.first_dirty_offset;
         let first_uncleanable_offset = self.dirty.first_uncleanable_offset;
         let mut transactions = TransactionFilter::new(self.aborted.iter().copied());

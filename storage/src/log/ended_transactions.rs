@@ -32,7 +32,7 @@ pub(super) fn end_compacted_transactions(
     let Some(from) = doubtful.values().min() else {
         return Ok(());
     };
-    let walked = &segments.as_slice()[segments.floor(*from)..];
+    let walked = &segments.as_slice()[segments.index_for(*from)..];
     let mut next_offset = walked
         .first()
         .map_or(end_offset, |first| first.base_offset());
@@ -66,7 +66,7 @@ pub(super) fn end_compacted_transactions(
                 producers.forget_transaction(id);
             }
         };
-        segment.look_briefly(|| segment.scan_readable(0, visit))?;
+        segment.use_briefly(|| segment.scan_readable(0, visit))?;
         if doubtful.is_empty() {
             return Ok(());
         }
@@ -81,7 +81,7 @@ pub(super) fn end_compacted_transactions(
 
 /// Whether a batch begins at `offset`.
 fn has_batch_at(segments: &SegmentList, offset: i64) -> Result<bool, StorageError> {
-    let Some(segment) = segments.as_slice().get(segments.floor(offset)) else {
+    let Some(segment) = segments.as_slice().get(segments.index_for(offset)) else {
         return Ok(false);
     };
     match segment.find(offset, segment.size()) {

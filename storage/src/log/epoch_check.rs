@@ -109,7 +109,7 @@ impl EpochCheck<'_> {
         if offset <= self.start_offset {
             return Ok(None);
         }
-        let earlier = &self.segments.as_slice()[..=self.segments.floor(offset - 1)];
+        let earlier = &self.segments.as_slice()[..=self.segments.index_for(offset - 1)];
         let batch = self.search(earlier.iter().rev(), |segment| segment.last_before(offset))?;
         Ok(batch.filter(|batch| batch.last_offset() >= self.start_offset))
     }
@@ -119,7 +119,7 @@ impl EpochCheck<'_> {
         if offset >= self.end_offset {
             return Ok(None);
         }
-        let later = &self.segments.as_slice()[self.segments.floor(offset)..];
+        let later = &self.segments.as_slice()[self.segments.index_for(offset)..];
         self.search(later.iter(), |segment| first_from(segment, offset))
     }
 
@@ -159,7 +159,7 @@ impl EpochCheck<'_> {
                 });
             }
         };
-        for segment in &self.segments.as_slice()[self.segments.floor(self.start_offset)..] {
+        for segment in &self.segments.as_slice()[self.segments.index_for(self.start_offset)..] {
             match first_batches_of_epochs(segment) {
                 Ok(batches) => batches.iter().for_each(&mut add),
                 Err(ReadError::Storage(error)) => return Err(error),

@@ -41,7 +41,7 @@ impl Log {
 
     /// Does the work of [`Log::flush_below`]. The caller holds the flushing lock.
     pub(super) fn flush_locked(&self, offset: i64) -> Result<(), StorageError> {
-        self.check_sound()?;
+        self.check_online()?;
         let recovery_point = self.recovery_point();
         if recovery_point >= offset {
             return Ok(());
@@ -62,7 +62,7 @@ impl Log {
         };
         // A killed process may have cut the segment that ends at the recovery point, and not synced that.
         let from = recovery_point - i64::from(recovery_point <= self.recovered_end_offset);
-        let flushed: Vec<_> = segments.as_slice()[segments.floor(from)..]
+        let flushed: Vec<_> = segments.as_slice()[segments.index_for(from)..]
             .iter()
             .filter(|segment| segment.base_offset() < to)
             .collect();
@@ -72,7 +72,7 @@ impl Log {
         }
         // Syncing a file does not make its name durable. The name of a segment that begins below the recovery point was
         // synced by an earlier flush.
-        let newest = segments.as_slice().get(segments.floor(to));
+        let newest = segments.as_slice().get(segments.index_for(to));
         // A transaction index is created later than its segment, with its first entry.
         let has_new_index = flushed
             .iter()
@@ -142,7 +142,7 @@ impl Log {
 
     /// Cuts off the bytes that a failed append has left in `active`, if any, and syncs the cut. It cannot be left for
     /// later: a segment without new records gets no flush, and recovery cuts only the last segment.
-    pub(super) fn settle_tail(
+    pub(super) fn remove_failed_append(
         &self,
         writer: &mut Writer,
         active: &Segment,
@@ -355,11 +355,11 @@ impl Log {
         }
         let _rewriting = self.rewriting.lock();
         self.fail_if_unreadable();
-        self.check_sound().inspect_err(|_| self.close_files())?;
+        self.check_online().inspect_err(|_| self.close_files())?;
         {
             let mut writer = self.writer.lock();
             let active = self.active_segment()?;
-            self.settle_tail(&mut writer, &active)?;
+            self.remove_failed_append(&mut writer, &active)?;
             if let Some(max) = writer.index_builder.max_timestamp() {
                 active.time_index.maybe_append(max);
             }

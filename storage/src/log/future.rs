@@ -125,7 +125,7 @@ impl FutureLog {
                 let bytes = u64::from(segment.size() - copy.size).min(max_bytes - copied);
                 let path = segment_path(&self.dir, base_offset);
                 let file = open_only(&mut self.unsynced, &path)?;
-                segment.look_briefly(|| copy.extend(segment, &file, &path, bytes as u32))?;
+                segment.use_briefly(|| copy.extend(segment, &file, &path, bytes as u32))?;
                 let end = u64::from(copy.size);
                 // Only after a full step: a shorter one has caught up, and a sync follows it anyway.
                 if self.starts_writeback
@@ -206,7 +206,7 @@ impl FutureLog {
             let (source, copy) = (from.join(&name), self.dir.join(&name));
             // Should the move go on, the next sync copies it anew.
             let known = self.other_files.insert(name, None).flatten();
-            let file = append_rest(&source, &copy, known.unwrap_or(0))
+            let file = copy_from_position(&source, &copy, known.unwrap_or(0))
                 .map_err(|error| StorageError::io("copy to", &copy, error))?;
             self.unsynced
                 .extend(file.map(|file| (copy, Arc::new(file))));
@@ -333,7 +333,7 @@ fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
 
 /// Copies the bytes of `source` from `position` on to the same position in `copy`. Returns the copy's descriptor, or
 /// `None` if `source` does not exist.
-fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<Option<File>> {
+fn copy_from_position(source: &Path, copy: &Path, position: u64) -> io::Result<Option<File>> {
     let Some(mut from) = unless_gone(fs::open(source))? else {
         return Ok(None);
     };

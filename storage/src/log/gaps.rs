@@ -73,7 +73,7 @@ impl Gaps {
             return Ok(());
         }
         let is_present = |range: &&Range<i64>| {
-            let next = segments.as_slice().get(segments.floor(range.end));
+            let next = segments.as_slice().get(segments.index_for(range.end));
             range.end != gap.end && next.is_some_and(|next| next.base_offset() == range.end)
         };
         let mut new = Self {

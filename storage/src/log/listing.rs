@@ -40,7 +40,7 @@ pub(super) struct Listing {
     /// The base offsets of segments whose batches were removed from outside, as their time indexes or a
     /// [`LOST_SUFFIX`] tell.
     pub(super) removed_logs: Vec<i64>,
-    stand_ins: BTreeSet<i64>,
+    placeholders: BTreeSet<i64>,
     swapped_logs: BTreeSet<i64>,
     swapped_txn_indexes: BTreeSet<i64>,
     leftovers: Vec<String>,
@@ -64,7 +64,7 @@ impl Listing {
             } else if let Some(base_offset) = base_offset_of(name, TXN_INDEX_SUFFIX) {
                 listing.txn_indexes.insert(base_offset);
             } else if let Some(base_offset) = base_offset_of(name, LOST_SUFFIX) {
-                listing.stand_ins.insert(base_offset);
+                listing.placeholders.insert(base_offset);
             } else if let Some(offset) = snapshot_file::snapshot_offset(name) {
                 listing.snapshots.insert(offset);
             } else if name == PARTITION_METADATA {
@@ -95,8 +95,8 @@ impl Listing {
             let orphans = listing.time_indexes.difference(&listing.logs).copied();
             listing.removed_logs = orphans.filter(has_entries).collect();
         }
-        let stand_ins = listing.stand_ins.intersection(&listing.logs);
-        listing.removed_logs.extend(stand_ins);
+        let placeholders = listing.placeholders.intersection(&listing.logs);
+        listing.removed_logs.extend(placeholders);
         Ok(listing)
     }
 
@@ -174,7 +174,7 @@ impl Listing {
             (&self.indexes, INDEX_SUFFIX),
             (&self.time_indexes, TIME_INDEX_SUFFIX),
             (&self.txn_indexes, TXN_INDEX_SUFFIX),
-            (&self.stand_ins, LOST_SUFFIX),
+            (&self.placeholders, LOST_SUFFIX),
         ] {
             for base_offset in bases.difference(&self.logs) {
                 remove(&dir.join(file_name(*base_offset, suffix)))?;

@@ -36,7 +36,7 @@ impl Log {
     ) -> Result<Option<TimestampedOffset>, ReadError> {
         self.check_open()?;
         let log_start_offset = self.log_start_offset();
-        for segment in &segments.as_slice()[segments.floor(log_start_offset)..] {
+        for segment in &segments.as_slice()[segments.index_for(log_start_offset)..] {
             let reaches_target = segment
                 .max_timestamp()?
                 .is_some_and(|max| max.timestamp >= target_ms);
@@ -44,7 +44,7 @@ impl Log {
                 continue;
             }
             let found =
-                segment.look_briefly(|| first_at_or_after(segment, target_ms, log_start_offset))?;
+                segment.use_briefly(|| first_at_or_after(segment, target_ms, log_start_offset))?;
             if let Some(found) = found {
                 return Ok((found.offset < upper_bound_offset).then_some(found));
             }
@@ -75,7 +75,7 @@ impl Log {
         self.check_open()?;
         let log_start_offset = self.log_start_offset();
         let mut candidates: Vec<(TimeEntry, &Segment)> = Vec::new();
-        for segment in &segments.as_slice()[segments.floor(log_start_offset)..] {
+        for segment in &segments.as_slice()[segments.index_for(log_start_offset)..] {
             candidates.extend(segment.max_timestamp()?.map(|max| (max, &**segment)));
         }
         // The largest first; among equals the earliest, since sorting is stable.
@@ -89,7 +89,7 @@ impl Log {
                 break;
             }
             let first_at =
-                |time| segment.look_briefly(|| first_at_or_after(segment, time, log_start_offset));
+                |time| segment.use_briefly(|| first_at_or_after(segment, time, log_start_offset));
             let found = match first_at(max.timestamp)? {
                 // The records of that time lie below the log's start, or compaction has emptied their batch.
                 None => first_at(max_record_timestamp(segment, log_start_offset)?)?,

@@ -37,7 +37,6 @@ mod checkpoints;
 mod compaction;
 mod compaction_types;
 mod damage;
-mod doubt;
 mod ended_transactions;
 mod epoch_check;
 mod flush;
@@ -46,17 +45,18 @@ mod future;
 mod gaps;
 mod group_commit;
 mod holes;
+mod idle;
 mod listing;
 mod lookup;
 mod old_format;
 pub(crate) mod open;
+mod outside_changes;
 mod producer_recovery;
 mod producers;
 mod read;
 mod recovery;
 mod recovery_mark;
 mod relocate;
-mod rest;
 mod retention;
 mod roll;
 mod roll_clock;
@@ -80,10 +80,10 @@ pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use future::FutureLog;
 use highwater_host::aside;
 pub(crate) use holes::check_complete;
+pub(crate) use idle::LogsInUse;
 use parking_lot::{Mutex, RwLock};
 use recovery_mark::LastBatch;
 pub(crate) use recovery_mark::RECOVERY_MARK;
-pub(crate) use rest::Awake;
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
@@ -178,7 +178,7 @@ pub struct Log {
     flush_owed_offset: AtomicI64,
     /// Where an [expected truncation](Self::expect_truncation) will end the log; `i64::MAX` without one.
     expected_end_offset: AtomicI64,
-    rest: rest::Rest,
+    idleness: idle::Idleness,
     /// The bytes that were appended since the log was opened.
     appended_bytes: AtomicU64,
     /// Whether there may be a recovery mark to remove.
@@ -486,12 +486,12 @@ impl Log {
         if self.is_closed.load(Ordering::Acquire) {
             Err(StorageError::Closed(self.topic_partition.clone()))
         } else {
-            self.check_sound()
+            self.check_online()
         }
     }
 
     /// Fails if the log is offline. A closed log passes, since closing it includes a flush.
-    fn check_sound(&self) -> Result<(), StorageError> {
+    fn check_online(&self) -> Result<(), StorageError> {
         match self.failure() {
             None => Ok(()),
             Some(failure) => Err(StorageError::Offline {

@@ -22,12 +22,12 @@ use parking_lot::{Mutex, RwLock};
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
 use super::holes::{extents, remember_holes};
+use super::idle::Idleness;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
 use super::recovery::{Tail, Trust, recover_segment};
 use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
-use super::rest::Rest;
 use super::roll_clock::RollClock;
 use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
@@ -93,7 +93,7 @@ impl OpenLog {
         let evidence = self.evidence(&listing, &epochs)?;
         let is_of_later_time = was_clean && checkpointed.is_some_and(|at| at < tail.next_offset);
         let later_time = self.recovery_point;
-        if let Some(offset) = self.doubt(&listing, &mut segments, &extents)? {
+        if let Some(offset) = self.offset_to_recheck(&listing, &mut segments, &extents)? {
             // The first recovery may have written indexes, which must reach the disk before their files are reopened.
             for segment in segments {
                 segment.finish_and_close()?;
@@ -425,7 +425,7 @@ impl OpenLog {
             synced_offset: AtomicI64::new(0),
             flush_owed_offset: AtomicI64::new(0),
             expected_end_offset: AtomicI64::new(i64::MAX),
-            rest: Rest::default(),
+            idleness: Idleness::default(),
             has_unreplicated_txns: AtomicBool::new(false),
             appended_bytes: AtomicU64::new(0),
             has_mark: AtomicBool::new(mark.is_some()),

@@ -37,7 +37,7 @@ pub(super) fn recover_producers(
     // A crash may have cost the last entries of a transaction index from this segment on.
     let suspect_from = marked_below
         .or(recovery_point)
-        .map_or(all.len(), |offset| segments.floor(offset));
+        .map_or(all.len(), |offset| segments.index_for(offset));
     // An older log, or one with another history, may have been laid beside an index.
     let end_offset = replay.end_offset;
     let may_be_in = |segment: &Segment, txn: &AbortedTxn| {
@@ -116,7 +116,7 @@ pub(super) fn recover_producers(
 /// Whether the log contradicts `txn`, an entry in the transaction index of `segment`: the offset of its marker belongs
 /// to another segment, or holds a batch that is not this abort marker. A missing or damaged batch contradicts nothing.
 fn is_contradicted(txn: &AbortedTxn, segment: &Segment, segments: &SegmentList) -> bool {
-    let holder = &segments.as_slice()[segments.floor(txn.last_offset)];
+    let holder = &segments.as_slice()[segments.index_for(txn.last_offset)];
     // Reads and truncations look for an entry in the segment of its offset only.
     if holder.base_offset() != segment.base_offset() {
         return true;
@@ -133,5 +133,5 @@ fn is_contradicted(txn: &AbortedTxn, segment: &Segment, segments: &SegmentList) 
                 .is_ok_and(|marker| marker.is_some_and(|marker| marker.is_commit));
         Some(header.base_offset <= txn.last_offset && !is_its_marker)
     };
-    holder.look_briefly(look) == Some(true)
+    holder.use_briefly(look) == Some(true)
 }

@@ -53,7 +53,7 @@ impl Log {
     /// and the batches that it looks for are mostly recent.
     fn scan_history(&self, scan: &mut HistoryScan) -> Result<(), StorageError> {
         let segments = self.segments.load();
-        let newest = segments.floor(scan.before_offset().saturating_sub(1));
+        let newest = segments.index_for(scan.before_offset().saturating_sub(1));
         let mut piece_bytes = FIRST_HISTORY_BYTES;
         for segment in segments.as_slice()[..=newest].iter().rev() {
             let mut end = match segment.find(scan.before_offset(), segment.size()) {
@@ -212,7 +212,7 @@ impl Log {
         self.check_open()?;
         let segments = self.segments.load();
         let mut found = Vec::new();
-        for segment in &segments.as_slice()[segments.floor(from_offset)..] {
+        for segment in &segments.as_slice()[segments.index_for(from_offset)..] {
             let entries = segment
                 .txn_index
                 .entries()
@@ -246,7 +246,7 @@ impl Log {
         let from = load_snapshot(producers, replay, first_offset)?;
         end_compacted_transactions(producers, segments, from, replay.end_offset)?;
         let mut is_complete = true;
-        for segment in &segments.as_slice()[segments.floor(from)..] {
+        for segment in &segments.as_slice()[segments.index_for(from)..] {
             let size = segment.size();
             let start = if from > segment.base_offset() {
                 match segment.find(from, size) {

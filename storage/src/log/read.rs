@@ -155,7 +155,7 @@ impl Log {
         let _call = self.begin_call();
         let segments = self.segments.load_full();
         if fetch_offset < self.log_end_offset().min(upper_bound_offset)
-            && let Some(segment) = segments.as_slice().get(segments.floor(fetch_offset))
+            && let Some(segment) = segments.as_slice().get(segments.index_for(fetch_offset))
             && let Err(error) = segment.read_ahead(fetch_offset, max_bytes)
         {
             // The read below reports the error, unless the segment has been replaced.
@@ -217,7 +217,7 @@ impl Log {
     ) -> Result<Option<LogRead>, ReadError> {
         let segments = self.segments.load_full();
         if fetch_offset < self.log_end_offset().min(upper_bound_offset)
-            && let Some(segment) = segments.as_slice().get(segments.floor(fetch_offset))
+            && let Some(segment) = segments.as_slice().get(segments.index_for(fetch_offset))
             && !segment.is_resident_from(fetch_offset, max_bytes)?
         {
             return Ok(None);
@@ -236,7 +236,7 @@ impl Log {
         let is_as_asked = read.records.len() <= max_bytes
             && segments
                 .as_slice()
-                .get(segments.floor(fetch_offset))
+                .get(segments.index_for(fetch_offset))
                 .is_some_and(|segment| segment.base_offset() == read.segment_base_offset);
         Ok((is_as_asked || read.records.is_empty() || read.is_resident()).then_some(read))
     }
@@ -260,7 +260,7 @@ impl Log {
                 log_end_offset,
             });
         }
-        let first = segments.floor(fetch_offset);
+        let first = segments.index_for(fetch_offset);
         let mut at = LogRead {
             records: Bytes::new(),
             segment_base_offset: segments
@@ -328,7 +328,7 @@ fn place_of<'a>(
     segments: &'a SegmentList,
     read: &LogRead,
 ) -> Option<(&'a Arc<Segment>, Range<usize>)> {
-    let index = segments.floor(read.segment_base_offset);
+    let index = segments.index_for(read.segment_base_offset);
     let start = read.position as usize;
     Some((
         segments.as_slice().get(index)?,

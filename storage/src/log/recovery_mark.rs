@@ -89,7 +89,7 @@ impl RecoveryMark {
             return false;
         };
         let has_no_gap = |pair: &[Segment]| {
-            let end_offset = pair[0].look_briefly(|| pair[0].next_offset());
+            let end_offset = pair[0].use_briefly(|| pair[0].next_offset());
             end_offset.is_ok_and(|offset| offset == pair[1].base_offset())
         };
         marked

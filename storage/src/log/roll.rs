@@ -62,7 +62,7 @@ impl Log {
         if old.size() == 0 && old.base_offset() == base_offset {
             return Ok(old);
         }
-        self.settle_tail(writer, &old)?;
+        self.remove_failed_append(writer, &old)?;
         let new = Arc::new(Segment::create(&self.location().dir, base_offset, config)?);
         self.switch_to(writer, &old, &new, now_ms);
         Ok(new)

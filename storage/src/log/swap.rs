@@ -37,7 +37,7 @@ impl Log {
         group: &[Arc<Segment>],
         truncations: u64,
     ) -> Result<(), CompactionError> {
-        let cleaned_end_offset = match cleaned.look_briefly(|| cleaned.next_offset()) {
+        let cleaned_end_offset = match cleaned.use_briefly(|| cleaned.next_offset()) {
             Ok(offset) => offset,
             Err(ReadError::Storage(error)) => return Err(error.into()),
             Err(error) => return Err(CompactionError::Damaged(error.to_string())),
@@ -55,7 +55,7 @@ impl Log {
         }
         let base_offset = cleaned.base_offset();
         // The recovery point must pass the group first: recovery takes a gap beyond it for lost records.
-        let last = segments.floor(base_offset) + group.len() - 1;
+        let last = segments.index_for(base_offset) + group.len() - 1;
         let end_offset = segments.end_offset_of(last, self.log_end_offset());
         self.checkpoint_flushed_below(end_offset)?;
         let gap = cleaned_end_offset..end_offset;
@@ -67,7 +67,7 @@ impl Log {
         rewrites.swaps += 1;
         {
             let _writer = self.writer.lock();
-            let at = segments.floor(base_offset);
+            let at = segments.index_for(base_offset);
             // Loaded again: an append may have rolled.
             let mut list = self.segments.load().as_slice().to_vec();
             assert!(

@@ -118,7 +118,7 @@ impl Log {
         self.replace_tail(writer, last, end, new_end, kept_at_ms)
             .inspect_err(|error| self.set_failed(error.clone()))?;
         self.forget_holes(|hole| hole.start >= new_end);
-        self.forget_stand_in(new_end)?;
+        self.forget_placeholder(new_end)?;
         if new_end < old_start {
             self.checkpoint_log_start_offset()?;
         }
@@ -134,7 +134,10 @@ impl Log {
         segments: &'a SegmentList,
         offset: i64,
     ) -> Result<(&'a Arc<Segment>, u32, i64), StorageError> {
-        let candidates = segments.as_slice().iter().take(segments.floor(offset) + 1);
+        let candidates = segments
+            .as_slice()
+            .iter()
+            .take(segments.index_for(offset) + 1);
         let mut cut: Option<(&Arc<Segment>, u32, i64)> = None;
         for segment in candidates.rev() {
             let (position, end_offset) = match truncation_point(segment, offset) {
@@ -277,7 +280,7 @@ impl Log {
             epochs.clear();
             epochs.flush()?;
         }
-        self.forget_stand_in(offset)?;
+        self.forget_placeholder(offset)?;
         // The name of the only segment tells the start, unless the checkpoint has a higher one.
         let checkpoint = &self.location().log_dir.log_start_offsets;
         checkpoint.lower(&self.topic_partition, offset)
@@ -285,7 +288,7 @@ impl Log {
 
     /// Removes the `.lost` file at `end_offset`, if there is one. The log ends there now, so an empty segment at that
     /// offset is no longer a placeholder for lost ones.
-    fn forget_stand_in(&self, end_offset: i64) -> Result<(), StorageError> {
+    fn forget_placeholder(&self, end_offset: i64) -> Result<(), StorageError> {
         let dir = &self.location().dir;
         let mark = dir.join(file_name(end_offset, LOST_SUFFIX));
         if !mark.exists() {
@@ -300,7 +303,7 @@ impl Log {
     fn discard_all_before_end(&self, writer: &mut Writer) -> Result<Arc<Segment>, StorageError> {
         let config = self.config.load_full();
         let active = self.roll(writer, &config, 0)?;
-        self.settle_tail(writer, &active)?;
+        self.remove_failed_append(writer, &active)?;
         let discard = || {
             self.remove_snapshots(|_| true);
             self.remove_epoch_checkpoint()?;

@@ -96,7 +96,7 @@ impl Log {
         }
         let (file, path) =
             self.unused_truncated_file(segment.base_offset(), segment.size(), now_ms);
-        segment.look_briefly(|| self.sync(segment))?;
+        segment.use_briefly(|| self.sync(segment))?;
         segment.retire();
         fs::rename(segment.path(), &path)
             .map_err(|error| StorageError::io("rename", segment.path(), error))?;

@@ -82,7 +82,7 @@ impl Log {
     pub(crate) fn start_writeback(&self) {
         let piece_bytes = self.location().log_dir.upkeep.writeback_bytes();
         let segments = self.segments.load_full();
-        for segment in &segments.as_slice()[segments.floor(self.recovery_point())..] {
+        for segment in &segments.as_slice()[segments.index_for(self.recovery_point())..] {
             segment.start_writeback(piece_bytes);
         }
     }
@@ -100,7 +100,7 @@ impl Log {
 
     /// Does one step of upkeep for a busy log: reserves space, writes pending index entries, and asks for a recovery
     /// mark if one is due.
-    pub(crate) fn keep_up(&self) {
+    pub(crate) fn upkeep_step(&self) {
         self.try_upkeep(|rewrites, active| {
             let log_dir = &self.location().log_dir;
             let Some(settings) = self.upkeep_settings(log_dir) else {
@@ -109,7 +109,7 @@ impl Log {
             let recent = rewrites.pace.recent_bytes(self.appended_bytes());
             if let Some(bytes) = space_to_reserve(&settings, recent, active.reserved_bytes())
                 && (!is_disk_behind(&settings, active.bytes_before_writeback())
-                    || log_dir.upkeep.bursts.is_resting())
+                    || log_dir.upkeep.bursts.pauses_writeback())
             {
                 self.reserve_ahead(log_dir, active, bytes);
             }
@@ -207,7 +207,7 @@ impl Log {
         // The files are closed again at once: after a crash, thousands of idle logs may be due together.
         let written = self
             .active_segment()
-            .and_then(|active| active.look_briefly(|| self.write_mark()));
+            .and_then(|active| active.use_briefly(|| self.write_mark()));
         self.note_use();
         if let Err(error) = written {
             tracing::warn!(%error, "cannot write the recovery mark; a start after a crash will check more");
@@ -257,14 +257,14 @@ impl Log {
         let (segments, last_batch) = (self.segments.load_full(), writer.last_batch);
         drop(writer);
         rewrites.marked_producers = producers.entries.len() as u64;
-        let marked = &segments.as_slice()[segments.floor(end_offset - 1)];
+        let marked = &segments.as_slice()[segments.index_for(end_offset - 1)];
         let last_batch =
             last_batch.or_else(|| Some(LastBatch::of(&marked.last_before(end_offset).ok()??)));
         let Some(last_batch) = last_batch.filter(|last| last.next_offset == end_offset) else {
             return Ok(None);
         };
         let unflushed =
-            &segments.as_slice()[segments.floor(self.recovery_point().min(end_offset - 1))..];
+            &segments.as_slice()[segments.index_for(self.recovery_point().min(end_offset - 1))..];
         for segment in unflushed {
             // Unlike a flush, a mark cannot do without entries that find no space.
             (segment.offset_index.write_pending())
@@ -306,7 +306,7 @@ impl Log {
             if distance > 0 && self.appended_bytes() - rewrites.appended_at_snapshot >= distance {
                 // A burst postpones the flush, but never twice in a row: bursts may come as regularly as sweeps.
                 rewrites.is_flush_put_off =
-                    !rewrites.is_flush_put_off && log_dir.upkeep.bursts.is_resting();
+                    !rewrites.is_flush_put_off && log_dir.upkeep.bursts.pauses_writeback();
                 if rewrites.is_flush_put_off {
                     return;
                 }
@@ -357,7 +357,7 @@ impl Log {
         snapshots.pop();
         let segments = self.segments.load_full();
         snapshots.retain(|(offset, _)| {
-            segments.as_slice()[segments.floor(*offset)].base_offset() != *offset
+            segments.as_slice()[segments.index_for(*offset)].base_offset() != *offset
         });
         snapshots.iter().try_for_each(|(_, path)| remove(path))
     }

@@ -44,7 +44,7 @@ impl Log {
             return Err(AppendError::UnexpectedOffset(reason));
         }
         let (old, dir) = (self.active_segment()?, &self.location().dir);
-        self.settle_tail(writer, &old)?;
+        self.remove_failed_append(writer, &old)?;
         let unreserved = LogConfig {
             preallocate: false,
             ..config.clone()

@@ -22,8 +22,8 @@ impl LogManager {
     /// # Errors
     /// When one cannot be written; the others have been tried.
     pub fn write_checkpoints(&self) -> Result<(), StorageError> {
-        let due = |name| self.awake.forget_if_at_rest(name, || self.find(name));
-        self.write_checkpoints_of(&Vec::from_iter(self.awake.names().iter().filter_map(due)))
+        let due = |name| self.in_use.remove_if_idle(name, || self.find(name));
+        self.write_checkpoints_of(&Vec::from_iter(self.in_use.names().iter().filter_map(due)))
     }
 
     /// Updates the entries of `logs` in the recovery point, high watermark and log start checkpoints of every

@@ -5,7 +5,7 @@ use std::slice;
 
 use super::LogManager;
 use super::folders::{is_present, rename_away};
-use super::names::Fate;
+use super::names::Removal;
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
@@ -29,7 +29,7 @@ impl LogManager {
     /// As [`LogManager::delete`] of each, but writes every checkpoint only once. Returns the errors.
     #[must_use]
     pub fn delete_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
-        self.take_away(partitions, now_ms, Fate::Deleted)
+        self.take_away(partitions, now_ms, Removal::Deleted)
     }
 
     /// Closes the log and renames its directory to `….<unique>-stray`, as Apache Kafka does with a
@@ -49,12 +49,12 @@ impl LogManager {
     #[doc(hidden)]
     #[must_use]
     pub fn set_aside_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
-        self.take_away(partitions, now_ms, Fate::Stray)
+        self.take_away(partitions, now_ms, Removal::Stray)
     }
 
     /// Closes the logs of `partitions`, renames their directories to `-delete` or `-stray` as `removal` says, and drops
     /// their checkpoint entries. Returns the errors by partition.
-    fn take_away(&self, partitions: &[TopicPartition], now_ms: i64, fate: Fate) -> Failures {
+    fn take_away(&self, partitions: &[TopicPartition], now_ms: i64, removal: Removal) -> Failures {
         let mut failures = Failures::new();
         if partitions.is_empty() {
             return failures;
@@ -92,12 +92,13 @@ impl LogManager {
                     && (open_dirs.contains(&dir)
                         || self.check_own_dir(topic_partition, &dir).is_ok())
                 {
-                    if let Err(error) = rename_away(log_dir, &dir, topic_partition, fate, delay_ms)
+                    if let Err(error) =
+                        rename_away(log_dir, &dir, topic_partition, removal, delay_ms)
                     {
                         failures.insert(topic_partition.clone(), error);
                         continue;
                     }
-                    let keeps_files = matches!(fate, Fate::Stray);
+                    let keeps_files = matches!(removal, Removal::Stray);
                     tracing::info!(%topic_partition, now_ms, keeps_files, "took the log away");
                 }
                 gone.push(topic_partition.clone());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::LogManager;
 use super::folders::rename_away;
-use super::names::Fate;
+use super::names::Removal;
 use crate::errors::StorageError;
 use crate::log::Log;
 
@@ -29,7 +29,7 @@ impl LogManager {
         };
         aside.abandon();
         let log_dir = &aside.location().log_dir;
-        rename_away(log_dir, &aside.dir(), topic_partition, Fate::Stray, 0)?;
+        rename_away(log_dir, &aside.dir(), topic_partition, Removal::Stray, 0)?;
         log_dir.forget(std::slice::from_ref(topic_partition))
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use highwater_host::fs;
 pub use highwater_types::settings::is_same_dir;
 
-use super::names::{DirName, Fate, moved_dir_name, parse_dir_name, unique_dir_name};
+use super::names::{DirName, Removal, moved_dir_name, parse_dir_name, unique_dir_name};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA};
 use crate::errors::StorageError;
 use crate::log::RECOVERY_MARK;
@@ -53,15 +53,17 @@ pub(super) fn rename_away(
     log_dir: &LogDir,
     dir: &Path,
     topic_partition: &TopicPartition,
-    fate: Fate,
+    removal: Removal,
     delay_ms: i64,
 ) -> Result<(), StorageError> {
-    let to = log_dir.path().join(unique_dir_name(topic_partition, fate));
+    let to = log_dir
+        .path()
+        .join(unique_dir_name(topic_partition, removal));
     let call = log_dir.calls.begin();
     fs::rename(dir, &to).map_err(|error| StorageError::io("rename", dir, error))?;
     drop(call);
     log_dir.note_change();
-    if fate == Fate::Stray {
+    if removal == Removal::Stray {
         return Ok(());
     }
     // The target of a link is emptied at once: later, and above all after a restart, it may hold another log.

@@ -38,7 +38,7 @@ impl LogManager {
                     .map(move |log| (log_dir, log))
             })
             .collect();
-        if let Err(error) = self.take_marks_off() {
+        if let Err(error) = self.remove_clean_marks() {
             for (_, (topic_partition, _)) in &found {
                 self.put_offline(topic_partition, error.clone());
             }
@@ -91,7 +91,7 @@ impl LogManager {
         }
         drop(logs);
         let logs = self.logs();
-        logs.iter().for_each(|log| self.awake.adopt(log));
+        logs.iter().for_each(|log| self.in_use.register(log));
         self.lower_high_watermark_checkpoints(&logs);
         self.write_missing_recovery_points();
         second
@@ -117,11 +117,11 @@ impl LogManager {
         let dirs = Vec::from_iter(dirs.filter(|dir| is_present(&dir.path().join(&name))));
         // With two directories the log stays offline: only a start decides which one counts. The same goes for records
         // without a topic id, below.
-        let ([log_dir], true) = (&dirs[..], error.is_passing()) else {
+        let ([log_dir], true) = (&dirs[..], error.is_shortage()) else {
             return Err(offline(error.to_string()));
         };
         let open = || {
-            self.take_marks_off()?;
+            self.remove_clean_marks()?;
             let dir = log_dir.path().join(&name);
             let log = self.open_log(log_dir, topic_partition, &dir, config.clone(), now_ms)?;
             if log.topic_id().is_none() && log.log_end_offset() > 0 {

@@ -62,7 +62,7 @@ pub use types::{
 pub use crate::checkpoint::MetaProperties;
 use crate::errors::StorageError;
 use crate::log::open::OpenLog;
-use crate::log::{Awake, Log, Throttle};
+use crate::log::{Log, LogsInUse, Throttle};
 use crate::log_config::LogConfig;
 pub use crate::log_dir::is_in_use;
 use crate::log_dir::{FailureListener, LogDir};
@@ -80,7 +80,7 @@ pub struct LogManager {
     /// The directories of `log.dirs` that could not be used at the start.
     unusable: Vec<UnusableLogDir>,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
-    awake: Arc<Awake>,
+    in_use: Arc<LogsInUse>,
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
     /// Partitions whose compaction failed for good.
     uncleanable: Mutex<HashSet<TopicPartition>>,
@@ -155,7 +155,7 @@ impl LogManager {
             dirs,
             unusable: Vec::new(),
             logs: RwLock::default(),
-            awake: Arc::default(),
+            in_use: Arc::default(),
             offline: Mutex::default(),
             uncleanable: Mutex::default(),
             passes: Passes::default(),
@@ -227,16 +227,16 @@ impl LogManager {
     pub fn leave_unchanged(&self) -> Result<(), StorageError> {
         let mut result = Ok(());
         for log_dir in &self.dirs {
-            result = result.and(log_dir.put_mark_back());
+            result = result.and(log_dir.restore_clean_mark());
         }
         result
     }
 
     /// Removes the clean-shutdown markers of all directories, which must precede the opening of any log.
-    fn take_marks_off(&self) -> Result<(), StorageError> {
+    fn remove_clean_marks(&self) -> Result<(), StorageError> {
         self.dirs
             .iter()
-            .try_for_each(|log_dir| log_dir.take_mark_off())
+            .try_for_each(|log_dir| log_dir.remove_clean_mark())
     }
 
     /// Opens and recovers the existing log in `dir`, with the offsets that the checkpoints of `log_dir` have for it.
@@ -292,7 +292,7 @@ impl LogManager {
         let log = match self.find(topic_partition) {
             Some(log) => log,
             None => {
-                self.take_marks_off()?;
+                self.remove_clean_marks()?;
                 let log = Arc::new(self.create_or_open(topic_partition, config, now_ms)?);
                 self.insert(&log);
                 log
@@ -402,15 +402,15 @@ impl LogManager {
     /// Makes `log` the log of its partition, and returns the one that it replaces.
     fn insert(&self, log: &Arc<Log>) -> Option<Arc<Log>> {
         let before = (self.logs.write()).insert(log.topic_partition().clone(), Arc::clone(log));
-        self.awake.adopt(log);
+        self.in_use.register(log);
         before
     }
 
     /// The logs that are not idle, and so need a sweep.
-    fn awake_logs(&self) -> Vec<Arc<Log>> {
-        let logs = self.awake.names().into_iter();
+    fn logs_in_use(&self) -> Vec<Arc<Log>> {
+        let logs = self.in_use.names().into_iter();
         let logs = logs.filter_map(|name| self.find(&name));
-        logs.filter(|log| !log.is_at_rest()).collect()
+        logs.filter(|log| !log.is_idle()).collect()
     }
 
     /// The open logs for which `is_wanted` holds. It runs under the lock of the table of logs, so it must not wait.

@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 
 use super::LogManager;
 use super::folders::{MoveFolder, is_present, rename_away};
-use super::names::{Fate, future_dir_name};
+use super::names::{Removal, future_dir_name};
 use super::types::{FutureReplica, MoveError, MoveStep};
 use crate::errors::StorageError;
 use crate::log::{FutureLog, Log, Throttle};
@@ -35,7 +35,7 @@ use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 /// The most that one step copies.
 const STEP_BYTES: u64 = 1 << 20;
 /// The most that is ever copied while appends wait.
-const MAX_REST_BYTES: u64 = 256 << 20;
+const MAX_FINAL_BYTES: u64 = 256 << 20;
 /// Bounds the remembered targets of logs that do not exist, since a client can name any partition.
 const MAX_PREFERRED_DIRS: usize = 100_000;
 
@@ -77,7 +77,7 @@ pub(super) struct Move {
 struct Work {
     future: FutureLog,
     /// What may be copied while appends wait. It grows with each attempt, so that a busy log moves too.
-    rest_bytes: u64,
+    final_bytes: u64,
 }
 
 impl LogManager {
@@ -165,7 +165,7 @@ impl LogManager {
             folder,
             work: Mutex::new(Work {
                 future: FutureLog::new(path, target.upkeep.writeback_bytes() > 0),
-                rest_bytes: STEP_BYTES,
+                final_bytes: STEP_BYTES,
             }),
             progress: Mutex::default(),
         };
@@ -200,7 +200,7 @@ impl LogManager {
                 &folder.log_dir,
                 &folder.path,
                 &folder.topic_partition,
-                Fate::Deleted,
+                Removal::Deleted,
                 delay_ms,
             )?;
         }
@@ -233,7 +233,10 @@ impl LogManager {
     /// bytes copied and the outcome.
     fn step(&self, running: &Arc<Move>, max_bytes: u64) -> Result<(u64, MoveStep), StorageError> {
         let Move { log, folder, .. } = &**running;
-        let Work { future, rest_bytes } = &mut *running.work.lock();
+        let Work {
+            future,
+            final_bytes,
+        } = &mut *running.work.lock();
         let copied = log.copy_to(future, max_bytes)?;
         *running.progress.lock() = (future.size_in_bytes(), future.end_offset());
         if copied == max_bytes {
@@ -244,12 +247,12 @@ impl LogManager {
             return Ok((copied, MoveStep::Busy));
         }
         let moved = folder.moved_from(&log.location().log_dir);
-        let relocated = log.relocate(future, &folder.log_dir, &moved.path, *rest_bytes);
+        let relocated = log.relocate(future, &folder.log_dir, &moved.path, *final_bytes);
         if is_present(&moved.path) {
             self.moves.folders.lock().push(moved.clone());
         }
         if !relocated? {
-            *rest_bytes = (*rest_bytes * 2).min(MAX_REST_BYTES);
+            *final_bytes = (*final_bytes * 2).min(MAX_FINAL_BYTES);
             return Ok((copied, MoveStep::Busy));
         }
         let topic_partition = log.topic_partition();

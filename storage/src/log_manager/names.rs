@@ -62,7 +62,7 @@ pub(super) fn moved_dir_name(future_dir_name: &str) -> String {
 
 /// Why a partition's directory is taken away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Removal {
     /// Its topic was deleted: the files go.
     Deleted,
     /// The log belongs to no partition of this broker: the files stay.
@@ -71,14 +71,14 @@ pub(super) enum Fate {
 
 /// A new unique name, ending in `-delete` or `-stray`, for the directory of a partition that is taken away. The topic
 /// is shortened if the name would be too long.
-pub(super) fn unique_dir_name(topic_partition: &TopicPartition, fate: Fate) -> String {
+pub(super) fn unique_dir_name(topic_partition: &TopicPartition, removal: Removal) -> String {
     let suffix = format!(
         "-{}.{}-{}",
         topic_partition.partition,
         random::uuid().simple(),
-        match fate {
-            Fate::Deleted => "delete",
-            Fate::Stray => "stray",
+        match removal {
+            Removal::Deleted => "delete",
+            Removal::Stray => "stray",
         }
     );
     let mut keep = topic_partition
@@ -120,11 +120,11 @@ mod tests {
 
     #[test]
     fn names_of_deleted_partitions_are_read_and_fit() {
-        let name = unique_dir_name(&TopicPartition::new("a", 3), Fate::Deleted);
+        let name = unique_dir_name(&TopicPartition::new("a", 3), Removal::Deleted);
         assert_eq!(parse_dir_name(&name), DirName::Deleted);
         let name = unique_dir_name(
             &TopicPartition::new("a".repeat(249), 100_000),
-            Fate::Deleted,
+            Removal::Deleted,
         );
         assert_eq!(name.len(), 255);
         assert_eq!(parse_dir_name(&name), DirName::Deleted);

@@ -56,14 +56,14 @@ impl LogManager {
         if let Err(error) = log_dir.sync_if_changed() {
             tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
         }
-        let mut logs = self.awake_logs();
+        let mut logs = self.logs_in_use();
         logs.retain(|log| log.lies_in(log_dir));
         // For all logs before the first flush, which may take long.
         logs.iter().for_each(|log| log.sweep_upkeep(now_ms));
         logs.iter().for_each(|log| log.start_idle_writeback());
         let flush_offset = |log: &Log| log.offset_due_on_disk(now_ms);
         on_flushing_threads(&logs, flush_offset, |log| match log.sweep(now_ms) {
-            Ok(()) => log.rest_if_idle(),
+            Ok(()) => log.become_idle_if_done(),
             Err(error) => {
                 tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
             }
@@ -73,7 +73,7 @@ impl LogManager {
     /// Removes files and directories whose `file.delete.delay.ms` is over; all of them if a disk was found full. Also
     /// the records that followers have set aside, where they are too old or too many.
     pub fn delete_renamed(&self, now_ms: i64) {
-        let mut with_files = self.awake_logs();
+        let mut with_files = self.logs_in_use();
         with_files.retain(|log| log.has_truncated_files());
         for log_dir in &self.dirs {
             log_dir.unlink_deleted(now_ms);

@@ -31,13 +31,13 @@ impl LogManager {
         };
         for log_dir in self.data_dirs() {
             if Arc::ptr_eq(queue, &log_dir.upkeep.writeback) {
-                log_dir.upkeep.bursts.rest();
+                log_dir.upkeep.bursts.wait_while_paused();
                 due().for_each(|log| log.start_writeback());
             } else if Arc::ptr_eq(queue, &log_dir.upkeep.steps) {
                 self.release_space_if_short(log_dir);
-                due().for_each(|log| log.keep_up());
+                due().for_each(|log| log.upkeep_step());
             } else if Arc::ptr_eq(queue, &log_dir.upkeep.marks) {
-                log_dir.upkeep.bursts.rest();
+                log_dir.upkeep.bursts.wait_while_paused();
                 due().for_each(|log| log.mark());
             }
         }

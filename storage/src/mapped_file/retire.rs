@@ -18,14 +18,14 @@ static KEPT_MAPS: AtomicUsize = AtomicUsize::new(0);
 
 /// Whether a file is retired, and the map that is kept for its last readers.
 #[derive(Debug, Default)]
-pub(super) struct Fate {
+pub(super) struct Retirement {
     is_retired: AtomicBool,
     /// The whole log has gone, so there is no successor.
     is_abandoned: AtomicBool,
     kept_map: OnceLock<Counted<FileMap>>,
 }
 
-impl Fate {
+impl Retirement {
     /// Fails if the path no longer names this file: with [`Retired`], or with `NotFound` if the whole log is gone.
     pub(super) fn check_path(&self) -> io::Result<()> {
         if !self.is_retired.load(Ordering::SeqCst) {
@@ -51,7 +51,7 @@ impl Fate {
 impl MappedFile {
     /// Whether the path must not be opened any more.
     pub(crate) fn is_retired(&self) -> bool {
-        self.fate.is_retired.load(Ordering::SeqCst)
+        self.retirement.is_retired.load(Ordering::SeqCst)
     }
 
     /// Marks the file as retired, before its path is given to another file. If there is room, it first maps the
@@ -60,7 +60,7 @@ impl MappedFile {
         let was_open = self.has_descriptor();
         if KEPT_MAPS.load(Ordering::Relaxed) < MAX_KEPT_MAPS {
             match end().and_then(|end| self.map(end, end)) {
-                Ok(map) => _ = self.fate.kept_map.set(Counted::new(map, &KEPT_MAPS)),
+                Ok(map) => _ = self.retirement.kept_map.set(Counted::new(map, &KEPT_MAPS)),
                 Err(error) => {
                     tracing::debug!(file = %self.path().display(), %error, "cannot map a file for its last readers");
                 }
@@ -69,19 +69,19 @@ impl MappedFile {
         if !was_open {
             self.close();
         }
-        self.fate.is_retired.store(true, Ordering::SeqCst);
+        self.retirement.is_retired.store(true, Ordering::SeqCst);
     }
 
     /// As [`Self::retire`], but all readers that have no map yet get [`Retired`].
     pub(crate) fn retire_unmapped(&self) {
-        self.fate.is_retired.store(true, Ordering::SeqCst);
+        self.retirement.is_retired.store(true, Ordering::SeqCst);
         self.close();
     }
 
     /// Makes sure that the path is never opened again, and forgets what was written.
     pub(crate) fn abandon(&self) {
-        self.fate.is_abandoned.store(true, Ordering::SeqCst);
-        self.fate.is_retired.store(true, Ordering::SeqCst);
+        self.retirement.is_abandoned.store(true, Ordering::SeqCst);
+        self.retirement.is_retired.store(true, Ordering::SeqCst);
         self.forget_writes();
     }
 }

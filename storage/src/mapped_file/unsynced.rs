@@ -122,7 +122,7 @@ impl MappedFile {
     /// replaced it syncs the bytes that stay.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         let file = match self.unsynced_file().map_or_else(|| self.file(), Ok) {
-            Err(_) if self.fate.has_successor() => None,
+            Err(_) if self.retirement.has_successor() => None,
             file => Some(file?),
         };
         self.ask(file, fs::sync_data, true)

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use tracing::warn;
 
-use super::census::Counted;
 use super::entry::{BatchMetadata, ProducerStateEntry};
 use super::history::HistoryScan;
+use super::memory::Counted;
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
 use super::verification::{TxnCheck, VerificationGuard, Verifications};
 use crate::errors::AppendError;

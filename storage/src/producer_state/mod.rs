@@ -22,22 +22,22 @@
 //! | sequences 8 to 9 | refused as out of order |
 //! | a commit marker, at offset 105 | the last stable offset stays at 100 until the high watermark reaches 106 |
 
-mod census;
 mod compaction;
 mod entry;
 mod history;
 mod manager;
+mod memory;
 mod snapshot;
 pub mod snapshot_file;
 mod verification;
 
-pub use census::{
-    exceeded_producer_limit, lend_to_producers, limit_producer_state, producer_limit,
-    producer_state_bytes,
-};
 pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;
 pub use manager::{CompletedTxn, ProducerStateManager, SequenceCheck};
+pub use memory::{
+    exceeded_producer_limit, lend_to_producers, limit_producer_state, producer_limit,
+    producer_state_bytes,
+};
 pub use snapshot::{ProducerSnapshot, SnapshotEntry, SnapshotError};
 pub use verification::{TxnCheck, VerificationGuard};

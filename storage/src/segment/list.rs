@@ -25,7 +25,7 @@ impl SegmentList {
 
     /// The index of the last segment whose base offset is at most `offset`, or 0 if there is none. With segments at 100
     /// and 200, the offsets 50 and 199 give 0, and 200 gives 1.
-    pub(crate) fn floor(&self, offset: i64) -> usize {
+    pub(crate) fn index_for(&self, offset: i64) -> usize {
         self.0
             .partition_point(|segment| segment.base_offset() <= offset)
             .saturating_sub(1)
@@ -33,7 +33,7 @@ impl SegmentList {
 
     /// Whether this very segment is in the list, not merely one with its base offset.
     pub(crate) fn contains(&self, segment: &Arc<Segment>) -> bool {
-        let found = self.0.get(self.floor(segment.base_offset()));
+        let found = self.0.get(self.index_for(segment.base_offset()));
         found.is_some_and(|found| Arc::ptr_eq(found, segment))
     }
 

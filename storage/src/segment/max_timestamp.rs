@@ -24,7 +24,7 @@ impl Segment {
         if size == 0 {
             return Ok(None);
         }
-        let max = self.look_briefly(|| self.read_max_timestamp(size))?;
+        let max = self.use_briefly(|| self.read_max_timestamp(size))?;
         let mut known = self.max_timestamp.lock();
         // A value that an append has set meanwhile is newer.
         *known = known.or(max);

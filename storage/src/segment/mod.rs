@@ -370,7 +370,7 @@ impl Segment {
 
     /// Runs `look`, then closes the segment's descriptors if the `.log` file had none open before. Retention, or one
     /// request, may visit more segments between two sweeps than the process has descriptors.
-    pub(crate) fn look_briefly<T>(&self, look: impl FnOnce() -> T) -> T {
+    pub(crate) fn use_briefly<T>(&self, look: impl FnOnce() -> T) -> T {
         let was_in_use = self.log.has_descriptor();
         let result = look();
         if !was_in_use {

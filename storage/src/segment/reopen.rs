@@ -38,7 +38,7 @@ impl Segment {
                 .lookup(i64::MAX)
                 .and(self.time_index.last())
         };
-        if let Err(error) = self.look_briefly(load) {
+        if let Err(error) = self.use_briefly(load) {
             self.note_index_error(&error);
         }
     }

@@ -50,7 +50,7 @@ impl Segment {
 
     /// The position from which to search for `offset`: that of the nearest index entry, or the segment's start. An
     /// entry is used only if it points at a batch that begins at or before `offset`.
-    fn floor_position(&self, map: &FileMap, offset: i64, end: u32) -> u32 {
+    fn search_start(&self, map: &FileMap, offset: i64, end: u32) -> u32 {
         let entry = match self.offset_index.lookup(offset) {
             Ok(None) => return 0,
             Ok(Some(entry)) => entry,
@@ -76,7 +76,7 @@ impl Segment {
     /// the one after its gap.
     pub(crate) fn find(&self, offset: i64, end: u32) -> Result<Option<Found>, ReadError> {
         let map = self.map(end)?;
-        let start = self.floor_position(&map, offset, end);
+        let start = self.search_start(&map, offset, end);
         self.find_from(&map, start, end, |header| header.last_offset() >= offset)
     }
 
@@ -133,7 +133,7 @@ impl Segment {
         let mut last = None;
         if end > 0 {
             let map = self.map(end)?;
-            let start = self.floor_position(&map, offset.saturating_sub(1), end);
+            let start = self.search_start(&map, offset.saturating_sub(1), end);
             let mut position = start;
             for batch in Batches::new(map.get(start as usize..end as usize)) {
                 let (header, _) =

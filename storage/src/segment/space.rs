@@ -62,7 +62,7 @@ impl Segment {
         if self.reserved_bytes() == 0 || self.log.is_retired() {
             return;
         }
-        self.look_briefly(|| {
+        self.use_briefly(|| {
             // The modification time is restored, since retention uses it where records have no usable timestamp.
             let modified = fs::modified(self.path());
             if let Err(error) = self.truncate_unpublished() {

@@ -177,7 +177,7 @@ impl Fetcher {
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);
             }
-            FollowError::Storage(error) if error.is_passing() => {
+            FollowError::Storage(error) if error.is_shortage() => {
                 tracing::error!(%topic_partition, %error, "cannot follow for now, trying again");
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);

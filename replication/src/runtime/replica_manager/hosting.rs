@@ -160,7 +160,7 @@ impl ReplicaManager {
                 tracing::error!(topic = %topic.name, partition = index, %error, "partition is offline");
                 self.unfollow(topic.id, index);
                 let may_open_later =
-                    matches!(&error, PartitionError::Storage(error) if error.is_passing());
+                    matches!(&error, PartitionError::Storage(error) if error.is_shortage());
                 *slot = Replica::Offline {
                     reason: error.to_string().into(),
                     may_open_later,

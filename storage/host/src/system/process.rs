@@ -33,12 +33,12 @@ pub(crate) fn set_socket_buffer(
 /// `lower_bound` or less.
 fn halve_until_accepted(
     mut value: u64,
-    floor: u64,
+    lower_bound: u64,
     mut set: impl FnMut(u64) -> io::Result<()>,
 ) -> io::Result<()> {
     loop {
         match set(value) {
-            Err(_) if value / 2 > floor => value /= 2,
+            Err(_) if value / 2 > lower_bound => value /= 2,
             result => return result,
         }
     }

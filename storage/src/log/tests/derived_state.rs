@@ -296,7 +296,7 @@ impl Run {
     fn lose_unflushed(&mut self) -> i64 {
         let segments = self.log.segments.load();
         let safe = self.log.recovery_point().max(self.compacted_below);
-        let unflushed = &segments.as_slice()[segments.floor(safe)..];
+        let unflushed = &segments.as_slice()[segments.index_for(safe)..];
         let segment = &unflushed[self.random.below(unflushed.len() as i64) as usize];
         let bytes = std::fs::read(segment.path()).expect("read");
         let batches = batches_in(&bytes);

@@ -154,9 +154,9 @@ fn writeback_and_marks_follow_when_a_burst_is_over() {
     let node = Node::start(SETTINGS);
     let bursts = &node.log.location().log_dir.upkeep.bursts;
     bursts.on_appended(1 << 50);
-    assert!(bursts.is_resting());
+    assert!(bursts.pauses_writeback());
     node.produce(20);
-    assert!(!bursts.is_resting());
+    assert!(!bursts.pauses_writeback());
     assert_eq!(machine.written_back.lock().pop(), Some(0..64 << 10));
     assert!(node.log.dir().join("recovery-mark").exists());
 }

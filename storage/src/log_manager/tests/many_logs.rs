@@ -1,4 +1,4 @@
-//! What work on many logs costs: shared writes of the checkpoints, logs at rest, and threads.
+//! What work on many logs costs: shared writes of the checkpoints, idle logs, and threads.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -52,9 +52,9 @@ fn in_file(dir: &Path, name: &'static str) -> Option<i64> {
     checkpoint.get(&tp("t", 0))
 }
 
-fn bring_to_rest(manager: &LogManager) {
+fn make_idle(manager: &LogManager) {
     (1..4).for_each(|period| manager.run_flush(NOW_MS + period * PERIOD_MS));
-    assert!(manager.logs().iter().all(|log| log.is_at_rest()));
+    assert!(manager.logs().iter().all(|log| log.is_idle()));
     manager.write_checkpoints().expect("written");
 }
 
@@ -108,7 +108,7 @@ fn a_truncation_that_does_not_come_leaves_the_checkpoints_right() {
     let dir = tempfile::tempdir().expect("a directory");
     let (manager, logs) = filled(dir.path());
     let recovery_point = || in_file(dir.path(), "recovery-point-offset-checkpoint");
-    bring_to_rest(&manager);
+    make_idle(&manager);
     let expected = logs[0].expect_truncation(1);
     manager.write_checkpoints().expect("written");
     assert_eq!(recovery_point(), Some(1));
@@ -139,7 +139,7 @@ fn new_logs_begin_where_their_leaders_do_without_a_write() {
 }
 
 #[test]
-fn whatever_gives_a_sweep_work_ends_the_rest_of_its_log_and_of_no_other() {
+fn whatever_gives_a_sweep_work_puts_its_log_in_use_and_no_other() {
     let uses: [fn(&Log); 8] = [
         append,
         |log| _ = log.set_high_watermark(2),
@@ -158,17 +158,17 @@ fn whatever_gives_a_sweep_work_ends_the_rest_of_its_log_and_of_no_other() {
     let dir = tempfile::tempdir().expect("a directory");
     let (manager, logs) = filled(dir.path());
     for (log, use_it) in logs.iter().zip(uses) {
-        bring_to_rest(&manager);
+        make_idle(&manager);
         log.read(3, 100, i64::MAX, true).expect("at the end");
-        assert!(log.is_at_rest());
+        assert!(log.is_idle());
         use_it(log);
-        assert!(!log.is_at_rest());
-        assert_eq!(manager.awake.names(), [log.topic_partition().clone()]);
+        assert!(!log.is_idle());
+        assert_eq!(manager.in_use.names(), [log.topic_partition().clone()]);
     }
 }
 
 #[test]
-fn a_log_does_not_rest_while_records_wait_for_flush_ms() {
+fn a_log_is_not_idle_while_records_wait_for_flush_ms() {
     let dir = tempfile::tempdir().expect("a directory");
     let manager = open(&[dir.path()]);
     let log = create(&manager, &tp("t", 0));
@@ -182,12 +182,12 @@ fn a_log_does_not_rest_while_records_wait_for_flush_ms() {
 }
 
 #[test]
-fn a_flush_during_a_rest_is_checkpointed() {
+fn a_flush_of_an_idle_log_is_checkpointed() {
     let dir = tempfile::tempdir().expect("a directory");
     let (manager, logs) = filled(dir.path());
     append(&logs[0]);
-    bring_to_rest(&manager);
-    assert_eq!(manager.awake.names(), []);
+    make_idle(&manager);
+    assert_eq!(manager.in_use.names(), []);
     logs[0].flush().expect("flushed");
     manager.write_checkpoints().expect("written");
     let recovery_point = in_file(dir.path(), "recovery-point-offset-checkpoint");
@@ -195,22 +195,22 @@ fn a_flush_during_a_rest_is_checkpointed() {
 }
 
 #[test]
-fn a_log_whose_unflushed_records_were_deleted_comes_to_rest() {
+fn a_log_whose_unflushed_records_were_deleted_becomes_idle() {
     let dir = tempfile::tempdir().expect("a directory");
     let (manager, logs) = filled(dir.path());
     append(&logs[0]);
     logs[0].set_high_watermark(4);
     logs[0].follow_log_start_offset(4).expect("moved");
     manager.write_checkpoints().expect("written");
-    bring_to_rest(&manager);
-    assert_eq!(manager.awake.names(), []);
+    make_idle(&manager);
+    assert_eq!(manager.in_use.names(), []);
 }
 
 #[test]
-fn offsets_that_move_during_a_rest_are_checkpointed() {
+fn offsets_that_move_in_an_idle_log_are_checkpointed() {
     let dir = tempfile::tempdir().expect("a directory");
     let (manager, logs) = filled(dir.path());
-    bring_to_rest(&manager);
+    make_idle(&manager);
     logs[0].set_high_watermark(2);
     for log in &logs {
         log.follow_log_start_offset(1).expect("moved");

@@ -17,13 +17,13 @@ use crate::types::TopicPartition;
 /// The names of a manager's logs that are not idle, or have not been checkpointed since they became idle. An append
 /// takes this lock only if its log was idle.
 #[derive(Debug, Default)]
-pub(crate) struct Awake(Mutex<BTreeSet<TopicPartition>>);
+pub(crate) struct LogsInUse(Mutex<BTreeSet<TopicPartition>>);
 
-impl Awake {
+impl LogsInUse {
     /// Adds `log` to the set, and lets it add itself again later. Call it for each log, once the manager can find the
     /// log by its name.
-    pub(crate) fn adopt(self: &Arc<Self>, log: &Log) {
-        log.rest.awake.get_or_init(|| Arc::clone(self));
+    pub(crate) fn register(self: &Arc<Self>, log: &Log) {
+        log.idleness.in_use.get_or_init(|| Arc::clone(self));
         self.0.lock().insert(log.topic_partition.clone());
     }
 
@@ -34,13 +34,13 @@ impl Awake {
     /// Removes `name` from the set if `find` returns no log or an idle one, and returns what `find` returned. `find`
     /// runs under the set's lock: a thread that uses or registers the log meanwhile then adds the name after this
     /// removal, not before it.
-    pub(crate) fn forget_if_at_rest(
+    pub(crate) fn remove_if_idle(
         &self,
         name: &TopicPartition,
         find: impl FnOnce() -> Option<Arc<Log>>,
     ) -> Option<Arc<Log>> {
         let (mut names, log) = (self.0.lock(), find());
-        if log.as_ref().is_none_or(|log| log.is_at_rest()) {
+        if log.as_ref().is_none_or(|log| log.is_idle()) {
             names.remove(name);
         }
         log
@@ -49,9 +49,9 @@ impl Awake {
 
 /// Whether a log is idle, and the set that it joins when it is used again.
 #[derive(Debug, Default)]
-pub(super) struct Rest {
-    is_at_rest: AtomicBool,
-    awake: OnceLock<Arc<Awake>>,
+pub(super) struct Idleness {
+    is_idle: AtomicBool,
+    in_use: OnceLock<Arc<LogsInUse>>,
 }
 
 impl Log {
@@ -60,32 +60,32 @@ impl Log {
     #[inline]
     pub(crate) fn note_use(&self) {
         // A load before the swap, since all readers of the log share this cache line.
-        if self.is_at_rest()
-            && self.rest.is_at_rest.swap(false, SeqCst)
-            && let Some(awake) = self.rest.awake.get()
+        if self.is_idle()
+            && self.idleness.is_idle.swap(false, SeqCst)
+            && let Some(in_use) = self.idleness.in_use.get()
         {
-            awake.0.lock().insert(self.topic_partition.clone());
+            in_use.0.lock().insert(self.topic_partition.clone());
         }
     }
 
     #[inline]
-    pub(crate) fn is_at_rest(&self) -> bool {
-        self.rest.is_at_rest.load(SeqCst)
+    pub(crate) fn is_idle(&self) -> bool {
+        self.idleness.is_idle.load(SeqCst)
     }
 
     /// Marks the log as idle if later sweeps would have nothing to do. Call it after a successful sweep.
-    pub(crate) fn rest_if_idle(&self) {
+    pub(crate) fn become_idle_if_done(&self) {
         // The flag is set before the check, so that a concurrent use is either seen by the check or clears the flag.
-        self.rest.is_at_rest.store(true, SeqCst);
+        self.idleness.is_idle.store(true, SeqCst);
         // The store alone does not keep the check's weaker loads behind it.
         fence(SeqCst);
-        if !self.is_idle() {
+        if !self.has_nothing_to_sweep() {
             self.note_use();
         }
     }
 
     /// Whether a sweep would find nothing to flush, close, repair or remove. `false` while a lock of the log is taken.
-    fn is_idle(&self) -> bool {
+    fn has_nothing_to_sweep(&self) -> bool {
         let has_flush_ms = self.config.load().flush_ms != i64::MAX;
         let has_none_waiting = (self.writer.try_lock())
             .is_some_and(|writer| !has_flush_ms || writer.unflushed_since_ms.is_none());

@@ -78,7 +78,7 @@ impl OpenLog {
     /// Checks whether the recovered `segments`, whose offset ranges are `extents`, contradict the recovery point or the
     /// clean shutdown. If so, returns the offset from which recovery must run again. Segments that overlap earlier ones
     /// are set aside as `.damaged`.
-    pub(super) fn doubt(
+    pub(super) fn offset_to_recheck(
         &self,
         listing: &Listing,
         segments: &mut Vec<Segment>,

@@ -15,8 +15,7 @@ use std::sync::{Arc, Weak};
 
 use highwater_host::fs;
 
-use super::gaps::GAPS;
-use super::listing::{is_temporary, remove};
+use super::listing::{GAPS, is_temporary, remove};
 use super::recovery_mark::RECOVERY_MARK;
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::StorageError;

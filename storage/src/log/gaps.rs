@@ -7,13 +7,10 @@
 use std::ops::Range;
 use std::path::Path;
 
-use super::holes::{format_ranges, parse_range};
-use super::listing::Listing;
+use super::listing::{GAPS, Listing};
 use crate::checkpoint::{Durability, read_text, write_atomically};
 use crate::errors::StorageError;
 use crate::segment::list::SegmentList;
-
-pub(super) const GAPS: &str = "gaps";
 
 /// The contents of the file.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -86,4 +83,15 @@ impl Gaps {
         *self = new;
         Ok(())
     }
+}
+
+/// Parses a line `<start> <end>` of the `holes` or the `gaps` file.
+pub(super) fn parse_range(line: &str) -> Option<Range<i64>> {
+    let (start, end) = line.split_once(' ')?;
+    Some(start.parse().ok()?..end.parse().ok()?)
+}
+
+pub(super) fn format_ranges(ranges: &[Range<i64>]) -> String {
+    let line = |range: &Range<i64>| format!("{} {}\n", range.start, range.end);
+    ranges.iter().map(line).collect()
 }

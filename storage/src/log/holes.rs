@@ -21,18 +21,14 @@ use std::sync::Arc;
 use highwater_host::fs;
 
 use super::Log;
-use super::gaps::Gaps;
-use super::listing::{Listing, remove};
+use super::gaps::{Gaps, format_ranges, parse_range};
+use super::listing::{HOLES, Listing, remove};
 use crate::checkpoint::{Durability, read_leader_epochs, read_text, write_atomically};
 use crate::errors::{ReadError, StorageError};
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
-
-/// The name of the file that lists the known holes: one line for each, with its first offset and its end offset. It is
-/// needed because opening a log removes the other evidence.
-pub(super) const HOLES: &str = "holes";
 
 /// A hole of an open log.
 #[derive(Debug)]
@@ -101,17 +97,6 @@ fn gaps_between(extents: &[Range<i64>]) -> impl Iterator<Item = (i64, Range<i64>
     let pairs = extents.windows(2);
     let gaps = pairs.map(|pair| (pair[0].start, pair[0].end..pair[1].start));
     gaps.filter(|(_, gap)| !gap.is_empty())
-}
-
-/// Parses a line `<start> <end>` of the `holes` or the `gaps` file.
-pub(super) fn parse_range(line: &str) -> Option<Range<i64>> {
-    let (start, end) = line.split_once(' ')?;
-    Some(start.parse().ok()?..end.parse().ok()?)
-}
-
-pub(super) fn format_ranges(ranges: &[Range<i64>]) -> String {
-    let line = |range: &Range<i64>| format!("{} {}\n", range.start, range.end);
-    ranges.iter().map(line).collect()
 }
 
 /// The offset range of each segment. The last one is taken to end at `end_offset`. A segment whose last batches are

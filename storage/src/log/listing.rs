@@ -5,11 +5,9 @@ use std::path::Path;
 
 use highwater_host::fs;
 
-use super::gaps::GAPS;
-use super::holes::HOLES;
 use super::old_format::refuse_old_format;
 use super::recovery_mark::RECOVERY_MARK;
-use super::truncated::TruncatedFile;
+use super::truncated_file::TruncatedFile;
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
 use crate::producer_state::snapshot_file;
@@ -19,6 +17,11 @@ use crate::segment::{
     TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
 };
 
+/// The name of the file that lists the [gaps of compaction](super::gaps).
+pub(super) const GAPS: &str = "gaps";
+/// The name of the file that lists the known holes: one line for each, with its first offset and its end offset. It is
+/// needed because opening a log removes the other evidence.
+pub(super) const HOLES: &str = "holes";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
 /// The suffix of an empty file that marks an empty segment as the placeholder for lost ones. The mark is needed because
 /// a crash leaves empty segments too.

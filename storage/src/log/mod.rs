@@ -65,6 +65,7 @@ mod swap;
 mod throttle;
 mod truncate;
 mod truncated;
+mod truncated_file;
 mod types;
 mod upkeep;
 mod wide_gap;
@@ -87,8 +88,8 @@ pub(crate) use recovery_mark::RECOVERY_MARK;
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
-use truncated::TruncatedFile;
 pub(crate) use truncated::limit_truncated_files;
+use truncated_file::TruncatedFile;
 pub use types::{AppendInfo, LogRead, ProducerStateView, TimestampedOffset};
 
 use crate::checkpoint::{Durability, write_partition_metadata};

@@ -15,42 +15,17 @@ use highwater_host::fs;
 
 use super::Log;
 use super::listing::remove;
+use super::truncated_file::TruncatedFile;
 use crate::errors::StorageError;
 use crate::file_mode::options_in;
 use crate::log_dir::LogDir;
-use crate::segment::{LOG_SUFFIX, Segment, base_offset_of, file_name};
+use crate::segment::Segment;
 
-const SUFFIX: &str = ".truncated";
 const MAX_AGE_MS: i64 = 7 * 24 * 3600 * 1000;
 /// The `.truncated` files of a log directory take at most one part in this many of its disk, and no more than is free
 /// there.
 const DISK_DIVISOR: u64 = 10;
 const MAX_FILES_PER_LOG: usize = 1000;
-
-/// One `.truncated` file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct TruncatedFile {
-    offset: i64,
-    time_ms: i64,
-    pub(super) bytes: u64,
-}
-
-impl TruncatedFile {
-    /// Parses the name of a `.truncated` file, and leaves `bytes` at 0. `None` for any other name.
-    pub(super) fn parse(name: &str) -> Option<Self> {
-        let (segment, time_ms) = name.strip_suffix(SUFFIX)?.rsplit_once('.')?;
-        Some(Self {
-            offset: base_offset_of(segment, LOG_SUFFIX)?,
-            time_ms: time_ms.parse().ok()?,
-            bytes: 0,
-        })
-    }
-
-    fn name(&self) -> String {
-        let segment = file_name(self.offset, LOG_SUFFIX);
-        format!("{segment}.{}{SUFFIX}", self.time_ms)
-    }
-}
 
 impl Log {
     /// Copies the batches of `segment` from `position` on into a `.truncated` file named after `offset`, below which

@@ -18,13 +18,20 @@ use highwater_host::{fs, system};
 use parking_lot::Mutex;
 
 use super::FileMap;
-use super::unsynced::unsynced_count;
+
 use crate::errors::{StorageError, is_transient};
 
 /// So many files may be open whatever the limits are.
 const MIN_OPEN_FILES: usize = 16;
 /// More than any change of a log's files opens at a time.
 const SPARE_DESCRIPTORS: usize = 8;
+
+pub(super) static UNSYNCED_FILES: AtomicUsize = AtomicUsize::new(0);
+
+/// How many descriptors are kept open because of unsynced writes.
+pub(super) fn unsynced_count() -> usize {
+    UNSYNCED_FILES.load(Ordering::Relaxed)
+}
 
 static OPEN: Mutex<Queue> = Mutex::new(Queue {
     files: BTreeMap::new(),

@@ -14,20 +14,12 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use highwater_host::{aside, fs, system};
 use parking_lot::Mutex;
 
-use super::open_files::{Counted, with_room};
+use super::open_files::{Counted, UNSYNCED_FILES, unsynced_count, with_room};
 use super::{MappedFile, SyncError};
-
-static UNSYNCED_FILES: AtomicUsize = AtomicUsize::new(0);
-
-/// How many descriptors are kept open because of unsynced writes.
-pub(super) fn unsynced_count() -> usize {
-    UNSYNCED_FILES.load(Ordering::Relaxed)
-}
 
 /// Whether unsynced writes hold more than half of the process's descriptors.
 fn are_too_many_unsynced() -> bool {

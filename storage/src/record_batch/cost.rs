@@ -1,19 +1,11 @@
 //! How much work a produced batch can be, known before any of it is done.
 
-use super::codec::{self, Compression, CompressionCodec, Lane, Turn, size_bound};
+use super::codec::{
+    self, Compression, CompressionCodec, EXPENSIVE_COST, EXTREME_COST, Lane, Turn, size_bound,
+};
 use super::header::{BATCH_HEADER_BYTES, BatchHeader};
 use super::validation::ValidationRules;
 use crate::log_config::LogConfig;
-
-/// An [`inflating_cost`] above this may take more than some milliseconds, and does not belong on a thread that serves
-/// other connections.
-#[doc(hidden)]
-pub const EXPENSIVE_COST: usize = 16 << 20;
-
-/// An [`inflating_cost`] above this may take seconds. Recompressing a batch of a producer with its default settings
-/// costs less.
-#[doc(hidden)]
-pub const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 
 /// A codec takes as long to set up as it does for so many bytes, however small the batch is.
 const MIN_BYTES: usize = 8 << 10;

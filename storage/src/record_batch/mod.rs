@@ -33,9 +33,12 @@ mod varint;
 pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
-pub use codec::{Compression, CompressionCodec, DecompressLimits, decoder_waits, limit_decoders};
+pub use codec::{
+    Compression, CompressionCodec, DecompressLimits, EXPENSIVE_COST, EXTREME_COST, decoder_waits,
+    limit_decoders,
+};
 pub use control::{ControlRecord, EndTransactionMarker};
-pub use cost::{EXPENSIVE_COST, EXTREME_COST, inflating_cost};
+pub use cost::inflating_cost;
 pub use error::BatchError;
 pub use header::{
     BATCH_HEADER_BYTES, BatchHeader, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,

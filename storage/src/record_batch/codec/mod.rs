@@ -9,9 +9,9 @@ mod zstd;
 use std::io::{self, Read};
 use std::str::FromStr;
 
+pub use self::gate::{EXPENSIVE_COST, EXTREME_COST, decoder_waits, limit_decoders};
 pub(crate) use self::gate::{Lane, Turn};
-pub use self::gate::{decoder_waits, limit_decoders};
-use super::cost::EXPENSIVE_COST;
+
 use super::error::BatchError;
 
 /// How a batch's records are compressed. The value is Kafka's codec id.

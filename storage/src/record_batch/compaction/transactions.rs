@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap, HashSet};
 
-use crate::AbortedTxn;
+use crate::index::AbortedTxn;
 use crate::record_batch::control::ControlRecord;
 use crate::record_batch::error::BatchError;
 use crate::record_batch::header::{BATCH_HEADER_BYTES, BatchHeader};

@@ -134,6 +134,14 @@ pub(crate) fn is_transient(error: &io::Error) -> bool {
     )
 }
 
+/// Turns the error for a file that does not exist into `None`.
+pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 /// One record of a refused batch (`record_errors` of Produce v8+).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordError {

@@ -10,6 +10,8 @@ pub mod clock;
 #[doc(hidden)]
 pub mod disk_calls;
 pub mod fs;
+#[doc(hidden)]
+pub mod guarded;
 mod host;
 #[doc(hidden)]
 pub mod java;

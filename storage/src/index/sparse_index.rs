@@ -15,6 +15,7 @@ use highwater_host::fs;
 use parking_lot::{Mutex, RwLock};
 
 use super::newest::Newest;
+use crate::errors::if_found;
 use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_absent, will_need};
 
 /// New entries are written in the background. An append does it only when this many have piled up.
@@ -345,10 +346,7 @@ impl<E: Entry> SparseIndex<E> {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(index = %path.display(), %error, "going on without the index");
                 for path in [Path::new(&new_path), &path] {
-                    match fs::remove_file(path) {
-                        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                        _ => {}
-                    }
+                    if_found(fs::remove_file(path))?;
                 }
                 self.file.forget_writes();
                 0

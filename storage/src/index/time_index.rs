@@ -16,6 +16,16 @@ pub struct TimeEntry {
 impl TimeEntry {
     /// The size of an entry in the file.
     pub const BYTES: usize = 12;
+
+    /// Adds this entry to `entries`, an index that is being built, if its timestamp is larger than the last one's.
+    pub(crate) fn push_if_later(self, entries: &mut Vec<Self>) {
+        if entries
+            .last()
+            .is_none_or(|last| self.timestamp > last.timestamp)
+        {
+            entries.push(self);
+        }
+    }
 }
 
 impl Entry for TimeEntry {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use highwater_host::fs;
 use parking_lot::Mutex;
 
+use crate::errors::if_found;
 use crate::mapped_file::{MappedFile, SyncError, unless_absent};
 
 const VERSION: i16 = 0;
@@ -121,11 +122,7 @@ impl TransactionIndex {
     /// Empties the index by removing its file, if there is one. The first entry creates the file.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.file.close();
-        match fs::remove_file(self.path()) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
-        }
+        if_found(fs::remove_file(self.path()))?;
         self.file.forget_writes();
         self.assume_empty();
         Ok(())
@@ -148,11 +145,7 @@ impl TransactionIndex {
 
     /// Reads and checks the file. An absent file has no entries.
     fn read(&self) -> io::Result<Vec<AbortedTxn>> {
-        let bytes = match fs::read(self.path()) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            Err(error) => return Err(error),
-        };
+        let bytes = if_found(fs::read(self.path()))?.unwrap_or_default();
         let entries = read_transaction_index(&bytes)?;
         let ascends = |pair: &[AbortedTxn]| pair[0].last_offset < pair[1].last_offset;
         if !entries.windows(2).all(ascends)

@@ -73,10 +73,9 @@ impl Log {
         check: TxnCheck,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        let (config, mut unbounded) = (self.config.load(), usize::MAX);
-        let turn = turn_to_validate(records, &config, &mut unbounded);
-        let batch = self.validate_with(&config, records, origin, now_ms)?;
-        drop((turn, config));
+        let mut unlimited = usize::MAX;
+        let batch = self.validate(records, origin, now_ms, &mut unlimited)?;
+        let batch = batch.expect("validation with an unlimited budget waits for its turn");
         let appended = self.append_validated(&[batch], leader_epoch, origin, check, now_ms)?;
         Ok(appended[0].clone())
     }
@@ -102,30 +101,14 @@ impl Log {
         let Some(_turn) = turn_to_validate(records, &config, effort) else {
             return Ok(None);
         };
-        self.validate_with(&config, records, origin, now_ms)
-            .map(Some)
-    }
-
-    fn validate_with(
-        &self,
-        config: &LogConfig,
-        records: &Bytes,
-        origin: AppendOrigin,
-        now_ms: i64,
-    ) -> Result<ValidatedBatch, AppendError> {
-        let mut rules = ValidationRules::from(config);
+        let mut rules = ValidationRules::from(&**config);
         if origin == AppendOrigin::Client
             && COORDINATOR_TOPICS.contains(&&*self.topic_partition.topic)
         {
             rules.limits.max_bytes = rules.limits.max_bytes.min(rules.max_message_bytes);
         }
-        validate_within(
-            records,
-            &rules,
-            config.max_decompressed_message_bytes,
-            origin,
-            now_ms,
-        )
+        let max_record_bytes = config.max_decompressed_message_bytes;
+        validate_within(records, &rules, max_record_bytes, origin, now_ms).map(Some)
     }
 
     /// Appends batches that [`Log::validate`] of this log has returned: the second half of

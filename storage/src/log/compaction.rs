@@ -301,16 +301,9 @@ impl Pass<'_> {
         let Some(first) = group.first() else {
             return Ok(());
         };
-        let config = LogConfig {
-            preallocate: false,
-            ..self.config.clone()
-        };
-        let new = Segment::create_with_suffix(
-            &self.log.location().dir,
-            first.base_offset(),
-            CLEANED_SUFFIX,
-            &config,
-        )?;
+        let dir = &self.log.location().dir;
+        let new =
+            Segment::create_unreserved(dir, first.base_offset(), CLEANED_SUFFIX, self.config)?;
         let result = self.fill(&new, group).and_then(|()| {
             // A record may only go once the one that replaces it is on disk.
             self.log.flush_below(self.map.latest_offset() + 1)?;

@@ -50,34 +50,24 @@ impl Log {
         leader_epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        self.append_replicated(records, starts_in_gaps, leader_epoch, now_ms)
-            .inspect_err(|error| self.on_append_error(error))
-    }
-
-    /// Takes the writer lock and appends the leader's batches. After an error it drops the epochs of the batches that
-    /// were not written.
-    fn append_replicated(
-        &self,
-        records: &Bytes,
-        starts_in_gaps: &[(LeaderEpoch, i64)],
-        leader_epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
         let config = self.config.load_full();
         let mut writer = aside::lock(&self.writer);
         self.check_open()?;
         // This replica follows now, so its verifications are void: the new leader may have ended those transactions.
         writer.producers.verifications.clear();
-        self.append_batches(
-            &mut writer,
-            records,
-            starts_in_gaps,
-            leader_epoch,
-            &config,
-            now_ms,
-        )
-        // Epochs are noted before their batches are written.
-        .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
+        let appended = self
+            .append_batches(
+                &mut writer,
+                records,
+                starts_in_gaps,
+                leader_epoch,
+                &config,
+                now_ms,
+            )
+            // Epochs are noted before their batches are written.
+            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()));
+        drop(writer);
+        appended.inspect_err(|error| self.on_append_error(error))
     }
 
     /// Checks and appends each batch of `records`, and rolls where that is due. Consecutive batches for one segment

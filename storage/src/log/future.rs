@@ -1,7 +1,8 @@
 //! The copy of a log that grows in another log directory until the log [moves](super::relocate) there.
 //!
 //! The published bytes of a segment never change, and truncation and compaction create new segments. So a copy is
-//! valid for as long as its very segment is in the log, and only has to be extended.
+//! valid for as long as its very segment is in the log, and only has to be extended. Retention or compaction may remove
+//! any file of the log meanwhile.
 //!
 //! This is Kafka's future replica, but it is copied as bytes and not as records. For example, the log has the segments
 //! 0 and 100, and the copy has all of the first and 1 MiB of the second. If compaction now replaces segment 0, the next
@@ -18,7 +19,7 @@ use highwater_host::fs;
 use super::listing::{GAPS, is_temporary, remove};
 use super::recovery_mark::RECOVERY_MARK;
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
-use crate::errors::StorageError;
+use crate::errors::{StorageError, if_found};
 use crate::mapped_file::prefault;
 use crate::record_batch::BatchHeader;
 use crate::segment::list::SegmentList;
@@ -312,19 +313,11 @@ fn finish_writeback(unsynced: &mut BTreeMap<PathBuf, Arc<File>>) -> Result<(), S
     Ok(())
 }
 
-/// Turns "not found" into `None`: retention or compaction may remove a file of the log at any time.
-fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
-    }
-}
-
 /// Gives the segment file `copy` the modification time of `source`, and forces it to disk.
 fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
     let file = open_for_writing(copy)?;
     // Retention uses the modification time where records have no usable timestamp.
-    if let Some(modified) = unless_gone(fs::modified(source))? {
+    if let Some(modified) = if_found(fs::modified(source))? {
         fs::set_modified(&file, modified)?;
     }
     fs::sync_all(&file)
@@ -333,7 +326,7 @@ fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
 /// Copies the bytes of `source` from `position` on to the same position in `copy`. Returns the copy's descriptor, or
 /// `None` if `source` does not exist.
 fn copy_from_position(source: &Path, copy: &Path, position: u64) -> io::Result<Option<File>> {
-    let Some(mut from) = unless_gone(fs::open(source))? else {
+    let Some(mut from) = if_found(fs::open(source))? else {
         return Ok(None);
     };
     let mut to = fs::open_with(
@@ -352,12 +345,12 @@ fn copy_from_position(source: &Path, copy: &Path, position: u64) -> io::Result<O
 /// Copies `source` to `copy` and syncs it, unless `source` still has the `known` length. Returns the length of the
 /// copy, or `None` if `source` does not exist.
 fn copy_if_changed(source: &Path, copy: &Path, known: Option<u64>) -> io::Result<Option<u64>> {
-    let found = unless_gone(source.metadata())?.filter(std::fs::Metadata::is_file);
+    let found = if_found(source.metadata())?.filter(std::fs::Metadata::is_file);
     let len = match found.map(|found| found.len()) {
         Some(len) if Some(len) != known => len,
         unchanged_or_gone => return Ok(unchanged_or_gone),
     };
-    let Some(from) = unless_gone(fs::open(source))? else {
+    let Some(from) = if_found(fs::open(source))? else {
         return Ok(None);
     };
     let to = fs::create(copy)?;

@@ -9,7 +9,7 @@ use super::old_format::refuse_old_format;
 use super::recovery_mark::RECOVERY_MARK;
 use super::truncated_file::TruncatedFile;
 use crate::checkpoint::PARTITION_METADATA;
-use crate::errors::StorageError;
+use crate::errors::{StorageError, if_found};
 use crate::producer_state::snapshot_file;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchError, BatchHeader, verify_crc};
 use crate::segment::{
@@ -243,10 +243,7 @@ pub(super) fn is_temporary(name: &str) -> bool {
 
 /// Removes a file, if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), StorageError> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(StorageError::io("remove", path, error))
-        }
-        _ => Ok(()),
-    }
+    if_found(fs::remove_file(path))
+        .map(drop)
+        .map_err(|error| StorageError::io("remove", path, error))
 }

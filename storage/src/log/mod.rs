@@ -492,7 +492,7 @@ impl Log {
     }
 
     /// Fails if the log is offline. A closed log passes, since closing it includes a flush.
-    fn check_online(&self) -> Result<(), StorageError> {
+    pub(crate) fn check_online(&self) -> Result<(), StorageError> {
         match self.failure() {
             None => Ok(()),
             Some(failure) => Err(StorageError::Offline {

@@ -14,7 +14,7 @@ use super::open::OpenLog;
 use crate::checkpoint::{Durability, write_atomically};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::log_config::LogConfig;
+
 use crate::segment::{Segment, file_name};
 
 impl OpenLog {
@@ -54,13 +54,10 @@ impl OpenLog {
         };
         let base_offset = hole.start.max(log_start_offset);
         if base_offset < first.base_offset() && hole.end == first.base_offset() {
-            let config = LogConfig {
-                preallocate: false,
-                ..self.config.clone()
-            };
+            let create = |()| Segment::create_unreserved(dir, base_offset, "", &self.config);
             let mark = file_name(base_offset, LOST_SUFFIX);
             let marked = write_atomically(dir, &mark, &[], Durability::Synced);
-            let empty = match marked.and_then(|()| Segment::create(dir, base_offset, &config)) {
+            let empty = match marked.and_then(create) {
                 // On a full disk the log opens without the placeholder, so that it can at least be read.
                 Err(error) if error.is_storage_full() => {
                     tracing::warn!(%error, "the log starts behind its hole");

@@ -202,12 +202,7 @@ fn recover_from(
             next_offset = header.next_offset();
             if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
                 offsets.push(offset);
-                if times
-                    .last()
-                    .is_none_or(|last| time.timestamp > last.timestamp)
-                {
-                    times.push(time);
-                }
+                time.push_if_later(&mut times);
             }
             if let (Some(found), Some(max)) = (&mut found_times, builder.max_timestamp()) {
                 found.on_max(max);
@@ -229,11 +224,8 @@ fn recover_from(
     // A roll adds the largest timestamp as the last entry.
     if let Some(max) = builder.max_timestamp()
         && !is_active
-        && times
-            .last()
-            .is_none_or(|last| max.timestamp > last.timestamp)
     {
-        times.push(max);
+        max.push_if_later(&mut times);
     }
     replace_if_changed(segment, &offsets, &times, found_times, trust)?;
     segment.set_max_timestamp(builder.max_timestamp());

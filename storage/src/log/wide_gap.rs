@@ -45,12 +45,9 @@ impl Log {
         }
         let (old, dir) = (self.active_segment()?, &self.location().dir);
         self.remove_failed_append(writer, &old)?;
-        let unreserved = LogConfig {
-            preallocate: false,
-            ..config.clone()
-        };
+
         // After an error, the next try overwrites these files, or the next start removes them.
-        let staged = Segment::create_with_suffix(dir, gap.end, CLEANED_SUFFIX, &unreserved)?;
+        let staged = Segment::create_unreserved(dir, gap.end, CLEANED_SUFFIX, config)?;
         staged.write_at_end(&mut [IoSlice::new(batch)])?;
         let synced = staged.sync_batches();
         synced.map_err(|error| StorageError::io("flush", staged.path(), error.into_source()))?;

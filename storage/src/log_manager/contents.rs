@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::errors::StorageError;
+use crate::segment::LOG_SUFFIX;
 
 use super::folders::{check_link, is_folder};
 use super::names::{DirName, parse_dir_name};
@@ -11,7 +12,7 @@ use super::{CLUSTER_METADATA_TOPIC, LogManager};
 
 /// The suffix of a snapshot of the cluster metadata.
 const SNAPSHOT_SUFFIX: &str = ".checkpoint";
-const LOG_SUFFIX: &str = ".log";
+
 /// The name of the controller's own log file, which it syncs. After a power cut that file may have all the metadata,
 /// and the segments none.
 pub const QUORUM_LOG: &str = "quorum-log";

@@ -298,12 +298,7 @@ impl LogManager {
                 log
             }
         };
-        if let Some(failure) = log.failure() {
-            return Err(StorageError::Offline {
-                topic_partition: topic_partition.clone(),
-                reason: failure.to_string(),
-            });
-        }
+        log.check_online()?;
         if let Some(topic_id) = topic_id {
             log.set_topic_id(topic_id)?;
         }

@@ -6,19 +6,18 @@ use highwater_host::fs;
 
 use super::snapshot::ProducerSnapshot;
 use crate::errors::StorageError;
+use crate::segment::{base_offset_of, file_name};
 
 const SUFFIX: &str = ".snapshot";
 
 /// Name of the snapshot at `offset`.
 pub fn snapshot_file_name(offset: i64) -> String {
-    format!("{offset:020}{SUFFIX}")
+    file_name(offset, SUFFIX)
 }
 
 /// Offset of the snapshot with this file name; `None` for any other file.
 pub fn snapshot_offset(file_name: &str) -> Option<i64> {
-    let digits = file_name.strip_suffix(SUFFIX)?;
-    (digits.len() == 20 && digits.bytes().all(|b| b.is_ascii_digit()))
-        .then(|| digits.parse().ok())?
+    base_offset_of(file_name, SUFFIX)
 }
 
 /// The snapshots in a directory with their offsets, oldest first.

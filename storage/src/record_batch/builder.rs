@@ -109,6 +109,17 @@ impl RecordBatchBuilder {
         self
     }
 
+    /// Takes the producer, the first sequence and the transactional and control flags from another batch's `header`.
+    pub(super) fn producer_of(mut self, header: &BatchHeader) -> Self {
+        self.is_transactional = header.is_transactional();
+        self.is_control = header.is_control();
+        self.producer(
+            header.producer_id,
+            header.producer_epoch,
+            header.base_sequence,
+        )
+    }
+
     /// Makes the records part of the producer's transaction.
     pub fn transactional(mut self) -> Self {
         self.is_transactional = true;

@@ -71,7 +71,6 @@ pub struct RecordIter {
     base_timestamp: i64,
     log_append_time: Option<i64>,
     done: bool,
-    max_headers: usize,
 }
 
 impl RecordIter {
@@ -89,18 +88,7 @@ impl RecordIter {
             log_append_time: (header.timestamp_type() == TimestampType::LogAppendTime)
                 .then_some(header.max_timestamp),
             done: false,
-            max_headers: usize::MAX,
         })
-    }
-
-    /// Gives only the first headers of each record. A header takes 2 bytes in a batch, and 64 in a [`Record`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_max_headers(self, max_headers: usize) -> Self {
-        Self {
-            max_headers,
-            ..self
-        }
     }
 
     fn read_next(&mut self) -> Result<Record, BatchError> {
@@ -111,12 +99,10 @@ impl RecordIter {
             .unwrap_or_else(|| self.base_timestamp.wrapping_add(raw.timestamp_delta));
         let mut headers = Vec::new();
         raw.for_each_header(|key, value| {
-            if headers.len() < self.max_headers {
-                headers.push(RecordHeader {
-                    key: self.records.slice_ref(key),
-                    value: value.map(|value| self.records.slice_ref(value)),
-                });
-            }
+            headers.push(RecordHeader {
+                key: self.records.slice_ref(key),
+                value: value.map(|value| self.records.slice_ref(value)),
+            });
         });
         Ok(Record {
             offset: self.base_offset.saturating_add(i64::from(raw.offset_delta)),

@@ -426,17 +426,10 @@ fn recompress(
     codec: CompressionCodec,
     max_bytes: usize,
 ) -> Result<Bytes, BatchError> {
-    let mut builder = RecordBatchBuilder::new().compression(codec).producer(
-        header.producer_id,
-        header.producer_epoch,
-        header.base_sequence,
-    );
-    if header.is_transactional() {
-        builder = builder.transactional();
-    }
-    if header.is_control() {
-        builder = builder.control();
-    }
+    let builder = RecordBatchBuilder::new()
+        .compression(codec)
+        .producer_of(header);
+
     builder.build_from(records, max_bytes, &|record| Some(record.create_time))
 }
 

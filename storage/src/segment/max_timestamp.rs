@@ -64,9 +64,9 @@ impl Segment {
         until: &OffsetEntry,
     ) -> Result<bool, ReadError> {
         let size = self.size();
-        let named = self.find(max.offset, size)?.filter(|found| {
-            found.header.base_offset <= max.offset && found.header.max_timestamp == max.timestamp
-        });
+        let named = self
+            .find(max.offset, size)?
+            .filter(|found| found.matches(max));
         let Some(named) = named else {
             return Ok(true);
         };

@@ -50,7 +50,7 @@ use highwater_host::read_errors::unreadable;
 pub(crate) use index_builder::IndexBuilder;
 use parking_lot::Mutex;
 
-use crate::errors::{StorageError, is_transient};
+use crate::errors::{StorageError, if_found, is_transient};
 use crate::index::{OffsetIndex, TimeEntry, TimeIndex, TransactionIndex};
 use crate::log_config::LogConfig;
 use crate::mapped_file::{FileMap, MappedFile, SyncError, unless_full};
@@ -90,15 +90,10 @@ impl Segment {
     fn new(dir: &Arc<Path>, base_offset: i64, suffix: &str, size: u32, config: &LogConfig) -> Self {
         let name = |kind: &str| format!("{}{suffix}", file_name(base_offset, kind));
         let index_bytes = config.segment_index_bytes;
-        let index = |kind| (Arc::clone(dir), name(kind));
-        let (offsets, times, txns) = (
-            index(INDEX_SUFFIX),
-            index(TIME_INDEX_SUFFIX),
-            index(TXN_INDEX_SUFFIX),
-        );
+        let dir = || Arc::clone(dir);
         Self {
             base_offset,
-            log: MappedFile::new(Arc::clone(dir), name(LOG_SUFFIX)),
+            log: MappedFile::new(dir(), name(LOG_SUFFIX)),
             size: AtomicU32::new(size),
             appended_from: size,
             map_capacity: u64::from(config.segment_bytes),
@@ -107,9 +102,9 @@ impl Segment {
             is_reading_ahead: AtomicBool::new(false),
             is_reserving: AtomicBool::new(false),
             cache_id: OnceLock::new(),
-            offset_index: OffsetIndex::new(offsets.0, offsets.1, base_offset, index_bytes),
-            time_index: TimeIndex::new(times.0, times.1, base_offset, index_bytes),
-            txn_index: TransactionIndex::new(txns.0, txns.1, base_offset),
+            offset_index: OffsetIndex::new(dir(), name(INDEX_SUFFIX), base_offset, index_bytes),
+            time_index: TimeIndex::new(dir(), name(TIME_INDEX_SUFFIX), base_offset, index_bytes),
+            txn_index: TransactionIndex::new(dir(), name(TXN_INDEX_SUFFIX), base_offset),
             max_timestamp: Mutex::new(None),
             was_used: AtomicBool::new(false),
             needs_repair: AtomicBool::new(false),
@@ -156,6 +151,20 @@ impl Segment {
                 .store(config.segment_bytes, Ordering::Relaxed);
         }
         Ok(segment)
+    }
+
+    /// As [`Self::create_with_suffix`], but ignores `preallocate`: for a segment that is not created by a roll.
+    pub(crate) fn create_unreserved(
+        dir: &Arc<Path>,
+        base_offset: i64,
+        suffix: &str,
+        config: &LogConfig,
+    ) -> Result<Self, StorageError> {
+        let config = LogConfig {
+            preallocate: false,
+            ..config.clone()
+        };
+        Self::create_with_suffix(dir, base_offset, suffix, &config)
     }
 
     /// Opens a segment whose files exist. Reads only the length of its `.log` file, and verifies nothing.
@@ -431,12 +440,8 @@ impl Segment {
         for kind in order {
             let name = file_name(base_offset, kind);
             let old = dir.join(format!("{name}{from}"));
-            match fs::rename(&old, dir.join(format!("{name}{to}"))) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(StorageError::io("rename", &old, error));
-                }
-                _ => {}
-            }
+            if_found(fs::rename(&old, dir.join(format!("{name}{to}"))))
+                .map_err(|error| StorageError::io("rename", &old, error))?;
         }
         Ok(())
     }

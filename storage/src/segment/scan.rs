@@ -25,6 +25,11 @@ pub(crate) struct Found {
 }
 
 impl Found {
+    /// Whether this batch, which was found by the offset of a time index `entry`, has that offset and its timestamp.
+    pub(crate) fn matches(&self, entry: &TimeEntry) -> bool {
+        self.header.base_offset <= entry.offset && self.header.max_timestamp == entry.timestamp
+    }
+
     /// Where the next batch begins.
     pub(crate) fn end_position(&self) -> u32 {
         self.position + self.header.size_in_bytes() as u32
@@ -318,9 +323,7 @@ impl Segment {
         end: u32,
     ) -> Result<bool, StorageError> {
         match self.find(entry.offset, end) {
-            Ok(Some(Found { header, .. })) => {
-                Ok(header.base_offset <= entry.offset && header.max_timestamp == entry.timestamp)
-            }
+            Ok(Some(found)) => Ok(found.matches(entry)),
             Err(ReadError::Storage(error)) => Err(error),
             Ok(None) | Err(_) => Ok(false),
         }
@@ -346,25 +349,17 @@ impl Segment {
         let mut builder = IndexBuilder::new();
         let mut offsets = Vec::new();
         let mut times: Vec<TimeEntry> = Vec::new();
-        let add_time = |times: &mut Vec<TimeEntry>, entry: TimeEntry| {
-            if times
-                .last()
-                .is_none_or(|last| entry.timestamp > last.timestamp)
-            {
-                times.push(entry);
-            }
-        };
         self.scan(0, self.size(), |position, header, _| {
             if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
                 offsets.push(offset);
-                add_time(&mut times, time);
+                time.push_if_later(&mut times);
             }
             Ok(())
         })?;
         if let Some(max) = builder.max_timestamp()
             && !is_active
         {
-            add_time(&mut times, max);
+            max.push_if_later(&mut times);
         }
         self.offset_index
             .replace(&offsets)

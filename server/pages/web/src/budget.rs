@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_host::guarded::Guarded;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The budget counts in these. A smaller response does not count, and so waits for none.
@@ -47,13 +48,7 @@ impl ResponseBudget {
 impl Reserved {
     /// Keeps the room until `body` has been sent.
     pub fn hold(self, body: Bytes) -> Bytes {
-        struct Held<T>(Bytes, T);
-        impl<T> AsRef<[u8]> for Held<T> {
-            fn as_ref(&self) -> &[u8] {
-                &self.0
-            }
-        }
-        Bytes::from_owner(Held(body, self.0))
+        Bytes::from_owner(Guarded(body, self.0))
     }
 }
 

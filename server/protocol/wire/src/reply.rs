@@ -4,6 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use highwater_host::guarded::Guarded;
 use kafka_protocol::messages::ResponseHeader;
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
 
@@ -220,12 +221,6 @@ impl ResponseBody {
     /// Keeps `guard` until the beginning of the response has gone to the socket, or the response is dropped.
     #[doc(hidden)]
     pub fn keep_until_sent(&mut self, guard: impl Send + 'static) {
-        struct Guarded<G>(Bytes, G);
-        impl<G> AsRef<[u8]> for Guarded<G> {
-            fn as_ref(&self) -> &[u8] {
-                &self.0
-            }
-        }
         self.first = Bytes::from_owner(Guarded(std::mem::take(&mut self.first), guard));
         self.has_guard = true;
     }

@@ -258,21 +258,12 @@ fn builder_like(header: &BatchHeader, delete_horizon_ms: Option<i64>) -> RecordB
         .base_offset(header.base_offset)
         .last_offset_delta(header.last_offset_delta)
         .leader_epoch(header.partition_leader_epoch)
-        .producer(
-            header.producer_id,
-            header.producer_epoch,
-            header.base_sequence,
-        )
+        .producer_of(header)
         .delete_horizon_ms(delete_horizon_ms);
     if header.timestamp_type() == TimestampType::LogAppendTime {
         builder = builder.log_append_time(header.max_timestamp);
     }
-    if header.is_transactional() {
-        builder = builder.transactional();
-    }
-    if header.is_control() {
-        builder = builder.control();
-    }
+
     builder
 }
 

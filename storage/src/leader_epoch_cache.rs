@@ -285,6 +285,11 @@ impl LeaderEpochCache {
         epoch: LeaderEpoch,
         log_end_offset: i64,
     ) -> Option<(LeaderEpoch, i64)> {
+        debug_assert!(
+            self.entries
+                .is_sorted_by(|a, b| a.epoch < b.epoch && a.start_offset < b.start_offset),
+            "leader epochs and their start offsets do not ascend"
+        );
         if epoch.0 < 0 {
             return None;
         }

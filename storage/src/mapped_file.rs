@@ -354,6 +354,10 @@ impl FileMap {
 /// Replaces `pages` by a copy in memory at the same addresses, so that they no longer depend on the file. `pages` is a
 /// part of a [`FileMap`] that begins at a page boundary, and ends at one or with the map.
 fn replace_by_copy(pages: &[u8]) -> io::Result<()> {
+    debug_assert!(
+        pages.as_ptr().addr().is_multiple_of(system::page_size()),
+        "a copy does not begin with a page"
+    );
     use rustix::mm::{MapFlags, ProtFlags, mmap};
 
     // After a read error the copy has the zeros that readers are warned of.

@@ -36,6 +36,10 @@ impl<E: Copy> Newest<E> {
 
     /// Records that the first `count` pending entries are in the file now.
     pub(super) fn on_written(&mut self, count: usize) {
+        debug_assert!(
+            count <= self.pending().len(),
+            "more index entries are written than were pending"
+        );
         self.written += count;
     }
 

@@ -32,6 +32,10 @@ impl Entry for TimeEntry {
     const BYTES: usize = TimeEntry::BYTES;
 
     fn encode(&self, base_offset: i64, out: &mut Vec<u8>) {
+        debug_assert!(
+            self.is_sane(base_offset),
+            "an index entry does not fit its segment"
+        );
         out.extend_from_slice(&self.timestamp.to_be_bytes());
         out.extend_from_slice(&((self.offset - base_offset) as u32).to_be_bytes());
     }

@@ -41,6 +41,10 @@ impl Log {
 
     /// Does the work of [`Log::flush_below`]. The caller holds the flushing lock.
     pub(super) fn flush_locked(&self, offset: i64) -> Result<(), StorageError> {
+        debug_assert!(
+            self.flushing.is_locked(),
+            "a flush runs without the flushing lock"
+        );
         self.check_online()?;
         let recovery_point = self.recovery_point();
         if recovery_point >= offset {

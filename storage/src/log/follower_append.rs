@@ -135,6 +135,10 @@ impl Log {
             return Ok(());
         }
         let bytes = &run.records[run.start..run.start + run.size_bytes as usize];
+        debug_assert!(
+            std::ptr::eq(bytes.as_ptr(), run.batches[0].2.as_ptr()),
+            "a run does not begin with its first batch"
+        );
         self.write(writer, active, &mut [IoSlice::new(bytes)])?;
         self.publish(writer, active, &run.batches, config, now_ms)?;
         run.start += run.size_bytes as usize;

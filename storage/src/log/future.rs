@@ -135,6 +135,7 @@ impl FutureLog {
                     tracing::debug!(copy = %path.display(), %error, "cannot start writeback");
                 }
                 copied += bytes;
+                debug_assert!(copied <= max_bytes, "a step of a move copies too much");
             }
         }
         Ok(copied)
@@ -259,6 +260,10 @@ impl SegmentCopy {
         path: &Path,
         bytes: u32,
     ) -> Result<(), StorageError> {
+        debug_assert!(
+            self.size + bytes <= segment.size(),
+            "a move copies bytes that are not published"
+        );
         let source = segment.slice(0, self.size + bytes)?;
         let new = &source[self.size as usize..];
         segment.load(self.size, self.size + bytes)?;

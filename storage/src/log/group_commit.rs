@@ -31,6 +31,10 @@ impl Log {
     /// Records that `flush.messages` requires the batches below `offset` on disk. The caller holds the writer lock, and
     /// calls this before it publishes those batches.
     pub(super) fn owe_flush_below(&self, offset: i64) {
+        debug_assert!(
+            self.writer.is_locked(),
+            "a flush is owed without the writer lock"
+        );
         self.flush_owed_offset.store(offset, SeqCst);
     }
 

@@ -141,6 +141,7 @@ impl Log {
 
     /// Takes a snapshot of the log's segments, epochs and offsets. The caller holds the writer lock.
     fn extent(&self, epochs: &LeaderEpochCache) -> Extent {
+        debug_assert!(self.writer.is_locked(), "an append could change the extent");
         Extent {
             segments: self.segments.load_full(),
             epochs: epochs.clone(),

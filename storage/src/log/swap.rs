@@ -37,6 +37,10 @@ impl Log {
         group: &[Arc<Segment>],
         truncations: u64,
     ) -> Result<(), CompactionError> {
+        debug_assert!(
+            group.first().map(|first| first.base_offset()) == Some(cleaned.base_offset()),
+            "a compacted segment does not begin where its group does"
+        );
         let cleaned_end_offset = match cleaned.use_briefly(|| cleaned.next_offset()) {
             Ok(offset) => offset,
             Err(ReadError::Storage(error)) => return Err(error.into()),

@@ -95,6 +95,10 @@ impl Log {
         offset: i64,
         kept_at_ms: Option<i64>,
     ) -> Result<(), StorageError> {
+        debug_assert!(
+            self.rewriting.is_locked() && offset < self.log_end_offset(),
+            "a truncation lacks the rewriting lock, or has nothing to remove"
+        );
         let segments = self.segments.load_full();
         let (last, end, new_end) = self.find_cut(&segments, offset)?;
         last.write_pending()?;

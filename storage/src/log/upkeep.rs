@@ -51,6 +51,10 @@ impl Log {
     /// Counts an append that grew the active segment from `old_size` to `size`, and queues the log for the background
     /// work that this makes due. The caller holds the writer lock.
     pub(super) fn ask_for_upkeep(&self, old_size: u32, size: u32) {
+        debug_assert!(
+            self.writer.is_locked(),
+            "an append is counted without the writer lock"
+        );
         self.note_use();
         let before = self.appended_bytes();
         self.appended_bytes
@@ -180,6 +184,10 @@ impl Log {
     /// Releases the reserved space of the rolled segments, and optionally of the active one. The caller holds the
     /// rewriting lock, without which a truncation could make a rolled segment the active one.
     fn release_space(&self, also_of_active: bool) {
+        debug_assert!(
+            self.rewriting.is_locked(),
+            "space is released without the rewriting lock"
+        );
         let segments = self.segments.load_full();
         let Some((active, rolled)) = segments.as_slice().split_last() else {
             return;

@@ -117,6 +117,10 @@ impl LogManager {
 
     /// Deletes the [leftovers](Self::leftovers_of) of the wanted partitions. The caller holds the `changing` lock.
     pub(super) fn discard_leftovers(&self, is_wanted: &dyn Fn(&TopicPartition) -> bool) {
+        debug_assert!(
+            self.changing.is_locked(),
+            "a move could start while its directory is discarded"
+        );
         for folder in self.leftovers_of(is_wanted) {
             let log = self.find(&folder.topic_partition);
             let delay_ms = log.map_or(0, |log| log.config().file_delete_delay_ms);

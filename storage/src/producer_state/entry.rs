@@ -171,6 +171,10 @@ impl ProducerStateEntry {
     /// Puts the `older` batches that a search of the log has found (oldest first) before the known ones, and marks the
     /// history as complete.
     pub(super) fn complete_history(&mut self, older: &[BatchMetadata]) {
+        debug_assert!(
+            self.batches.len() <= RETAINED_BATCHES,
+            "a producer has too many batches"
+        );
         let room = RETAINED_BATCHES - self.batches.len();
         let kept = &older[older.len().saturating_sub(room)..];
         self.batches.splice(0..0, kept.iter().copied());

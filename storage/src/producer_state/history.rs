@@ -29,6 +29,10 @@ pub struct HistoryScan {
 impl HistoryScan {
     /// A search for the batches before the oldest one that `entry` knows; `None` if it knows none.
     pub(super) fn new(producer_id: i64, entry: &ProducerStateEntry) -> Option<Self> {
+        debug_assert!(
+            !entry.is_history_complete(),
+            "a complete history is searched for"
+        );
         let oldest = entry.batches().first()?;
         Some(Self {
             producer_id,

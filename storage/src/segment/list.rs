@@ -10,7 +10,11 @@ pub(crate) struct SegmentList(Vec<Arc<Segment>>);
 
 impl SegmentList {
     pub(crate) fn new(segments: Vec<Arc<Segment>>) -> Self {
-        debug_assert!(segments.is_sorted_by(|a, b| a.base_offset() < b.base_offset()));
+        debug_assert!(!segments.is_empty(), "a log has no segment");
+        debug_assert!(
+            segments.is_sorted_by(|a, b| a.base_offset() < b.base_offset()),
+            "the base offsets of segments do not ascend"
+        );
         Self(segments)
     }
 

@@ -206,6 +206,7 @@ impl Segment {
 
     /// Makes the bytes up to `size` visible to readers. The log end offset must have been raised first.
     pub(crate) fn publish_size(&self, size: u32) {
+        debug_assert!(size >= self.size(), "published bytes are taken back");
         self.size.store(size, Ordering::Release);
     }
 
@@ -234,6 +235,7 @@ impl Segment {
     /// Truncates the `.log` file to `size`. Only for a segment without readers, as during recovery. Without `sync`, the
     /// caller must know that a flush of the segment is still to come.
     pub(crate) fn truncate_to(&mut self, size: u32, sync: bool) -> Result<(), StorageError> {
+        debug_assert!(size <= self.size(), "a truncation extends a segment");
         self.check_readable()?;
         self.log.close();
         self.log

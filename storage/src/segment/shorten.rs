@@ -17,6 +17,7 @@ impl Segment {
         end_offset: i64,
         config: &LogConfig,
     ) -> Result<Self, StorageError> {
+        debug_assert!(size <= self.size(), "a prefix is longer than its segment");
         self.release_space();
         self.offset_index.retire();
         self.time_index.retire();
@@ -31,6 +32,10 @@ impl Segment {
     /// Shortens the `.log` file to the size of this segment, a [prefix](Self::prefix) of `old`. `old` must have left
     /// the log's list: readers that hold it but none of its bytes get an error that makes them load the list again.
     pub(crate) fn take_over_from(&self, old: &Self) -> Result<(), StorageError> {
+        debug_assert!(
+            self.base_offset == old.base_offset && self.size() <= old.size(),
+            "a segment takes over from one of which it is no prefix"
+        );
         old.log.retire_unmapped();
         self.log
             .shorten(self.size().into())

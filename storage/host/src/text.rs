@@ -13,7 +13,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, (usize, String)> {
 /// that another editor added then leaves the passwords as they are.
 ///
 /// # Errors
-/// As [`decode_text`].
+/// Those of [`decode_text`].
 pub fn decode_mostly_utf8(bytes: &[u8]) -> Result<String, (usize, String)> {
     decode(bytes, |bytes| {
         let chunks = bytes.utf8_chunks();

@@ -49,6 +49,7 @@ use crate::segment::{CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, Segment, file_name
 const WRITE_BUFFER_BYTES: usize = 1 << 20;
 
 impl Log {
+    /// Whether `cleanup.policy` includes `compact`.
     pub(crate) fn is_compacted(&self) -> bool {
         self.config.load().cleanup_policy.compact
     }

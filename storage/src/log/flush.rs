@@ -413,6 +413,7 @@ impl Log {
         self.close_files();
     }
 
+    /// Closes the descriptors and maps of all segments, after writing their pending index entries.
     fn close_files(&self) {
         for segment in self.segments.load().as_slice() {
             segment.close();

@@ -37,6 +37,7 @@ impl Gaps {
         Ok(gaps.filter(|gaps| cleaner_offset <= Some(gaps.rewritten_below)))
     }
 
+    /// Parses the text of the `gaps` file; `None` if a line is invalid.
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         Some(Self {
@@ -91,6 +92,7 @@ pub(super) fn parse_range(line: &str) -> Option<Range<i64>> {
     Some(start.parse().ok()?..end.parse().ok()?)
 }
 
+/// Formats `ranges` as lines that [`parse_range`] reads.
 pub(super) fn format_ranges(ranges: &[Range<i64>]) -> String {
     let line = |range: &Range<i64>| format!("{} {}\n", range.start, range.end);
     ranges.iter().map(line).collect()

@@ -69,6 +69,7 @@ impl Log {
     }
 
     #[inline]
+    /// Whether sweeps skip this log, because the last one left nothing to do and it was not used since.
     pub(crate) fn is_idle(&self) -> bool {
         self.idleness.is_idle.load(SeqCst)
     }

@@ -256,6 +256,7 @@ impl Log {
         &self.topic_partition
     }
 
+    /// The log directory and the partition's directory in it, which a move changes.
     pub(crate) fn location(&self) -> Arc<Location> {
         self.location.load_full()
     }

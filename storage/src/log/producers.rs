@@ -167,7 +167,8 @@ impl Log {
         aside::lock(&self.writer).producers.has(producer_id)
     }
 
-    /// Forgets the producers that have written nothing since a call at least `idle_ms` ago, and returns their number.
+    /// Frees memory: forgets the producers without an open transaction that have written nothing since an earlier call
+    /// at least `idle_ms` ago, and returns their number. The first call only starts that period.
     #[doc(hidden)]
     pub fn forget_idle_producers(&self, now_ms: i64, idle_ms: i64) -> usize {
         let mut writer = self.writer.lock();

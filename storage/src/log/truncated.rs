@@ -100,6 +100,7 @@ impl Log {
         }
     }
 
+    /// Whether the log's directory has `.truncated` files.
     pub(crate) fn has_truncated_files(&self) -> bool {
         !self.truncated.lock().is_empty()
     }

@@ -44,6 +44,7 @@ impl Log {
         settings.filter(|_| *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC)
     }
 
+    /// The bytes that were appended since the log was opened.
     fn appended_bytes(&self) -> u64 {
         self.appended_bytes.load(Ordering::Relaxed)
     }

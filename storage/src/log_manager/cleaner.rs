@@ -52,6 +52,7 @@ impl Running {
         Some(share)
     }
 
+    /// How many more passes `log.cleaner.threads` allows now.
     fn free_threads(&self) -> usize {
         self.threads.saturating_sub(self.map_bytes.len())
     }

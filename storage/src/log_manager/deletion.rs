@@ -126,6 +126,7 @@ impl LogManager {
     }
 }
 
+/// The first of the `failures` as an error, or `Ok` if there is none.
 fn first(failures: Failures) -> Result<(), StorageError> {
     failures.into_values().next().map_or(Ok(()), Err)
 }

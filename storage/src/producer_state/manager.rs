@@ -173,6 +173,7 @@ impl ProducerStateManager {
         entry.or_insert_with(|| ProducerStateEntry::new(header.producer_epoch))
     }
 
+    /// Whether the state of this producer is known.
     pub(crate) fn has(&self, producer_id: i64) -> bool {
         self.producers.contains_key(&producer_id)
     }
@@ -225,6 +226,7 @@ impl ProducerStateManager {
         )))
     }
 
+    /// The error for a batch whose first sequence does not follow the producer's last one.
     fn out_of_order(&self, entry: &ProducerStateEntry, header: &BatchHeader) -> AppendError {
         AppendError::OutOfOrderSequence(format!(
             "batch of producer {} at offset {} of {} has epoch {} and first sequence {}, \

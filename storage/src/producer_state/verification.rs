@@ -161,6 +161,7 @@ impl Verifications {
         }
     }
 
+    /// Whether a verification of this producer is pending.
     pub(super) fn has(&self, producer_id: i64) -> bool {
         self.0.contains_key(&producer_id)
     }

@@ -312,6 +312,7 @@ fn nullable_bytes_size(bytes: Option<&[u8]>) -> usize {
     }
 }
 
+/// Appends a field with its varint length, which is -1 for null.
 fn put_nullable_bytes(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
     match bytes {
         None => put_varint(out, -1),

@@ -382,6 +382,7 @@ impl RecordCheck {
     }
 
     #[cold]
+    /// Counts the error of `record`, and lists it unless too many are listed already.
     fn add(&mut self, record: ScannedRecord, message: String) {
         self.errors_count += 1;
         if self.errors.len() < MAX_RECORD_ERRORS {

@@ -10,13 +10,13 @@ use std::marker::PhantomData;
 
 use parking_lot::{Condvar, Mutex};
 
-/// An [`inflating_cost`](crate::record_batch::inflating_cost) above this
-/// may take more than some milliseconds, and does not belong on a thread that serves other connections.
+/// An [`inflating_cost`](crate::record_batch::inflating_cost) above this may take more than some milliseconds, and
+/// does not belong on a thread that serves other connections.
 #[doc(hidden)]
 pub const EXPENSIVE_COST: usize = 16 << 20;
 
-/// An [`inflating_cost`](crate::record_batch::inflating_cost) above this
-/// may take seconds. Recompressing a batch of a producer with its default settings costs less.
+/// An [`inflating_cost`](crate::record_batch::inflating_cost) above this may take seconds. Recompressing a batch of a
+/// producer with its default settings costs less.
 #[doc(hidden)]
 pub const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 

@@ -214,6 +214,7 @@ impl<'a> Inflater<'a> {
         Ok(read)
     }
 
+    /// The error for a payload that inflates beyond the limit.
     fn beyond_limit(&self) -> BatchError {
         BatchError::InflatesBeyondLimit {
             max_bytes: self.limits.max_bytes,
@@ -355,6 +356,7 @@ impl Deflater {
             .map_err(|error| failure(self.codec, &error))
     }
 
+    /// Ends the stream, and returns the compressed payload.
     pub(super) fn finish(self) -> Result<Vec<u8>, BatchError> {
         self.encoder
             .into_payload()

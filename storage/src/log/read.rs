@@ -187,12 +187,35 @@ impl Log {
         upper_bound_offset: i64,
         at_least_one_batch: bool,
     ) -> Result<Option<LogRead>, ReadError> {
-        match self.try_read(
-            fetch_offset,
-            max_bytes,
-            upper_bound_offset,
-            at_least_one_batch,
-        ) {
+        let try_read = || {
+            let segments = self.segments.load_full();
+            if fetch_offset < self.log_end_offset().min(upper_bound_offset)
+                && let Some(segment) = segments.as_slice().get(segments.index_for(fetch_offset))
+                && !segment.is_resident_from(fetch_offset, max_bytes)?
+            {
+                return Ok(None);
+            }
+            let read = self.read_now(
+                fetch_offset,
+                max_bytes,
+                upper_bound_offset,
+                at_least_one_batch,
+            )?;
+            if place_of(&segments, &read)
+                .is_some_and(|(segment, range)| segment.lacks_margin(&range))
+            {
+                return Ok(None);
+            }
+            // The check above covered `max_bytes` of one segment. A larger first batch, or a read from the next segment,
+            // needs a check of its own.
+            let is_as_asked = read.records.len() <= max_bytes
+                && segments
+                    .as_slice()
+                    .get(segments.index_for(fetch_offset))
+                    .is_some_and(|segment| segment.base_offset() == read.segment_base_offset);
+            Ok((is_as_asked || read.records.is_empty() || read.is_resident()).then_some(read))
+        };
+        match try_read() {
             Err(ReadError::Storage(error)) if error.is_retired() => Ok(None),
             read => read,
         }
@@ -205,40 +228,6 @@ impl Log {
         let segments = self.segments.load();
         let (segment, range) = place_of(&segments, read)?;
         segment.next_read_ahead(range)
-    }
-
-    /// Does the work of [`Log::read_if_resident`], but fails if the segment is retired.
-    fn try_read(
-        &self,
-        fetch_offset: i64,
-        max_bytes: usize,
-        upper_bound_offset: i64,
-        at_least_one_batch: bool,
-    ) -> Result<Option<LogRead>, ReadError> {
-        let segments = self.segments.load_full();
-        if fetch_offset < self.log_end_offset().min(upper_bound_offset)
-            && let Some(segment) = segments.as_slice().get(segments.index_for(fetch_offset))
-            && !segment.is_resident_from(fetch_offset, max_bytes)?
-        {
-            return Ok(None);
-        }
-        let read = self.read_now(
-            fetch_offset,
-            max_bytes,
-            upper_bound_offset,
-            at_least_one_batch,
-        )?;
-        if place_of(&segments, &read).is_some_and(|(segment, range)| segment.lacks_margin(&range)) {
-            return Ok(None);
-        }
-        // The check above covered `max_bytes` of one segment. A larger first batch, or a read from the next segment,
-        // needs a check of its own.
-        let is_as_asked = read.records.len() <= max_bytes
-            && segments
-                .as_slice()
-                .get(segments.index_for(fetch_offset))
-                .is_some_and(|segment| segment.base_offset() == read.segment_base_offset);
-        Ok((is_as_asked || read.records.is_empty() || read.is_resident()).then_some(read))
     }
 
     /// Does one attempt of [`Log::read`] in `segments`. The caller checks that this list is still current.

@@ -105,8 +105,8 @@ struct Waiting {
 }
 
 impl AlterPartitionQueue {
-    /// Queues a proposal for the next request. It replaces an older queued proposal of the
-    /// partition, whose reply the leader would ignore.
+    /// Queues a proposed ISR change for the next AlterPartition request. It replaces an older
+    /// queued proposal of the partition, whose reply the leader would ignore.
     pub fn submit(&self, partition: Arc<impl Proposer>, proposal: IsrProposal) {
         let waiting = Waiting {
             partition,

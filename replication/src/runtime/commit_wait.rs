@@ -31,8 +31,9 @@ impl CommitWait {
         Self::register(partition, led_since, required_offset, false)
     }
 
-    /// Like [`new`](Self::new), but waits only until the leader has flushed the append or needs no
-    /// flush. For `acks=1` under `flush.messages`.
+    /// Creates a wait that ends once the leader has flushed its log up to `required_offset`, or
+    /// needs no flush, without waiting for followers. For `acks=1` under `flush.messages`. It holds
+    /// for the leadership that began in epoch `led_since`.
     pub(super) fn for_flush(
         partition: Arc<Partition>,
         led_since: LeaderEpoch,

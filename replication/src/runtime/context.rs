@@ -73,7 +73,7 @@ impl ReplicaContext {
         self.image.store(image);
     }
 
-    /// The latest metadata that partitions look at.
+    /// The latest cluster metadata, in which leaders look up the brokers' registrations.
     pub fn image(&self) -> arc_swap::Guard<Arc<ClusterImage>> {
         self.image.load()
     }
@@ -136,7 +136,8 @@ impl ReplicaContext {
         }
     }
 
-    /// Proposals of in-sync replicas that wait for the controller.
+    /// The queue of ISR changes that this broker's leaders propose, and that wait to be sent to the
+    /// controller.
     pub fn proposals(&self) -> &AlterPartitionQueue {
         &self.proposals
     }
@@ -150,12 +151,14 @@ impl ReplicaContext {
         &self.metrics
     }
 
-    /// Bounds what is sent to throttled followers that are not in sync.
+    /// The rate limit on what this broker, as a leader, sends to throttled followers outside the
+    /// ISR.
     pub(super) fn leader_throttle(&self) -> &Throttle {
         &self.leader_throttle
     }
 
-    /// Bounds what throttled followers on this broker fetch as long as they are not in sync.
+    /// The rate limit on what this broker fetches for its throttled follower replicas while they
+    /// are not in sync.
     pub(super) fn follower_throttle(&self) -> &Throttle {
         &self.follower_throttle
     }
@@ -177,7 +180,9 @@ impl ReplicaContext {
         i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// Calls `decide` with the current time, lag limit and broker registrations, as one snapshot.
+    /// Calls `decide` with a `Moment`, and returns its result. A `Moment` is what a leader's state
+    /// machine needs from outside: the current time, `replica.lag.time.max.ms` and the brokers'
+    /// registrations.
     pub fn at_this_moment<T>(&self, decide: impl FnOnce(&Moment<'_>) -> T) -> T {
         let image = self.image();
         decide(&Moment {

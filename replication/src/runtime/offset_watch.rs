@@ -89,7 +89,8 @@ impl OffsetWatch {
         self.wake_where(|waiter| waiter.wake_at_offset <= offset);
     }
 
-    /// Wakes everyone: leadership, in-sync replicas, configuration or storage changed.
+    /// Wakes every waiting request, whatever offset it waits for, and runs the one-time callbacks.
+    /// For a change of the leadership, the ISR, the configuration or the storage.
     pub fn wake_all(&self) {
         self.wake_where(|_| true);
     }
@@ -127,6 +128,7 @@ impl OffsetWatch {
         }
     }
 
+    /// Removes the waiter or callback with the registration `id`, if it is still listed.
     fn deregister(&self, id: u64) {
         let mut waiters = self.waiters.lock();
         if let Some(position) = waiters.list.iter().position(|waiter| waiter.id == id) {
@@ -152,7 +154,7 @@ pub struct Registration {
 }
 
 impl Registration {
-    /// Whether this is a registration with that very `watch`.
+    /// Whether this waiter was registered with `watch`, compared by identity.
     pub(super) fn is_with(&self, watch: &Arc<OffsetWatch>) -> bool {
         Arc::ptr_eq(&self.watch, watch)
     }

@@ -238,7 +238,8 @@ impl Partition {
         next.is_ok_and(|next| next.segment_base_offset != records.segment_base_offset)
     }
 
-    /// The exclusive end of what this kind of reader may see, as of now.
+    /// The offset below which a reader with this `isolation` may read now: the log end offset, the
+    /// high watermark or the last stable offset.
     #[must_use]
     pub fn upper_bound(&self, isolation: ReadIsolation) -> i64 {
         match isolation {

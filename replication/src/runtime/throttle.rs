@@ -19,7 +19,7 @@ impl Default for Throttle {
 }
 
 impl Throttle {
-    /// Replaces the limit.
+    /// Replaces the rate limit and its sampling window. The bytes counted so far still count.
     pub fn configure(&self, config: QuotaConfig) {
         self.0.lock().0 = config;
     }

@@ -32,7 +32,8 @@ pub struct TopicTraffic {
 }
 
 impl TopicTraffic {
-    /// Counts the batches of one write to a log.
+    /// Adds the `batches` of one write to a log to the topic's metrics of produces, bytes and
+    /// records.
     #[inline]
     pub(super) fn on_appended(&self, batches: &[AppendInfo]) {
         let sum = |of: fn(&AppendInfo) -> u64| batches.iter().map(of).sum();
@@ -49,7 +50,8 @@ impl TopicTraffic {
 pub(super) struct TrafficByTopic(Mutex<HashMap<TopicId, Weak<TopicTraffic>>>);
 
 impl TrafficByTopic {
-    /// The counters for a new partition of `topic`.
+    /// The traffic counters of `topic`, which all its partitions on this broker share. They are
+    /// created for the first one.
     pub(super) fn of(&self, topic: TopicId) -> Arc<TopicTraffic> {
         let mut topics = self.0.lock();
         if let Some(traffic) = topics.get(&topic).and_then(Weak::upgrade) {

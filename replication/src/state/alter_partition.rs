@@ -68,7 +68,8 @@ impl AlterPartitionError {
         !matches!(self, Self::InvalidRequest | Self::Other(_))
     }
 
-    /// What the leader does with the proposal that was answered with this error.
+    /// What the leader does with an ISR proposal that the controller answered with this error: roll
+    /// it back, keep it pending until new metadata shows the outcome, or send it again.
     ///
     /// Rolling back is safe only where the controller says that the partition epoch of the proposal
     /// is current *and* that it refused the proposal: then no controller before or after can have

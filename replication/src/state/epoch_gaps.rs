@@ -60,16 +60,19 @@ pub(crate) fn epoch_gaps(sent: FetchPosition, records: &[u8]) -> Vec<EpochGap> {
 }
 
 impl EpochGap {
-    /// The epochs whose ends the leader is to be asked for next, the latest first.
+    /// The leader epochs whose end offsets the follower asks the leader for next
+    /// (OffsetForLeaderEpoch), the latest first and at most `MAX_QUESTIONS`. The answers show which
+    /// epochs begin in this gap, where compaction has removed the batches.
     pub(crate) fn questions(&self) -> impl Iterator<Item = LeaderEpoch> + use<> {
         let lowest = self.previous.map_or(0, |previous| previous.0.max(0));
         let earlier = (lowest..self.epoch.0).rev();
         earlier.take(MAX_QUESTIONS).map(LeaderEpoch)
     }
 
-    /// Takes the leader's answers to the [questions](Self::questions), in the same order, and adds
-    /// the epoch starts that they reveal to `starts`, the latest first. Returns the earlier part of
-    /// the gap if more questions are needed for it.
+    /// Takes the leader's OffsetForLeaderEpoch answers to the [questions](Self::questions), in the
+    /// same order, and adds the epochs that begin in this offset gap, with their start offsets, to
+    /// `starts`, the latest first. Returns the earlier part of the gap if more questions are needed
+    /// for it.
     pub(crate) fn on_answers(
         mut self,
         answers: &[Option<EpochEnd>],

@@ -34,7 +34,8 @@ pub enum PositionVerdict {
 
 /// Checks that the log of a fetcher is a prefix of the leader's `log`. The fetcher's log ends at
 /// `fetch_offset`, with a record of `last_fetched_epoch`; `None` when the fetch names no epoch.
-/// `log` must already know the current leader epoch.
+/// `log` must already know the current leader epoch. The verdict tells the leader to serve records,
+/// to answer with the diverging epoch, or to answer OFFSET_OUT_OF_RANGE.
 #[must_use]
 pub fn judge_position(
     fetch_offset: i64,

@@ -256,8 +256,9 @@ impl FollowerState {
         }
     }
 
-    /// Decides what to do after the leader has refused a fetch or an offset look-up of the current
-    /// leader epoch.
+    /// Decides what to do after the leader has answered a fetch or an offset look-up with `error`:
+    /// look for a valid offset after OFFSET_OUT_OF_RANGE, stop until new metadata after
+    /// FENCED_LEADER_EPOCH, and otherwise back off and retry.
     pub fn on_error(&self, error: LeaderError) -> FollowerStep {
         match error {
             LeaderError::OffsetOutOfRange => FollowerStep::FindOffset,

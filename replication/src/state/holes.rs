@@ -65,9 +65,10 @@ pub(crate) enum HoleStep {
     FetchAgain,
 }
 
-/// Decides what a follower does about a `hole` in its log, given the leader's answer to a fetch at
-/// the start of the hole. `first_offset` is where the first batch of the answer begins, if it has
-/// one.
+/// Decides what a follower does about a `hole` in its log (offsets lost on disk), given the
+/// leader's answer to a fetch at the start of the hole: accept the hole if the leader has it too,
+/// fetch again if the answer does not tell, or else cut the log there and copy the rest.
+/// `first_offset` is where the first batch of the answer begins, if it has one.
 pub(crate) fn hole_step(
     hole: &Range<i64>,
     first_offset: Option<i64>,
@@ -82,8 +83,8 @@ pub(crate) fn hole_step(
     }
 }
 
-/// The log end offset that a replica reports for an election when its log has a hole from
-/// `hole_start` on.
+/// The log end offset that a replica reports for an election when its log has a hole (offsets lost
+/// on disk) from `hole_start` on.
 ///
 /// The value loses against every whole log that reaches this replica's `high_watermark`. It wins
 /// against a shorter log, whose election would truncate the committed records behind the hole. The

@@ -304,7 +304,8 @@ impl LeaderState {
         (outcome, effects)
     }
 
-    /// The partition's settings changed. A lower `min.insync.replicas` may move the high watermark.
+    /// Stores the partition's new settings. The effects carry a new high watermark if a lower
+    /// `min.insync.replicas` lets it advance.
     pub fn on_config(
         &mut self,
         config: LeaderConfig,
@@ -337,13 +338,16 @@ impl LeaderState {
         )
     }
 
-    /// `min.insync.replicas`, capped by the number of replicas that can be in sync at all.
+    /// The ISR size that `acks=all` writes need: `min.insync.replicas`, capped by the number of
+    /// replicas that are not observers. Observers never join the ISR, so a higher minimum could
+    /// never be met.
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
         commit::effective_min_isr(self.config.min_insync_replicas, self.potential_isr())
     }
 
-    /// How many replicas can be in sync: all but the observers.
+    /// The largest size that the ISR can have: the number of replicas, this leader included,
+    /// without the observers, which copy the log but never join the ISR.
     #[must_use]
     pub fn potential_isr(&self) -> usize {
         let observers = self.followers.iter();
@@ -390,18 +394,22 @@ impl LeaderState {
         self.epoch_start_offset
     }
 
+    /// The ISR that the controller has committed, and the change that this leader has proposed, if
+    /// any.
     #[must_use]
     pub fn isr(&self) -> &IsrState {
         &self.isr
     }
 
-    /// All assigned replicas but this one, and how far each is.
+    /// All assigned replicas but this leader, each with its offsets and fetch times as the leader
+    /// last saw them.
     #[must_use]
     pub fn followers(&self) -> &[(BrokerId, ReplicaProgress)] {
         &self.followers
     }
 
-    /// How far a follower is; `None` when it is not a replica.
+    /// The offsets and fetch times of the follower on `broker`; `None` when that broker has no
+    /// follower of this partition.
     #[must_use]
     pub fn follower(&self, broker: BrokerId) -> Option<&ReplicaProgress> {
         let mut followers = self.followers.iter();
@@ -443,8 +451,9 @@ impl LeaderState {
         }
     }
 
-    /// Whether a follower may be in the ISR at all, however far it has fetched: it is no observer,
-    /// and its broker is active and has not restarted since its last fetch.
+    /// Whether a follower meets the conditions for the ISR other than being caught up: it is not an
+    /// observer (a replica that is assigned never to join), and its broker is neither fenced nor
+    /// shutting down, and has not restarted since its last fetch.
     fn is_isr_eligible(
         &self,
         broker: BrokerId,

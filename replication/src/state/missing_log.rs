@@ -55,7 +55,9 @@ pub(crate) enum Verdict {
     WaitForDirectory,
 }
 
-/// Decides whether a replica without a log begins with an empty one or stays offline.
+/// Decides whether a replica that is assigned to this broker but has no log here begins with an
+/// empty one or stays offline. `cause` is why the log is missing. It stays offline if the log may
+/// still turn up, or if an empty one could be elected and so lose records.
 pub(crate) fn decide(cause: Cause, role: Role) -> Verdict {
     match (cause, role) {
         (Cause::New, _) => Verdict::Create,

@@ -139,6 +139,7 @@ impl ReplicaState {
         }
     }
 
+    /// Whether this replica leads, follows or has no role, with the leader's state if it leads.
     #[must_use]
     pub fn role(&self) -> &ReplicaRole {
         &self.role

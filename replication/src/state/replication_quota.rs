@@ -12,7 +12,8 @@ pub struct ReplicationQuota {
 }
 
 impl ReplicationQuota {
-    /// Adds replicated `bytes` to the current sample, or begins a new sample.
+    /// Counts replicated `bytes` against the quota. They go into the newest sample, or into a new
+    /// one if that is `window_size_ms` old.
     pub fn record(&mut self, bytes: u64, config: &QuotaConfig, now_ms: i64) {
         self.purge(config, now_ms);
         match self.samples.back_mut() {
@@ -21,7 +22,8 @@ impl ReplicationQuota {
         }
     }
 
-    /// Whether more was replicated than the rate allows.
+    /// Whether the average rate of the bytes recorded in the recent samples is above the configured
+    /// bytes per second, so that throttled replication has to pause.
     pub fn is_exceeded(&mut self, config: &QuotaConfig, now_ms: i64) -> bool {
         if config.rate_bytes_per_second == i64::MAX {
             return false;

@@ -35,8 +35,9 @@ pub(super) enum SlowStep {
 }
 
 impl SlowStep {
-    /// Replaces the step's records by a copy, because a slice would keep the whole response in
-    /// memory. Returns their size.
+    /// Replaces the fetched records that this deferred step holds by a copy, because a slice would
+    /// keep the whole Fetch response in memory. Returns their size in bytes; 0 for a step without
+    /// records.
     pub(super) fn own_records(&mut self) -> usize {
         let (Self::ResolveHole(fetched) | Self::Append(fetched, _)) = self else {
             return 0;
@@ -47,6 +48,8 @@ impl SlowStep {
 }
 
 /// Appends the `fetched` records of the fetch at `sent` to `partition`, without a flush.
+/// `starts_in_gaps` are the leader epochs, with their start offsets, that begin at offsets which
+/// compaction has removed.
 pub(super) fn append(
     partition: &Partition,
     sent: FetchPosition,

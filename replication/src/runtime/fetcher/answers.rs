@@ -24,8 +24,9 @@ const MIN_FLUSH_WAIT: Duration = Duration::from_millis(200);
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 impl Fetcher {
-    /// Carries out the answer for each partition of a fetch response. Then waits, for a limited
-    /// time, for the flushes that the appends have made due.
+    /// Handles each partition of a Fetch response: appends its records, backs off, or starts a
+    /// truncation or an offset look-up beside the fetch loop. Then waits, for a limited time, for
+    /// the flushes that the appends have made due.
     pub(super) async fn on_answers(
         self: &Arc<Self>,
         session: &FetchSession,
@@ -76,8 +77,9 @@ impl Fetcher {
         }
     }
 
-    /// Carries out the answer for one partition if that is quick, as a plain append is. Otherwise
-    /// returns the slow step that it needs.
+    /// Handles one partition of a Fetch response. What is quick, such as a plain append or a
+    /// back-off, is done here and gives `None`. Work that waits for the disk or for another request
+    /// to the leader, such as a truncation, is returned for the caller to start.
     fn on_answer(
         &self,
         answered: &Answered,
@@ -222,8 +224,9 @@ impl Fetcher {
         }
     }
 
-    /// Changes the follower's state of the answered partition, unless it was removed or added again
-    /// since.
+    /// Applies `change` to the follower state of the partition that a fetch answer is for. Does
+    /// nothing if the partition has since been removed from this fetcher or added again, which
+    /// makes the answer stale.
     fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
         self.followed.update(&answered.followed, change);
     }

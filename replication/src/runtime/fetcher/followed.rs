@@ -94,8 +94,9 @@ impl FollowedPartitions {
         true
     }
 
-    /// Starts all partitions over, as if just added. For a fetcher that restarts after a panic, and
-    /// has lost its session and its slow steps.
+    /// Resets all partitions as if just added, so that their fetch positions are taken from their
+    /// logs again. For a fetcher that restarts after a panic, and has lost its fetch session and
+    /// its unfinished work.
     pub(super) fn begin_anew(&self, now_ms: i64) {
         let mut inner = self.inner.lock();
         for entry in take(&mut inner.entries).into_values() {
@@ -111,7 +112,8 @@ impl FollowedPartitions {
         self.changed.notify_one();
     }
 
-    /// Removes a partition that cannot be followed, unless it has been added again since `stale`.
+    /// Removes the partition of `stale`, which cannot be followed. Does nothing if the partition
+    /// has been added again since that handle was made, as for a new leader epoch.
     pub(super) fn remove_stale(&self, stale: &Followed) {
         let mut inner = self.inner.lock();
         if inner.entry(stale).is_some() {
@@ -137,8 +139,9 @@ impl FollowedPartitions {
         self.inner.lock().entry(followed).is_some()
     }
 
-    /// The partition with this key and its follower state, if it can take an answer: it has been
-    /// started and is not in a slow step.
+    /// The partition with this topic id and index, and its follower state. `None` if a fetch answer
+    /// for it must be dropped: it is not followed, has no fetch position yet, or is still busy with
+    /// a slow step (a truncation or a look-up at the leader, for example).
     pub(super) fn get(&self, key: &Key) -> Option<(Arc<Followed>, FollowerState)> {
         let inner = self.inner.lock();
         let entry = inner
@@ -191,7 +194,8 @@ impl FollowedPartitions {
         is_joining.is_some()
     }
 
-    /// Leaves a partition out of fetches until [its slow step ends](Self::on_slow_step_ended).
+    /// Leaves a partition out of fetches while a slow step runs for it: work that waits for the
+    /// disk or the leader, such as a truncation. `on_slow_step_ended` lets it back in.
     pub(super) fn on_slow_step_begun(&self, followed: &Followed) {
         let mut inner = self.inner.lock();
         inner.change(followed, |entry| {
@@ -200,7 +204,8 @@ impl FollowedPartitions {
         });
     }
 
-    /// Lets a partition join the fetches again after its slow step, and wakes the fetcher.
+    /// Lets a partition join the fetches again after its slow step (work that waited for the disk
+    /// or the leader, such as a truncation), and wakes the fetcher.
     pub(super) fn on_slow_step_ended(&self, followed: &Followed) {
         {
             let mut inner = self.inner.lock();
@@ -232,8 +237,9 @@ impl FollowedPartitions {
             .collect()
     }
 
-    /// The earliest time, in ms, at which a partition that is left out wants to be fetched: it is
-    /// new, or its slow step or back-off ends. The time may have passed.
+    /// The earliest time, in ms, at which a partition that is left out of fetches becomes ready:
+    /// the end of the first back-off, or 0 if a partition is new or back from a slow step such as a
+    /// truncation. `None` if no partition waits so. The time may have passed.
     pub(super) fn next_joining_ms(&self) -> Option<i64> {
         let inner = self.inner.lock();
         if inner.has_returned || !inner.new.is_empty() {
@@ -242,7 +248,7 @@ impl FollowedPartitions {
         inner.back_offs.first().map(|(until_ms, _)| *until_ms)
     }
 
-    /// Whether the throttle has kept a partition out of the last fetch.
+    /// Whether the follower's replication throttle has kept a partition out of the last fetch.
     pub(super) fn is_any_held_back(&self) -> bool {
         let inner = self.inner.lock();
         inner.limits.is_throttle_exceeded && !inner.throttled.is_empty()
@@ -282,6 +288,8 @@ impl Inner {
         self.new.insert(key);
     }
 
+    /// Removes a partition, marks it as changed so that the fetch session forgets it, and wakes the
+    /// task that watches it, which then ends.
     fn remove(&mut self, key: &Key) {
         if let Some(entry) = self.entries.remove(key) {
             entry.followed.woken.notify_one();
@@ -360,11 +368,12 @@ impl Inner {
     }
 }
 
+/// The topic id and index of `partition`.
 pub(super) fn key_of(partition: &Partition) -> Key {
     (partition.topic_id(), partition.topic_partition().partition)
 }
 
-/// A partition as a request names it.
+/// The topic name, topic id and index by which a request to the leader names `partition`.
 pub(super) fn topic_id_partition(partition: &Partition) -> TopicIdPartition {
     TopicIdPartition {
         topic_id: partition.topic_id(),

@@ -210,6 +210,7 @@ impl Fetchers {
         ids.min_by_key(partitions).unwrap_or((leader, 0))
     }
 
+    /// Takes the partition with this topic id and index away from the fetcher that has it, if any.
     fn remove(&mut self, key: &Key) {
         if let Some(id) = self.placed.remove(key)
             && let Some(running) = self.running.get(&id)

@@ -107,7 +107,9 @@ impl FetchSession {
         })
     }
 
-    /// The position that the leader has for a partition of the session, which its answers refer to.
+    /// The fetch position that was last sent to the leader for a partition. An incremental fetch
+    /// does not repeat it, but the leader's answers refer to it. `None` if the partition is not in
+    /// the session, or is yet to rejoin it.
     pub(super) fn sent(&self, key: &Key) -> Option<FetchPosition> {
         let told = self.wanted.get(key)?;
         (!self.rejoining.contains(key)).then_some(told.position)

@@ -16,8 +16,9 @@ use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep
 use crate::state::truncation::{EpochEnd, truncation};
 
 impl Fetcher {
-    /// Waits until the unfinished slow steps hold no more than `replica.fetch.response.max.bytes`
-    /// of records. This bounds the fetcher's memory.
+    /// Waits until the unfinished slow steps (appends and other work that runs beside the fetch
+    /// loop) hold no more than `replica.fetch.response.max.bytes` of records. This bounds the
+    /// fetcher's memory.
     pub(super) async fn until_slow_steps_hold_little(&self) {
         let most = self.context.settings().replica_fetch_response_max_bytes;
         let is_little = |bytes: &usize| *bytes <= usize::try_from(most).unwrap_or(0);
@@ -25,8 +26,8 @@ impl Fetcher {
         let _ = self.kept_bytes.subscribe().wait_for(is_little).await;
     }
 
-    /// Starts `slow_step` concurrently with the fetch loop. Its partition is left out of fetches until
-    /// the step has ended.
+    /// Starts `slow_step`, work that waits for the disk or the leader, concurrently with the fetch
+    /// loop. Its partition is left out of fetches until the step has ended.
     pub(super) fn begin_slow_step(self: &Arc<Self>, answered: Answered, mut slow_step: SlowStep) {
         self.followed.on_slow_step_begun(&answered.followed);
         let (this, bytes) = (Arc::clone(self), slow_step.own_records());
@@ -40,8 +41,9 @@ impl Fetcher {
         });
     }
 
-    /// Runs one slow step to its end. Only a failed look-up at the leader is returned; errors of
-    /// the log are handled here.
+    /// Runs one slow step to its end: an append that needs a look-up or a fresh log, a truncation,
+    /// the recovery from OFFSET_OUT_OF_RANGE, or the handling of a hole in the log. Only a failed
+    /// look-up at the leader is returned; errors of the log are handled here.
     async fn carry_out(&self, answered: &Answered, slow_step: SlowStep) -> Result<(), LookUpError> {
         let sent = answered.sent;
         match slow_step {
@@ -87,7 +89,8 @@ impl Fetcher {
         (done.await).unwrap_or_else(|error| Err(FollowError::Corrupt(error.to_string())))
     }
 
-    /// Runs `change` on a blocking thread, and then moves the fetch position to the log's new end.
+    /// Runs `change`, such as a truncation, on the answered partition on a blocking thread. Then
+    /// moves the fetch position to the log's new end, or handles the error.
     async fn change_log(
         &self,
         answered: &Answered,

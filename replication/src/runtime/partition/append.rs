@@ -218,7 +218,8 @@ impl Partition {
 
     /// The part that all leader appends share. Under the role lock it checks the role, the epoch
     /// and the size of the ISR, calls `append` with the current leader epoch, and advances the high
-    /// watermark. Then it wakes parked fetches.
+    /// watermark. Then it wakes parked fetches. Returns the result of `append`, and what tells
+    /// whether the producer still has to wait.
     fn append_with<T>(
         self: &Arc<Self>,
         leader_epoch: Option<LeaderEpoch>,

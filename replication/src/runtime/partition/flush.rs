@@ -35,6 +35,8 @@ impl Partition {
         }
     }
 
+    /// Hands this partition to the flush threads of its log directory, without waiting for the
+    /// flush.
     fn queue_for_flush(self: &Arc<Self>) {
         let partition = Arc::<Self>::downgrade(self);
         self.context.flushes().push(self.log.log_dir(), partition);

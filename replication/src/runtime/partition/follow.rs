@@ -131,8 +131,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Gives up on the records of `hole`, which the leader lacks too, so that the replica follows
-    /// from behind it.
+    /// Gives up on the offsets in `hole`, which were lost on this disk and which the leader lacks
+    /// too. Logs a warning, and lets the replica fetch from behind the hole.
     fn accept_hole(&self, hole: &Range<i64>) {
         let topic_partition = &self.topic_partition;
         tracing::warn!(%topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "the leader does not have the records of the hole either");
@@ -228,7 +228,8 @@ impl Partition {
     }
 
     /// Writes fetched `records`, maybe none, to the log without a flush. Batches of epochs after
-    /// `leader_epoch` are left out.
+    /// `leader_epoch` are left out. `starts_in_gaps` are the epochs, with their start offsets, that
+    /// begin at offsets which compaction has removed. Needs the role lock.
     fn append_records(
         &self,
         leader_epoch: LeaderEpoch,

@@ -25,7 +25,8 @@ pub struct IdleWatch {
 }
 
 impl IdleWatch {
-    /// Whether it watches this very partition, and not an earlier one of that name.
+    /// Whether this watch is on `partition` itself, and not on an earlier replica of the same name
+    /// that has been deleted since.
     pub fn is_of(&self, partition: &Partition) -> bool {
         self.registration.is_with(&partition.high_watermark_watch)
             || self.registration.is_with(&partition.log_end_watch)

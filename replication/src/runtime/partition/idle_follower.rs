@@ -30,6 +30,8 @@ pub(super) struct IdleFollower {
 }
 
 impl IdleFollower {
+    /// Begins to count the follower `replica` as caught up at each fetch of the session that
+    /// `clock` belongs to, although those fetches skip this partition.
     pub(super) fn new(replica: BrokerId, clock: &FetchClock) -> Self {
         Self {
             replica,
@@ -38,7 +40,8 @@ impl IdleFollower {
         }
     }
 
-    /// Stops counting the session's later fetches, because they no longer skip the partition.
+    /// Freezes the time at which the follower was last caught up. The fetch session no longer skips
+    /// the partition, so its later fetches must not count as caught up by themselves.
     pub(super) fn end(&self) {
         self.ended_ms.store(self.caught_up_ms(), Relaxed);
     }

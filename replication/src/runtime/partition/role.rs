@@ -87,8 +87,9 @@ pub enum FetcherChange {
 }
 
 impl Partition {
-    /// A partition over an opened log, which has its settings already. Call
-    /// [`become_as`](Self::become_as) next.
+    /// Creates a replica that is neither leader nor follower yet, over an opened `log` that is
+    /// already configured with the topic's `settings`. Call [`become_as`](Self::become_as) next,
+    /// which gives it its role.
     #[must_use]
     pub fn new(
         topic_partition: TopicPartition,
@@ -196,17 +197,19 @@ impl Partition {
         self.view.load().leader_epoch
     }
 
-    /// Where readers up to the high watermark, and produces that are not committed yet, wait.
+    /// The list of requests that are woken when the high watermark advances: parked fetches of
+    /// consumers, and produces that are not committed yet.
     pub fn high_watermark_watch(&self) -> &Arc<OffsetWatch> {
         &self.high_watermark_watch
     }
 
-    /// Where fetches of followers wait for the log end offset.
+    /// The list of parked follower fetches, which are woken when the log end offset advances.
     pub fn log_end_watch(&self) -> &Arc<OffsetWatch> {
         &self.log_end_watch
     }
 
-    /// Where deletions of records wait until all live replicas have done them.
+    /// The list of DeleteRecords requests that wait for the low watermark, the smallest log start
+    /// offset of the live replicas, to advance.
     pub fn low_watermark_watch(&self) -> &Arc<OffsetWatch> {
         &self.low_watermark_watch
     }
@@ -402,6 +405,7 @@ impl Partition {
         Ok(())
     }
 
+    /// The log start offset, the high watermark and the log end offset.
     pub(super) fn offsets(&self) -> LogOffsets {
         FollowerLog::offsets(&*self.log)
     }

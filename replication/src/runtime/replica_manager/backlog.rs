@@ -39,12 +39,14 @@ impl Backlog {
         self.roles.contains_key(topic) || first.is_some_and(|log| *log.topic == *topic)
     }
 
+    /// Whether no log is left to be opened or deleted.
     pub(super) fn is_empty(&self) -> bool {
         self.roles.is_empty() && self.deletions.is_empty()
     }
 }
 
-/// How many logs are deleted in one step when `logs` are waiting.
+/// How many logs to delete at once when `logs` of them wait for deletion: a fixed share, so that
+/// the number of steps is bounded, but at least `MIN_DELETION_STEP`.
 fn deletion_step(logs: usize) -> usize {
     MIN_DELETION_STEP.max(logs / MAX_DELETION_STEPS)
 }
@@ -55,7 +57,8 @@ pub(super) fn is_over(deadline: Option<Instant>) -> bool {
 }
 
 impl ReplicaManager {
-    /// Waits until [`work_on_backlog`](Self::work_on_backlog) may have work. For one waiter.
+    /// Waits until a metadata change may have left logs to be opened or deleted later, by
+    /// [`work_on_backlog`](Self::work_on_backlog). Only one task may wait.
     #[doc(hidden)]
     pub async fn backlog_due(&self) {
         self.backlog_due.notified().await;
@@ -81,8 +84,8 @@ impl ReplicaManager {
         is_over(deadline) || !self.backlog.borrow().deletions.is_empty()
     }
 
-    /// Deletes all logs whose deletion is in the backlog, for a broker that stops: its next start
-    /// would only set them aside. Blocks.
+    /// Deletes all logs whose deletion a metadata change has left for later. For a broker that
+    /// stops: its next start would only set them aside, and not free their space. Blocks.
     #[doc(hidden)]
     pub fn finish_deletions(&self, now_ms: i64) {
         let _changes = self.changes.lock();

@@ -190,8 +190,10 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Finds out why a replica has no log here. `known` is its directory in the metadata. The cause
-    /// is remembered, since the metadata may soon name another directory.
+    /// Finds out why a replica has no log here: it is new, its folder was removed, its log
+    /// directory is gone, or the log may be in a directory that cannot be used. `known` is the id
+    /// of its log directory in the metadata. The cause is remembered, since the metadata may soon
+    /// name another directory.
     fn cause_of_missing_log(
         &self,
         topic_id: TopicId,
@@ -223,8 +225,9 @@ impl ReplicaManager {
         }
     }
 
-    /// The role of this broker's replica in `partition`, as far as the rules for a missing log
-    /// care.
+    /// Classifies this broker's replica of `partition`, whose log is missing: the only replica, the
+    /// leader, a follower or, without a leader, electable or not. That decides whether an empty log
+    /// in its place could lose records.
     fn role_in(&self, topic_partition: &TopicPartition, partition: &PartitionImage) -> Role {
         let own = self.local_broker();
         if partition.replicas.len() == 1 {
@@ -279,8 +282,10 @@ impl ReplicaManager {
         self.context.on_places_changed();
     }
 
-    /// One tick of the disk watchdog. A log directory counts as hung while a call in it has lasted
-    /// more than `max_looks` ticks. Logs when that begins and ends. Does not touch the disk.
+    /// One tick of the disk watchdog, which the caller runs at a fixed interval. A log directory
+    /// counts as hung while a file operation in it has lasted more than `max_looks` ticks.
+    /// `wants_fence` then has the broker ask to be fenced, so that other in-sync replicas take
+    /// over. Logs when a hang begins and ends. Does not touch the disk.
     #[doc(hidden)]
     pub fn look_at_disks(&self, max_looks: u64) {
         for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {

@@ -21,6 +21,8 @@ pub(super) struct FailedLogs {
 }
 
 impl FailedLogs {
+    /// Records that the log of this partition has failed just now, which starts the time limit for
+    /// telling the controller.
     pub(super) fn add(&self, topic_id: TopicId, partition: i32) {
         self.waiting
             .lock()
@@ -31,7 +33,8 @@ impl FailedLogs {
 
 impl ReplicaManager {
     /// Completes with a partition whose log failed `timeout` ago and is still not marked lost in
-    /// the metadata, so that no other replica can take over. For one waiter.
+    /// the metadata, so that no other replica can take over. The broker then stops, as
+    /// `log.dir.failure.timeout.ms` demands. Only one task may wait.
     pub async fn until_failure_is_unreported(&self, timeout: Duration) -> TopicPartition {
         loop {
             let oldest = self.failed.waiting.lock().front().copied();

@@ -89,7 +89,8 @@ impl HostedTopic {
         }
     }
 
-    /// The replica with an open log, also when the log has failed since.
+    /// This broker's replica of `partition` if its log was opened, even if the log has failed
+    /// since. `None` if the replica is on other brokers or could not be opened.
     pub(super) fn hosted(&self, partition: i32) -> Option<Arc<Partition>> {
         let index = usize::try_from(partition).ok()?;
         match self.replicas.get(index)? {
@@ -98,7 +99,8 @@ impl HostedTopic {
         }
     }
 
-    /// The offline partitions whose logs are worth another attempt to open.
+    /// The indexes of the offline partitions whose logs could not be opened for a reason that may
+    /// pass, such as a full disk.
     pub(super) fn waiting_to_open(&self) -> BTreeSet<i32> {
         let waits = |replica: &Replica| {
             matches!(

@@ -234,6 +234,7 @@ impl ReplicaManager {
         }
     }
 
+    /// Stops fetching the partition from its leader. Does nothing before the fetchers are started.
     pub(super) fn unfollow(&self, topic_id: TopicId, partition: i32) {
         if let Some(fetchers) = self.fetchers.get() {
             fetchers.unfollow(topic_id, partition);

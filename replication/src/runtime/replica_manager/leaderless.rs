@@ -106,8 +106,9 @@ impl Leaderless {
     }
 }
 
-/// Describes the end of `log` for an election: its end offset, which a hole lowers, and its latest
-/// leader epochs with their start offsets.
+/// Describes the end of `log`, by which the controller compares the replicas of a leaderless
+/// partition: its end offset, and its latest leader epochs with their start offsets. A log with a
+/// hole (offsets lost on disk) may report a lower end, so that a whole log wins.
 fn log_end(log: &Log) -> LogEnd {
     let log_start = log.log_start_offset();
     let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {

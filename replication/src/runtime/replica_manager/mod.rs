@@ -96,7 +96,8 @@ pub struct ReplicaManager {
 }
 
 impl ReplicaManager {
-    /// Hosts nothing yet; call [`load`](Self::load) with the first image.
+    /// Creates a manager that hosts no replica yet; call [`load`](Self::load) with the first
+    /// metadata image.
     #[must_use]
     pub fn new(local_broker: BrokerId, logs: Arc<LogManager>, log_defaults: LogDefaults) -> Self {
         Self {
@@ -233,7 +234,7 @@ impl ReplicaManager {
 
     /// Waits until a burst of log creations for replicated partitions has ended. The caller then
     /// writes the checkpoints, by which the next start tells a lost log from one that was never
-    /// created. For one waiter.
+    /// created. Only one task may wait.
     pub async fn replica_created(&self) {
         self.created.notified().await;
         // One checkpoint for the whole burst, because each creation has to wait for a checkpoint
@@ -250,8 +251,9 @@ impl ReplicaManager {
         self.leaderless.next_reports(&self.hosted, &self.logs)
     }
 
-    /// Waits until there are [log end reports](Self::next_log_end_reports) that should not wait for
-    /// the next regular heartbeat. For one waiter.
+    /// Waits until this broker has [log ends](Self::next_log_end_reports) of leaderless partitions
+    /// to report. An election may wait for them, so the caller sends a heartbeat early. Only one
+    /// task may wait.
     pub async fn log_end_reports_due(&self) {
         self.leaderless.due.notified().await;
     }
@@ -260,7 +262,8 @@ impl ReplicaManager {
         TopicSettings::of(image, topic, &self.log_defaults.load())
     }
 
-    /// What all partitions share.
+    /// The state that all partitions on this broker share: metadata, settings, clock, throttles and
+    /// metrics.
     pub fn context(&self) -> &Arc<ReplicaContext> {
         &self.context
     }
@@ -269,7 +272,7 @@ impl ReplicaManager {
         self.context.local_broker()
     }
 
-    /// The partition of the topic that has this name now.
+    /// This broker's replica of `partition` in the topic that has the name `topic` now.
     ///
     /// # Errors
     /// [`PartitionError::NotHosted`] or [`PartitionError::Offline`].
@@ -282,7 +285,7 @@ impl ReplicaManager {
             .replica(partition)
     }
 
-    /// The partition of the topic that has this id.
+    /// This broker's replica of `partition` in the topic with this `id`.
     ///
     /// # Errors
     /// [`PartitionError::NotHosted`] or [`PartitionError::Offline`].
@@ -299,7 +302,8 @@ impl ReplicaManager {
             .replica(partition)
     }
 
-    /// Every partition that is online here.
+    /// Every replica on this broker whose log was opened, including those whose log has failed
+    /// since.
     pub fn partitions(&self) -> Vec<Arc<Partition>> {
         self.partitions_where(|_| true)
     }
@@ -311,7 +315,7 @@ impl ReplicaManager {
         online.filter(|it| is_wanted(it)).cloned().collect()
     }
 
-    /// How many of this broker's partitions are offline.
+    /// How many of this broker's replicas are offline: their log has failed or could not be opened.
     pub fn offline_count(&self) -> usize {
         self.hosted.load().offline_count()
     }

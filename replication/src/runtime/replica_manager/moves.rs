@@ -38,7 +38,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Waits until [`run_moves`](Self::run_moves) may have new work. For one waiter.
+    /// Waits until a replica may have begun to move to another log directory, which is work for
+    /// [`run_moves`](Self::run_moves). Only one task may wait.
     pub async fn move_started(&self) {
         self.move_started.notified().await;
     }

@@ -111,8 +111,9 @@ impl ControllerBackground {
 type Elections = fn(&ClusterImage, &ReplicationDefaults, usize) -> (Vec<MetadataRecord>, bool);
 
 impl Work {
-    /// Fences silent brokers and replaces stalled leaders, forever. It checks several times per session timeout, as
-    /// soon as a broker becomes a suspect, and again when that suspect's grace is over.
+    /// Fences brokers whose heartbeats have stopped, and replaces leaders whose brokers apply no metadata, forever. It
+    /// checks several times per session timeout, as soon as a broker is suspected to be dead (its connection has
+    /// closed, for example), and again when that suspect's shorter grace period is over.
     async fn check_sessions(self) {
         let config = *self.sessions.config();
         let interval = millis(config.check_interval_ms());
@@ -146,8 +147,9 @@ impl Work {
         }
     }
 
-    /// Makes suspects of the brokers that share a process with one of the `gone` controllers. They are fenced unless
-    /// they send a heartbeat within the grace.
+    /// Marks as probably dead the brokers that share a process with one of the `gone` controllers, whose processes have
+    /// ended. They are fenced unless they send a heartbeat within a short grace period. Does nothing unless this
+    /// controller is active.
     fn suspect(&self, gone: &BTreeSet<i32>) {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
@@ -158,7 +160,8 @@ impl Work {
         });
     }
 
-    /// Probes the listeners of the suspects, and ends the grace of those whose process is proven gone.
+    /// Tries to connect to the brokers that are suspected to be dead. If every listener of one refuses, its process has
+    /// ended, and its session ends without the grace period, so that it is fenced sooner.
     async fn look_for_suspects(&self) {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
@@ -372,8 +375,8 @@ impl Work {
         }
     }
 
-    /// Commits passes of `elections` until none are left or this node is no longer active. `kind` names them in the
-    /// log.
+    /// Elects partition leaders with `elections`, at most `MAX_ELECTIONS` in each commit, until none are left, a commit
+    /// fails, or this node is no longer the active controller. `kind` names the elections in the log.
     async fn run_elections(self, kind: &'static str, elections: Elections) {
         while self.controller.active_epoch().is_some() {
             let defaults = self.defaults();
@@ -415,6 +418,8 @@ impl Work {
         }
     }
 
+    /// This controller's current `min.insync.replicas` and `unclean.leader.election.enable`, for topics whose metadata
+    /// sets neither.
     fn defaults(&self) -> ReplicationDefaults {
         replication_defaults(&self.config.current())
     }

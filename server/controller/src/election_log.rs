@@ -47,8 +47,8 @@ pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSession
     controller.committed().join(&first, vec![subscriber]);
 }
 
-/// Logs `elections`: one line for each whose log ends were reported. The others share lines, because the crash of a
-/// sole broker causes one in every partition.
+/// Logs partition `elections` that may have lost records. One for which the replicas had reported their log ends gets a
+/// line of its own. The others share lines, because the crash of a sole broker causes one in every partition.
 fn log(level: Level, elections: Vec<RiskyElection>) {
     let mut without_log_ends: BTreeMap<_, Vec<TopicPartition>> = BTreeMap::new();
     for election in elections {
@@ -81,7 +81,8 @@ fn log(level: Level, elections: Vec<RiskyElection>) {
     }
 }
 
-/// Warns of running brokers that hold up elections beyond the timeout, and says how to go on without them.
+/// Warns of each running broker in `overdue` that elections of leaderless partitions still wait for, because its logs
+/// may have more records but are not usable yet. The warning names the command that gives those records up.
 pub(super) fn warn_of_overdue(overdue: &Overdue) {
     for (broker, partitions) in overdue {
         for partitions in partitions.chunks(PARTITIONS_PER_LINE) {

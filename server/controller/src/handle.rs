@@ -65,6 +65,8 @@ impl ControllerHandle {
         }
     }
 
+    /// A handle of a node with the controller role, which sends its `requests` to the controller's thread. `committed`
+    /// publishes each image once it is committed, and `publisher` as this node's broker applies it.
     pub(super) fn new(
         requests: mpsc::Sender<Box<dyn ChangeRequest>>,
         publisher: Arc<MetadataPublisher>,
@@ -84,7 +86,7 @@ impl ControllerHandle {
         }
     }
 
-    /// The latest image that this node has acted on.
+    /// The latest metadata image that this node's broker has applied. It may be behind the committed one.
     pub fn image(&self) -> Arc<ClusterImage> {
         self.publisher.image()
     }
@@ -125,7 +127,8 @@ impl ControllerHandle {
         }
     }
 
-    /// Whether this node's broker has been acting on a change for seconds, so that [`image`](Self::image) is out of date.
+    /// Whether this node's broker has had metadata to apply for 5 s without progress, as on a hung disk.
+    /// [`image`](Self::image) is out of date then, and responses stop waiting for the broker.
     #[doc(hidden)]
     pub fn is_overdue(&self) -> bool {
         *self.is_overdue.borrow()

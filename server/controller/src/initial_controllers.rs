@@ -43,7 +43,8 @@ impl InitialControllers {
         Ok(Self::Listed(voters.zip(directories).collect()))
     }
 
-    /// Stores the choice in the data directory that holds the metadata log.
+    /// Stores which voters a new quorum log starts with (standalone, none, or a list) in `dir`, the data directory that
+    /// holds the metadata log.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -63,7 +64,8 @@ impl InitialControllers {
         write_text(&dir.join(FILE_NAME), &(text + "\n"))
     }
 
-    /// Reads the choice that is stored in the data directory `dir`; `None` if there is none.
+    /// Reads the initial voters that `storage format` stored in the data directory `dir`; `None` if it stored no such
+    /// file.
     ///
     /// # Errors
     /// When the file cannot be read.

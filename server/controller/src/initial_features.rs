@@ -15,7 +15,8 @@ const FILE_NAME: &str = "initial-features";
 pub struct InitialFeatures(pub BTreeMap<String, i16>);
 
 impl InitialFeatures {
-    /// Stores the levels, if there are any, in the data directory that holds the metadata log.
+    /// Stores the feature levels that a new cluster is to start with, if any were chosen, in the data directory that
+    /// holds the metadata log.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -30,7 +31,8 @@ impl InitialFeatures {
         write_text(&dir.join(FILE_NAME), &String::from_iter(lines))
     }
 
-    /// Reads the levels that are stored in the data directory `dir`; none if the file is missing.
+    /// Reads the feature levels for a new cluster that are stored in the data directory `dir`; empty if the file is
+    /// missing.
     pub(crate) fn read(dir: &Path) -> Result<Self, MetadataError> {
         let parse = |line: &str| {
             line.split_once('=')

@@ -67,13 +67,14 @@ impl Publishing {
         self.is_overdue.subscribe()
     }
 
-    /// Whether an image was handed over and is not published yet.
+    /// Whether a committed metadata image was passed to the publishing thread, and this node's broker has not finished
+    /// applying it.
     fn is_busy(&self) -> bool {
         *self.published.borrow() < self.handed
     }
 
-    /// Passes `image` to the thread, without waiting. It replaces an image that the thread has not taken yet, and their
-    /// deltas are merged.
+    /// Passes a committed `image` to the thread on which this node's broker applies metadata, without waiting. It
+    /// replaces an image that the thread has not taken yet, and their deltas are merged.
     pub(super) fn hand_over(&mut self, image: Arc<ClusterImage>, mut delta: ClusterDelta) {
         if !self.is_busy() {
             self.busy_since = clock::now();

@@ -213,6 +213,7 @@ impl QuorumView {
         *self.is_observer.lock()
     }
 
+    /// Records whether this controller is a learner whose `node.id` no voter has.
     pub(super) fn set_observer(&self, is_observer: bool) {
         *self.is_observer.lock() = is_observer;
     }

@@ -24,10 +24,12 @@ pub(super) const AMPLE_BYTES: u64 = 4 * RESERVE_BYTES as u64;
 pub(super) struct Room(Arc<AtomicBool>);
 
 impl Room {
+    /// Whether the metadata disk was last found to take writes. Does no I/O.
     pub(super) fn get(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
+    /// Records, for all threads that share this flag, whether the metadata disk takes writes.
     pub(super) fn set(&self, has_room: bool) {
         self.0.store(has_room, Ordering::Relaxed);
     }
@@ -42,7 +44,8 @@ pub(super) struct Reserve {
 }
 
 impl Reserve {
-    /// The reserve in `metadata_dir`. This finds an existing file, but creates none: [`Self::hold`] does.
+    /// The reserve in `metadata_dir`: a file that sets space aside for a full disk. This finds an existing file, but
+    /// creates none: [`Self::hold`] does.
     pub(super) fn new(metadata_dir: &Path) -> Self {
         let path = metadata_dir.join(FILE_NAME);
         let is_held = path
@@ -56,7 +59,8 @@ impl Reserve {
         }
     }
 
-    /// The flag that is cleared when a write finds the disk full.
+    /// A handle on the shared flag that says whether the metadata disk takes writes. It is cleared when a write finds
+    /// the disk full.
     pub(super) fn room(&self) -> Room {
         self.room.clone()
     }
@@ -80,7 +84,7 @@ impl Reserve {
         }
     }
 
-    /// Whether the reserve file exists.
+    /// Whether the reserve file exists, so that deleting it could make space on a full disk.
     pub(super) fn is_held(&self) -> bool {
         self.is_held
     }

@@ -25,17 +25,19 @@ const SALT_SECRET: &str = "scram.salt.secret";
 pub struct ScramNotes(Option<Arc<ConfigMap>>);
 
 impl ScramNotes {
-    /// The config resource that holds the notes: broker -1.
+    /// The config resource under which the deleted SCRAM users and the salt secret are stored: broker -1, which cannot
+    /// exist. Kafka has no metadata record for either.
     pub fn resource() -> ConfigResource {
         ConfigResource::broker(BrokerId(-1))
     }
 
-    /// The notes in `image`.
+    /// What `image` stores about SCRAM besides the credentials: which users were deleted, and the salt secret.
     pub fn of(image: &ClusterImage) -> Self {
         Self(image.configs(&Self::resource()).cloned())
     }
 
-    /// The secret that made-up salts are derived from; `None` until a node serves SASL.
+    /// The secret from which salts are made up for unknown users, so that a SCRAM login does not reveal whether a user
+    /// exists; `None` until a node serves SASL.
     pub fn salt_secret(&self) -> Option<&str> {
         self.0.as_ref()?.get(SALT_SECRET).map(String::as_str)
     }
@@ -60,7 +62,8 @@ fn deletion_key(user: &str) -> String {
     format!("scram.deleted.{}", URL_SAFE_NO_PAD.encode(&digest[..16]))
 }
 
-/// The record that sets the note `name` to `value`.
+/// The record that stores `value` as the setting `name` of broker -1, where the deleted SCRAM users and the salt secret
+/// are kept.
 fn record(name: String, value: String) -> MetadataRecord {
     let resource = ScramNotes::resource();
     let record = ConfigRecord {

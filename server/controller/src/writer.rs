@@ -120,7 +120,8 @@ struct Group {
 }
 
 impl Group {
-    /// An empty group whose records will follow those of `image`.
+    /// An empty group of requests, which will share one Raft entry of `epoch`. Its records will follow those of
+    /// `image`.
     fn new(image: &ClusterImage, epoch: i32) -> Self {
         Self {
             epoch,
@@ -415,6 +416,7 @@ impl Writer {
         }
     }
 
+    /// Answers every request that is queued and not decided yet with `error`.
     fn refuse_waiting(&mut self, error: &ControllerError) {
         for request in self.state.waiting.drain(..) {
             request.refuse(error.clone());

@@ -28,8 +28,9 @@ const LEASES_BEFORE_WARNING: u32 = 3;
 /// The longest pause between two rounds of pings before admission.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// Pings the peers in rounds until [`decide`] admits this node. Then stores its identity durably, makes a copied
-/// directory the original, and tells the roster.
+/// Waits until this controller, whose quorum log is new or a copy and so may have forgotten votes or entries, can
+/// safely take part in Raft. It pings the peers in rounds until [`decide`] admits it as a learner or a voter. Then it
+/// stores its Raft id durably, lets a copied directory count as the original, and tells the roster.
 pub(super) async fn until_admitted(
     node: &Arc<Node>,
     copy_detector: &mut CopyDetector,
@@ -87,7 +88,8 @@ pub(super) async fn until_admitted(
     Ok(())
 }
 
-/// Logs a warning that tells the operator what this controller waits for. `copy` is given if its directory is a copy.
+/// Logs a warning that tells the operator what this controller waits for before it may take part in Raft. `copy` is
+/// given if its directory is a copy of another, and adds how to vouch for that copy.
 fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
     let vouch = copy.map_or_else(String::new, |copy_detector| {
         format!(

@@ -29,7 +29,8 @@ struct Marker {
 }
 
 impl Marker {
-    /// Reads the name of `path`; `None` if it is not that of a marker.
+    /// Parses the name of a marker file, `quorum-place.<last applied index>.<checksum of its creation time>`; `None` if
+    /// `path` has another name.
     fn parse(path: PathBuf) -> Option<Self> {
         let mut parts = path.file_name()?.to_str()?.strip_prefix(PREFIX)?.split('.');
         let index = parts.next()?.parse().ok()?;
@@ -48,7 +49,8 @@ pub(super) struct CopyDetector {
 }
 
 impl CopyDetector {
-    /// Finds the markers in `metadata_dir`. Blocks on the disk.
+    /// Finds the marker files in `metadata_dir`, whose names tell the original directory from a copy or a restored
+    /// backup. Blocks on the disk.
     pub(super) fn open(metadata_dir: &Path) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("list", metadata_dir, error);
         let mut markers = Vec::new();
@@ -62,13 +64,14 @@ impl CopyDetector {
         })
     }
 
-    /// A shell pattern that matches the markers, for messages to the operator.
+    /// A shell pattern that matches the marker files, which an operator deletes to vouch for a copied directory.
     pub(super) fn pattern(&self) -> PathBuf {
         self.dir.join(format!("{PREFIX}*"))
     }
 
-    /// Whether a marker proves that the log, whose last entry is `last_index`, is a copy. Without proof, as on a file
-    /// system without creation times, the log counts as the original.
+    /// Whether this directory is a copy or a restored backup, and so may have forgotten votes or entries. A marker file
+    /// proves that if its name has an index beyond `last_index`, the log's last entry, or does not match the file's
+    /// creation time. Without proof, as on a file system without creation times, the log counts as the original.
     pub(super) fn is_copy(&self, last_index: u64) -> Result<bool, MetadataError> {
         for marker @ Marker { path, .. } in &self.markers {
             let birth = birth(path).map_err(|error| StorageError::io("read", path, error))?;
@@ -79,7 +82,8 @@ impl CopyDetector {
         Ok(false)
     }
 
-    /// Replaces the marker by one for `index`, unless a marker is that far already. The log must be on disk up to
+    /// Records in the name of the marker file that the log has reached entry `index`, so that an older log that is
+    /// restored over it is noticed. Does nothing if a marker is that far already. The log must be on disk up to
     /// `index`. A failure, as on a full disk, is only logged: the old marker stays.
     pub(super) fn advance(&mut self, index: u64) {
         if self.markers.iter().all(|marker| marker.index < index)
@@ -89,7 +93,8 @@ impl CopyDetector {
         }
     }
 
-    /// Creates the marker for `index`, then removes all others.
+    /// Creates an empty marker file whose name holds `index` and a checksum of its own creation time, by which a copy
+    /// of the directory is detected. Then removes all other markers.
     fn replace(&mut self, index: u64) -> io::Result<()> {
         let temporary = self.dir.join(format!("{PREFIX}tmp"));
         drop(fs::create_private(&temporary)?);
@@ -108,7 +113,8 @@ impl CopyDetector {
         Ok(())
     }
 
-    /// Removes the markers durably, so that a copy counts as the original from now on.
+    /// Removes the marker files durably, so that a directory that they showed to be a copy counts as the original from
+    /// now on.
     pub(super) fn adopt(&mut self) -> Result<(), MetadataError> {
         if self.markers.is_empty() {
             return Ok(());
@@ -117,6 +123,7 @@ impl CopyDetector {
         removed.map_err(|error| StorageError::io("remove", self.pattern(), error).into())
     }
 
+    /// Deletes all marker files, without syncing the directory. One that is gone already is no error.
     fn remove_all(&mut self) -> io::Result<()> {
         while let Some(marker) = self.markers.last() {
             match fs::remove_file(&marker.path) {
@@ -128,7 +135,8 @@ impl CopyDetector {
     }
 }
 
-/// A checksum of the file's creation time; `None` if its file system keeps none.
+/// A checksum of the file's creation time; `None` if its file system keeps none. A copy of the file has another
+/// creation time, and is detected by that.
 fn birth(path: &Path) -> io::Result<Option<u32>> {
     match fs::birth(path) {
         Err(error) if error.kind() == ErrorKind::Unsupported => Ok(None),

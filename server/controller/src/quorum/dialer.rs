@@ -110,6 +110,7 @@ impl Dialer {
     }
 }
 
+/// The error for a failed TLS handshake or login: `reason`, with the kind `PermissionDenied`.
 fn refusal(reason: String) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, reason)
 }

@@ -39,8 +39,9 @@ impl DiskSpace {
         }
     }
 
-    /// Reserves space for an entry of `bytes` in both logs. On a full disk, `may_use_reserve` allows deleting the
-    /// [`Reserve`] file to make room.
+    /// Allocates disk space for an entry of `bytes` in the quorum log and the metadata log, so that writing it cannot
+    /// find the disk full. If it is full now, `may_use_reserve` allows deleting the [`Reserve`] file, which holds space
+    /// for emergencies. A failure makes `has_room` false.
     pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
         let take = || {
             #[cfg(test)]
@@ -56,13 +57,15 @@ impl DiskSpace {
         reserved.inspect_err(|_| self.room.set(false))
     }
 
-    /// Whether the disk took the last write, and had more than the reserve free when it was last measured. Does no I/O.
+    /// Whether the metadata disk counts as writable: it took the last write, and had more than the size of the
+    /// emergency reserve free when it was last measured. Does no I/O.
     pub(super) fn has_room(&self) -> bool {
         self.room.get()
     }
 
-    /// Updates [`Self::has_room`] from the file system's free space. A disk that was full must have [`AMPLE_BYTES`]
-    /// free to count as having room again, so that the state does not flap.
+    /// Updates [`Self::has_room`] from the file system's free space. A controller without room waits longer before it
+    /// stands for election, and as the leader steps down if a majority of others can write. A disk that was full must
+    /// have [`AMPLE_BYTES`] free to count as having room again, so that the state does not flap.
     pub(super) fn measure_room(&self) {
         let had_room = self.has_room();
         let needed = if had_room {
@@ -76,12 +79,13 @@ impl DiskSpace {
         }
     }
 
-    /// Whether the [`Reserve`] file exists.
+    /// Whether the [`Reserve`] file exists, which sets space aside so that a topic can still be deleted on a full disk.
     pub(crate) fn holds_reserve(&self) -> bool {
         self.reserve.lock().is_held()
     }
 
-    /// Creates the [`Reserve`] file again if it is missing and the disk has enough space.
+    /// Creates the [`Reserve`] file, which sets space aside for a full disk, if it is missing and the disk has ample
+    /// space.
     pub(crate) fn hold_reserve(&self) {
         self.reserve.lock().hold();
     }

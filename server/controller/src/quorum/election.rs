@@ -40,7 +40,8 @@ enum PreVote {
 }
 
 /// Answers a pre-vote: whether this node would vote for a candidate whose log ends with `last_log_id`. It would if it
-/// neither is nor hears a live leader, and that log reaches both its own and its `min_log_id`. The answer binds nobody.
+/// neither is nor hears a live leader, and that log reaches both its own and its `min_log_id`, the last entry that it
+/// may have acknowledged before it lost its log. The answer binds nobody.
 pub(super) fn would_vote(raft: &Raft, node: &Node, last_log_id: Option<LogId>) -> bool {
     let leads =
         raft.metrics().borrow().state == ServerState::Leader && !node.lease_left().is_zero();
@@ -78,8 +79,8 @@ pub(super) async fn stand_for_elections(raft: Raft, node: Arc<Node>) {
     }
 }
 
-/// Whether this node may be a candidate: it is a voter, its log reaches its `min_log_id`, and it has disk space for the
-/// first entry of a term.
+/// Whether this node may be a candidate: it is a voter, its log reaches its `min_log_id` (the last entry that it may
+/// have acknowledged before it lost its log), and it has disk space for the first entry of a term.
 fn may_stand(node: &Node, last_log_id: Option<LogId>) -> bool {
     let own = node.roster.id();
     node.disk_space.measure_room();
@@ -88,7 +89,9 @@ fn may_stand(node: &Node, last_log_id: Option<LogId>) -> bool {
         && node.disk_space.reserve(entry_bytes(0), true).is_ok()
 }
 
-/// When the election timeout ends if no leader is heard from now on. On the leader it is always a lease away.
+/// When this node's election timeout ends if no leader is heard from now on: one lease (the time for which a follower
+/// stays loyal to its leader) after the last contact. A node that is being removed or whose disk is full waits several
+/// leases, so that others run first. On the leader it is always a lease from now.
 fn lease_end(raft: &Raft, node: &Node) -> Instant {
     let roster = &node.roster;
     let is_reluctant = is_leaving(&roster.membership(), roster.id()) || !node.disk_space.has_room();

@@ -28,7 +28,8 @@ pub(super) struct Trailer {
 }
 
 impl Trailer {
-    /// The trailer that this node sends with `message`.
+    /// The data that this node sends after `message`, by which the receiver checks that both logs have the same origin:
+    /// the history of the metadata log and, for AppendEntries, the checksum of the entry at `prev_log_id`.
     pub(super) fn of(message: &Message, log: &MetadataLog, store: &LogStore) -> Self {
         let previous = match message {
             Message::AppendEntries(request) => request.prev_log_id,

@@ -45,7 +45,8 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// The Raft id of this identity on the node `node_id`.
+    /// The Raft id under which this quorum log takes part on the node `node_id`: the stored one or, for a first voter
+    /// of the cluster, the plain `node.id`.
     pub(super) fn id(self, node_id: i32) -> u64 {
         self.id.unwrap_or(raft_id(node_id))
     }
@@ -140,8 +141,9 @@ pub(super) enum Awaited {
     Cluster,
 }
 
-/// Decides whether, and under which Raft id, this controller is admitted, from its `own` status and the answers of the
-/// others.
+/// Decides whether a controller whose quorum log is new or copied, and so may have forgotten votes, may take part in
+/// Raft: as a new learner, as a voter under some Raft id, or not yet. `own` is its log's status, and `round` has the
+/// other controllers' answers to its pings.
 pub(super) fn decide(own: &LogStatus, round: &Round) -> Admission {
     debug_assert!(!own.is_admitted, "a log is admitted only once");
     let all = Vec::from_iter(round.answers.iter().chain([own]));

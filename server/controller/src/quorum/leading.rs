@@ -84,7 +84,8 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
     }
 }
 
-/// Whether a majority without this leader has disk space, and one of them could be elected.
+/// Whether a majority without this leader has disk space, and one of them could be elected. A leader whose own disk is
+/// full steps down only then.
 ///
 /// Otherwise a leader with a full disk stays. It gives up its reserve only for a deletion or a new epoch, whereas as a
 /// follower it would give it up for whatever the leader writes.

@@ -41,12 +41,13 @@ struct Acks {
 }
 
 impl Lease {
+    /// A leader's lease of length `limit`, which no follower has acknowledged yet.
     pub(super) fn new(limit: Duration) -> Self {
         let acks = Mutex::default();
         Self { limit, acks }
     }
 
-    /// The full length of the lease.
+    /// The full length of the leader's lease: how long a follower that has heard from the leader votes for nobody else.
     pub(super) fn limit(&self) -> Duration {
         self.limit
     }

@@ -215,6 +215,7 @@ impl LogFile {
             .map_err(self.failed("write"))
     }
 
+    /// Fails as corrupt unless the file begins with the header of a quorum log in this format.
     fn check_header(&self) -> Result<(), MetadataError> {
         let mut header = [0; HEADER_BYTES as usize];
         fs::read_exact_at(&self.file, &mut header, 0).map_err(self.failed("read"))?;
@@ -284,12 +285,14 @@ impl LogFile {
     }
 }
 
-/// The length, the checksum and the durable position that precede the content of a record.
+/// Parses what precedes the content of a record: the content's length in bytes, the checksum, and the file position up
+/// to which the file had been synced when the record was written.
 fn parse_frame(mut bytes: &[u8]) -> (usize, u32, u64) {
     (bytes.get_u32() as usize, bytes.get_u32(), bytes.get_u64())
 }
 
-/// The CRC-32C of a record: of its durable position and its content.
+/// The CRC-32C of a record: of `durable`, the file position that had been synced when it was written, and its
+/// `content`.
 fn checksum(durable: u64, content: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&durable.to_be_bytes()), content)
 }

@@ -111,7 +111,8 @@ impl Contents {
         self.slots.back().map(|slot| slot.log_id).or(self.purged)
     }
 
-    /// The slot of the entry `index`; `None` if it is purged or not written yet.
+    /// What is kept in memory of the entry `index`, such as its log id and its position in the file; `None` if it is
+    /// purged or not written yet.
     pub(super) fn slot(&self, index: u64) -> Option<Slot> {
         let slot = self.slots.get(self.count_before(index));
         slot.filter(|slot| slot.log_id.index == index).copied()
@@ -132,6 +133,7 @@ pub(super) fn checksum(entry: &Entry) -> u32 {
     crc32c::crc32c(entry.batches.get(..BATCH_HEADER_BYTES).unwrap_or_default())
 }
 
+/// The error that reports the quorum log's file as corrupt, for `reason`.
 pub(super) fn corrupt(reason: String) -> MetadataError {
     MetadataError::corrupt(LOG_FILE, reason)
 }

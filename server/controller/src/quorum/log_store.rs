@@ -122,13 +122,14 @@ impl LogStore {
         inner.sync_unless_lazy()
     }
 
-    /// The identity of this log; `None` while it is marked as needing admission.
+    /// The Raft id that this log takes part under, and the entry that a candidate must have to get its vote. `None`
+    /// while the log may replace a lost one, and has not been admitted to Raft yet.
     pub(super) fn identity(&self) -> Option<Identity> {
         self.summary.lock().identity
     }
 
-    /// Durably stores `identity` and marks the log as admitted. Raises its term to `term`, so that it votes in no
-    /// earlier one.
+    /// Durably stores `identity`, the Raft id that this log takes part under, and marks the log as allowed to run Raft.
+    /// Raises its term to `term`, so that it votes in no earlier one.
     pub(super) fn admit(&self, identity: Identity, term: u64) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         if inner.contents.vote.unwrap_or_default().leader_id().term < term {
@@ -182,7 +183,8 @@ impl LogStore {
         self.inner.lock().file.reserve(bytes)
     }
 
-    /// Switches to [`Durability::Always`], and syncs what has been written so far.
+    /// Makes every later entry and vote be synced before it counts as stored ([`Durability::Always`]), as peers
+    /// require, and syncs what has been written so far.
     pub(super) fn sync_always(&self) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         inner.durability = Durability::Always;
@@ -257,7 +259,8 @@ impl Inner {
         Ok(())
     }
 
-    /// Copies the current vote, last log id and identity to the [`Summary`].
+    /// Copies the current vote, last log id and identity to the [`Summary`]. Other threads read them there without
+    /// waiting for the disk.
     fn update_summary(&self) {
         *self.summary.lock() = Summary {
             vote: self.contents.vote,
@@ -274,7 +277,8 @@ impl Inner {
         }
     }
 
-    /// Syncs the file, unless this is a quorum of one that syncs only with requests.
+    /// Syncs the file, unless this node is a quorum of one. No peer relies on its votes and entries, so it syncs only
+    /// with an entry that holds metadata records.
     fn sync_unless_lazy(&mut self) -> Result<(), MetadataError> {
         match self.durability {
             Durability::Always => self.file.sync(),

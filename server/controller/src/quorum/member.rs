@@ -75,7 +75,8 @@ pub(super) fn is_majority(sets: &[Ids], ids: &Ids) -> bool {
     !sets.is_empty() && sets.iter().all(has_most)
 }
 
-/// The details of the members that have any, by Raft id, to be encoded after the membership.
+/// The addresses and directory ids of the members that have them stored, by Raft id. A membership's own encoding leaves
+/// them out, so they are encoded after it.
 pub(super) fn details_of(membership: &Membership) -> DetailsById {
     let nodes = membership.nodes();
     nodes
@@ -83,7 +84,8 @@ pub(super) fn details_of(membership: &Membership) -> DetailsById {
         .collect()
 }
 
-/// Puts `details` back into a decoded membership, whose encoding leaves them out.
+/// Puts `details`, the members' addresses and directory ids, back into a decoded membership, whose encoding leaves them
+/// out.
 pub(super) fn restore(membership: &mut Membership, mut details: DetailsById) {
     let nodes: BTreeMap<_, _> = membership
         .nodes()
@@ -92,7 +94,7 @@ pub(super) fn restore(membership: &mut Membership, mut details: DetailsById) {
     *membership = Membership::new(membership.get_joint_config().clone(), nodes);
 }
 
-/// [`restore`] for a membership with its log id.
+/// Puts the members' addresses and directory ids back into a decoded membership with its log id, as [`restore`] does.
 pub(super) fn restore_stored(stored: &mut StoredMembership, details: DetailsById) {
     let mut membership = stored.membership().clone();
     restore(&mut membership, details);

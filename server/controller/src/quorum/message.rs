@@ -54,7 +54,8 @@ pub(super) enum Message {
 }
 
 impl Message {
-    /// The member details of each membership in this message, in order. The message's own encoding leaves them out.
+    /// The members' addresses and directory ids for each membership in this message, in order. The message's own
+    /// encoding leaves them out.
     pub(super) fn details(&self) -> Vec<DetailsById> {
         match self {
             Self::AppendEntries(request) => {

@@ -37,7 +37,9 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// The status that this node reports to the peer with the Raft id `asker`, or uses itself for `None`.
+    /// What this controller reports about its quorum log: its Raft id, last entry, voters, and whether it may vote and
+    /// can write. A controller with a new or copied log decides by these reports whether it may take part in Raft.
+    /// `asker` is the Raft id of the peer that asks, or `None` for this node's own use.
     pub(super) fn status(&self, asker: Option<u64>) -> LogStatus {
         // Read the roster first: the store has the identity before the roster says "admitted".
         let (id, is_admitted) = self.roster.own();
@@ -63,7 +65,8 @@ impl Node {
         }
     }
 
-    /// Whether this node is admitted and is the only controller: see [`runs_alone`].
+    /// Whether this node may take part in Raft and is the only controller, so that it elects itself without asking
+    /// anyone: see [`runs_alone`].
     pub(super) fn is_alone(&self) -> bool {
         let (roster, (id, is_admitted)) = (&self.roster, self.roster.own());
         is_admitted && runs_alone(&roster.membership(), id, &roster.settings, &self.store)

@@ -100,7 +100,7 @@ pub(super) fn has_nobody_to_ask(settings: &QuorumSettings) -> bool {
 }
 
 /// Whether `id` may elect itself without asking anyone: it is the only member, the voter list names no second node, and
-/// its log reaches its `min_log_id`.
+/// its log reaches its `min_log_id`, the last entry that it may have acknowledged before it lost its log.
 pub(super) fn runs_alone(
     membership: &Membership,
     id: u64,

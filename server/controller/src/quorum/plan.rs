@@ -79,8 +79,8 @@ pub(super) enum Verdict {
 }
 
 impl Situation {
-    /// The next step, or `None` if there is nothing to do now. `requested` are the voters that a granted request asks
-    /// for.
+    /// The leader's next step in changing the quorum's membership, or `None` if there is nothing to do now. `requested`
+    /// are the voters that a granted request asks for.
     ///
     /// In order of priority: end a joint membership, compact, add learners and store changed addresses, drop expired
     /// learners, change the voters.
@@ -292,7 +292,8 @@ impl Situation {
         changed
     }
 
-    /// Whether `id` could vote at once: it is running, admitted and caught up.
+    /// Whether the controller with the Raft id `id` could vote at once: it is running, has caught up, and its log is
+    /// admitted to Raft.
     fn is_ready(&self, id: u64) -> bool {
         self.caught_up.contains(&id) && self.profile(id).is_some_and(|profile| profile.may_vote)
     }
@@ -306,12 +307,13 @@ impl Situation {
         live.filter_map(|(id, profile)| Some((*id, profile.as_ref()?)))
     }
 
-    /// What `id` reports about itself, if it is running.
+    /// What the controller with the Raft id `id` reports about itself, such as its address and voter list; `None` if it
+    /// is not running.
     fn profile(&self, id: u64) -> Option<&Profile> {
         self.live.get(&id)?.as_ref()
     }
 
-    /// What the membership stores about `id`.
+    /// The address and directory id that the membership stores for the Raft id `id`, if any.
     fn details(&self, id: u64) -> Option<&Details> {
         self.membership.get_node(&id)?.0.as_ref()
     }

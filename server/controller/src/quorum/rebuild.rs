@@ -36,7 +36,8 @@ fn rebuilt_log_id(epoch: i32) -> LogId {
     LogId::new(CommittedLeaderId::new(term, 0), term << 32)
 }
 
-/// Marks the snapshot `id` in `dir` as the start of a new quorum.
+/// Marks the snapshot `id` in `dir`, which `recover-metadata` has rebuilt, as the start of a new quorum. It writes the
+/// snapshot's description with no voters, and with a log index above any of the former quorum.
 pub fn mark_rebuilt(dir: &Path, id: &SnapshotId) -> Result<(), MetadataError> {
     let meta = SnapshotMetaFile {
         end_offset: id.end_offset,
@@ -47,7 +48,7 @@ pub fn mark_rebuilt(dir: &Path, id: &SnapshotId) -> Result<(), MetadataError> {
     meta.write(dir)
 }
 
-/// Whether `replica` holds a rebuilt snapshot and nothing after it.
+/// Whether `replica` holds a snapshot that `recover-metadata` has rebuilt, and no record after it.
 pub fn is_rebuilt(replica: &MetadataReplica) -> Result<bool, MetadataError> {
     Ok(rebuilt_meta(replica)?.is_some())
 }

@@ -128,7 +128,8 @@ impl Reconfigurer {
         }
     }
 
-    /// Collects the input of the plan. `None` unless this node is the active controller and the newest membership is
+    /// Collects what the leader needs to choose its next membership change: the members, and which controllers are
+    /// running, caught up or silent. `None` unless this node is the active controller and the newest membership is
     /// applied. The first call in a term also records a change that the previous leader left half done.
     fn situation(&mut self, metrics: &Metrics) -> Option<Situation> {
         let Node { roster, lease, .. } = &*self.node;

@@ -91,7 +91,7 @@ impl Roster {
         }
     }
 
-    /// This node's Raft id, and whether it is admitted under that id.
+    /// This node's Raft id, and whether it is admitted under that id, which means that it may take part in Raft.
     pub(super) fn own(&self) -> (u64, bool) {
         let state = self.state.lock();
         (state.id, state.is_admitted)
@@ -102,7 +102,7 @@ impl Roster {
         self.own().0
     }
 
-    /// Records that this node is admitted under the Raft id `id`.
+    /// Records that this node may take part in Raft from now on, under the Raft id `id`.
     pub(super) fn set_admitted(&self, id: u64) {
         let mut state = self.state.lock();
         debug_assert!(
@@ -124,6 +124,7 @@ impl Roster {
         self.view.set_committed_voter(votes) && votes
     }
 
+    /// Whether the Raft id `id` is in the newest membership that this node knows to be committed.
     pub(super) fn is_committed_member(&self, id: u64) -> bool {
         self.state.lock().committed.contains(&id)
     }
@@ -158,7 +159,8 @@ impl Roster {
         others
     }
 
-    /// What this node tells its peers about itself.
+    /// What this node tells its peers about itself: its address, directory id and `controller.quorum.voters`, and
+    /// whether it may take part in Raft.
     pub(super) fn profile(&self) -> Profile {
         Profile {
             address: own_address(&self.settings),
@@ -234,6 +236,7 @@ impl Roster {
         }
     }
 
+    /// Whether a peer counts as running: it was last `heard` less than `live_for` ago.
     fn is_live(&self, heard: &Heard) -> bool {
         heard.at.elapsed() < self.live_for
     }
@@ -246,11 +249,12 @@ impl Roster {
             .collect()
     }
 
+    /// When the peer with the Raft id `id` last sent a request or an answer; `None` if none is remembered.
     pub(super) fn last_heard(&self, id: u64) -> Option<Instant> {
         self.state.lock().heard.get(&id).map(|heard| heard.at)
     }
 
-    /// Whether `id` is running and can write entries.
+    /// Whether the peer with the Raft id `id` was heard recently, and its disk was not full by its last report, if any.
     pub(super) fn can_write(&self, id: u64) -> bool {
         let state = self.state.lock();
         let heard = state.heard.get(&id);
@@ -370,7 +374,7 @@ impl Roster {
     }
 }
 
-/// The nodes of `controller.quorum.voters`, as plain Raft ids.
+/// The nodes of `controller.quorum.voters`, as the Raft ids that first voters have, which equal their `node.id`s.
 pub(super) fn listed(settings: &QuorumSettings) -> Ids {
     settings.voters.iter().map(|it| raft_id(it.id)).collect()
 }

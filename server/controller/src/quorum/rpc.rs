@@ -55,6 +55,8 @@ impl std::fmt::Debug for QuorumServer {
 }
 
 impl QuorumServer {
+    /// A server for the peers' requests to `node`. `raft` yields openraft's handle once Raft runs, and requests to add
+    /// or remove a voter are passed on to `changes`.
     pub(super) fn new(
         raft: watch::Receiver<Option<Raft>>,
         node: Arc<Node>,
@@ -70,7 +72,7 @@ impl QuorumServer {
         }
     }
 
-    /// openraft's handle; `None` until this node is admitted.
+    /// openraft's handle; `None` while this node, with a new or copied log, still waits to be admitted to Raft.
     pub(super) fn raft(&self) -> Option<Raft> {
         self.raft.borrow().clone()
     }

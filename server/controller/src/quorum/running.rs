@@ -74,11 +74,12 @@ impl Quorum {
         reserved.recv().unwrap_or(Ok(()))
     }
 
+    /// The tracker of free space on the metadata disk, which also keeps the emergency reserve.
     pub(crate) fn disk_space(&self) -> &DiskSpace {
         &self.server.node.disk_space
     }
 
-    /// Whether the metadata log ends inside a transaction.
+    /// Whether the metadata log ends inside a metadata transaction (KIP-868) that is neither ended nor aborted.
     pub(crate) fn in_transaction(&self) -> bool {
         self.state_machine.in_transaction()
     }

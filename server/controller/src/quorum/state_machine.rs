@@ -95,7 +95,7 @@ impl StateMachine {
         state.replica.bytes_since_snapshot() >= max_bytes && !state.replica.in_transaction()
     }
 
-    /// Whether the metadata log ends inside a transaction.
+    /// Whether the metadata log ends inside a metadata transaction (KIP-868) that is neither ended nor aborted.
     pub(super) fn in_transaction(&self) -> bool {
         self.state.lock().replica.in_transaction()
     }
@@ -243,6 +243,7 @@ impl State {
         let _ = self.events.send(QuorumEvent::Image { image, delta });
     }
 
+    /// The error that reports the metadata log's directory as corrupt, for `reason`.
     fn corrupt(&self, reason: &str) -> MetadataError {
         MetadataError::corrupt(self.replica.dir(), reason)
     }

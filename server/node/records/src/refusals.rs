@@ -87,7 +87,9 @@ impl RefusalReason {
         }
     }
 
-    /// The reason of a partition's refusal; `None` for what has nothing to do with replication.
+    /// Classifies the `error` with which a partition rejected a request, such as a stale leader epoch or too few
+    /// in-sync replicas. The metrics count rejected requests by this reason. `None` for an error that is not about
+    /// replication, such as an offset out of range, which is not counted.
     fn of_partition(error: &PartitionError) -> Option<Self> {
         Some(match error {
             PartitionError::Fenced(EpochFence::Fenced { .. }) => Self::StaleLeaderEpoch,
@@ -109,7 +111,9 @@ impl RefusalReason {
         })
     }
 
-    /// The reason of the controller's refusal; `None` for what has nothing to do with replication.
+    /// Classifies the `error` with which the controller rejected a request, such as a stale epoch or an ineligible
+    /// replica. The metrics count rejected requests by this reason. `None` for an error that is not about replication,
+    /// which is not counted.
     fn of_cluster(error: &ClusterError) -> Option<Self> {
         Some(match error {
             ClusterError::FencedLeaderEpoch(_) => Self::StaleLeaderEpoch,
@@ -191,7 +195,7 @@ impl Refusals {
         }
     }
 
-    /// How many refusals there have been for `reason`.
+    /// How many requests this node has rejected for `reason` since its start, for the metrics.
     pub fn count(&self, reason: RefusalReason) -> u64 {
         self.counts[reason as usize].load(Relaxed)
     }

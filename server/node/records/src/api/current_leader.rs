@@ -29,6 +29,7 @@ pub(super) struct CurrentLeaders<'a> {
 }
 
 impl<'a> CurrentLeaders<'a> {
+    /// Begins to collect the current leaders, and their addresses, for the response to the request `ctx` (KIP-951).
     pub(super) fn new(part: &'a RecordsPart, ctx: &'a RequestContext) -> Self {
         Self {
             part,

@@ -30,7 +30,8 @@ const MIN_PARTITIONS_PER_THREAD: usize = 8;
 /// A partition and the offset before which its records are deleted, or the error for that entry.
 type Deletion = Result<(Arc<Partition>, i64), ResponseError>;
 
-/// Handles a DeleteRecords request.
+/// Handles a DeleteRecords request. It moves each partition's log start offset durably, and answers once the live
+/// followers have done so too, or at the request's timeout.
 pub async fn handle(
     part: &Arc<RecordsPart>,
     ctx: RequestContext,

@@ -132,7 +132,8 @@ fn is_known(part: &RecordsPart, ctx: &RequestContext, request: &ProduceRequest) 
         || names_forbidden_topic(part, ctx, request)
 }
 
-/// Returns a future that runs [`finish`] on a request whose stage 1 has stopped at the `expensive` entry.
+/// Returns a future that runs [`finish`] to append the rest of `request`. The appends have stopped at `expensive`, a
+/// batch that cannot be validated and appended on the network thread without holding it up.
 fn finish_later(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -146,8 +147,9 @@ fn finish_later(
     }))
 }
 
-/// Completes stage 1 and returns the reply. `next` and every further expensive batch are validated on a blocking
-/// thread. Each queues for that separately, so that a request with many keeps no other producer waiting for long.
+/// Appends the rest of `request` and returns the reply. `next` and every further batch that is expensive to decompress
+/// are validated on a blocking thread. Each queues for that separately, so that a request with many keeps no other
+/// producer waiting for long.
 async fn finish(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -199,8 +201,9 @@ fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
     })
 }
 
-/// The reply to a request whose entries are all appended or refused: nothing for `acks=0`, or a closed connection if
-/// that failed; the response if no batch has to wait; and otherwise a parked one for stage 2.
+/// The reply to a Produce request whose batches are all appended or rejected. For `acks=0` it is nothing, or a closed
+/// connection if a batch failed. Otherwise it is the response, which is parked if a batch still has to be committed or
+/// flushed.
 fn reply(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
@@ -268,8 +271,8 @@ fn detach(response: &mut ProduceResponse) -> usize {
     bytes
 }
 
-/// Stage 2: waits until `deadline` for each batch in `waits` to be committed or flushed, sets the errors of those that
-/// were not, and encodes `response`.
+/// Completes a parked Produce response: waits until `deadline` for each batch in `waits` to be committed or flushed,
+/// sets the errors of those that were not, and encodes `response`.
 async fn answer_when_committed(
     part: Arc<RecordsPart>,
     ctx: RequestContext,

@@ -31,7 +31,8 @@ type Written = Result<(), ResponseError>;
 /// A producer id, a topic and a partition.
 type Target = (i64, StrBytes, i32);
 
-/// Handles a WriteTxnMarkers request.
+/// Handles a WriteTxnMarkers request. It appends each commit or abort marker to its partitions, and answers once they
+/// are replicated or the wait times out.
 pub fn handle(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,

@@ -65,7 +65,7 @@ impl FetchSessionCache {
         }
     }
 
-    /// Keeps all sessions together within `bytes` of memory.
+    /// Limits the memory of all sessions together to about `bytes`, by capping the number of partitions that they hold.
     #[doc(hidden)]
     #[must_use]
     pub fn within(mut self, bytes: usize) -> Self {

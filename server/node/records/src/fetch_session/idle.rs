@@ -22,8 +22,9 @@ use tokio::sync::Notify;
 use super::session::{Conditions, FetchSession, PartitionKey};
 
 impl FetchSession {
-    /// Records that a fetch has begun, at `now_ms` of the replicas' clock, which keeps a follower's idle partitions in
-    /// sync. If `conditions` differ from the last fetch's, wakes all partitions and returns true.
+    /// Records that a fetch of this session has begun, at `now_ms` of the replicas' clock. A follower counts as caught
+    /// up at that time in its idle partitions, which fetches skip because they have not changed. If `conditions` (the
+    /// reader and the ACLs) differ from the last fetch's, all partitions are read again, and this returns true.
     pub(crate) fn on_fetch(&mut self, conditions: Conditions, now_ms: i64) -> bool {
         let before = self.watching.conditions.replace(conditions);
         let is_changed = before.is_some() && before != self.watching.conditions;
@@ -34,8 +35,9 @@ impl FetchSession {
         is_changed
     }
 
-    /// Wakes the idle partitions that have changed, and returns whether there were any. Later changes notify `parked`.
-    /// With `None`, as when a new request begins, the fetch that was parked so far is woken.
+    /// Makes fetches read again the idle (skipped) partitions that have changed, and returns whether there were any.
+    /// Later changes notify `parked`, the fetch that waits. With `None`, as when a new request begins, the fetch that
+    /// was parked so far is woken.
     pub(crate) fn wake_changed(&mut self, parked: Option<&Arc<Notify>>) -> bool {
         let changed = {
             let mut changes = self.watching.changes.lock();
@@ -53,8 +55,9 @@ impl FetchSession {
         !changed.is_empty()
     }
 
-    /// Handles a partition that the latest response has left out: starts to watch it or, if it was watched already,
-    /// lets it fall idle. If `is_idle_at` denies that it is idle at the session's fetch offset, it is not watched.
+    /// Handles a partition that the latest response has left out for having nothing new. The first time, the session
+    /// starts to watch it for changes. The second time it falls idle: fetches skip it until it changes. `is_idle_at`
+    /// gets the session's fetch offset, and says whether skipping is safe; if not, the partition is not watched.
     pub(crate) fn on_left_out(
         &mut self,
         key: &PartitionKey,
@@ -81,7 +84,7 @@ impl FetchSession {
         }
     }
 
-    /// Whether any partition is idle.
+    /// Whether any partition is idle: fetches of this session skip it until it changes.
     pub(crate) fn has_idle(&self) -> bool {
         debug_assert!(
             self.awake.len() <= self.len(),

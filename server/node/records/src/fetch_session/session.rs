@@ -224,7 +224,8 @@ impl FetchSession {
         }
     }
 
-    /// Makes the partition at `index` one that fetches read again, and drops its watch.
+    /// Ends the skipping of the idle partition at `index`: fetches read it again, and it is no longer watched for
+    /// changes.
     pub(super) fn wake(&mut self, index: usize) {
         let remembered = &mut self.partitions[index];
         remembered.watch = None;

@@ -28,17 +28,21 @@ const PAUSE_AFTER_TRANSIENT_FAILURE: Duration = Duration::from_millis(200);
 const QUIET_ATTEMPTS: u32 = 25;
 const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
 
-/// The permits of [`SharePart::copies`], in KiB: half of the budget `max_bytes`.
+/// How many KiB of records may be in memory at once to be copied to dead-letter topics: half of the share groups'
+/// memory budget `max_bytes`, and at most 16 GiB. It is the number of permits of [`SharePart::copies`].
 pub(super) fn copies_kib(max_bytes: usize) -> u32 {
     kib(max_bytes / 2).min(1 << 24)
 }
 
+/// `bytes` in KiB, rounded up, and at most `u32::MAX`.
 fn kib(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX)
 }
 
-/// The task that writes the dead letters of `led` and archives their records, retrying after failures. It ends when no
-/// record waits for a letter, or when it leaves the rest to the next load of the share partition.
+/// The task that writes a dead letter (a record in the group's dead-letter topic, KIP-1191) for each record of the
+/// share partition `led` that was rejected or has reached its delivery limit, and then archives that record. It retries
+/// after failures. It ends when no record waits for a letter, or when it leaves the rest to the next load of the share
+/// partition.
 pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<LedPartition>) {
     let (group_id, topic_partition) = (&*led.key.group_id, led.partition.topic_partition());
     let (mut logged, mut failures) = (String::new(), 0u32);

@@ -121,10 +121,12 @@ impl LedPartition {
         }
     }
 
+    /// The latest leader epoch up to which this broker is known to have led the partition without a break.
     pub(super) fn leader_epoch(&self) -> i32 {
         self.leader_epoch.load(Relaxed)
     }
 
+    /// Whether the share partition refuses further requests, and only finishes its writes and dead letters.
     pub(super) fn is_retired(&self) -> bool {
         self.is_retired.load(Acquire)
     }
@@ -134,7 +136,8 @@ impl LedPartition {
         self.is_retired.store(true, Release);
     }
 
-    /// Waits until this retired share partition has finished its writes and dead letters, and urges the latter on.
+    /// Waits until this share partition, which takes no more requests, has finished its state writes and dead letters.
+    /// It cuts short a pause in which the dead letters wait for an operator.
     pub(super) async fn until_ended(&self) {
         self.letters_are_urgent.notify_one();
         // The sender is a field of `self`, and so outlives the wait.
@@ -290,7 +293,8 @@ impl LedPartition {
             .is_some_and(|wanted| *wanted.start() < self.partition.upper_bound(settings.isolation))
     }
 
-    /// Wakes the next waiting fetch if there are records for it, or the error of a retired share partition.
+    /// Wakes the next fetch that waits for this share partition, if records are available or the share partition takes
+    /// no more requests, which that fetch has to report. A fetch calls this when it is done with the partition.
     pub(crate) fn pass_turn(&self, settings: &Settings) {
         if self.is_retired() || self.has_available(settings) {
             self.wake();

@@ -179,7 +179,8 @@ impl SharePart {
         }
     }
 
-    /// Whether sessions, share partitions and their windows together exceed `share.sessions.max.bytes`.
+    /// Whether the memory of sessions, share partitions and the state of their in-flight records together exceeds
+    /// `share.sessions.max.bytes`.
     pub(crate) fn is_full(&self, registry: &Registry) -> bool {
         let partitions = registry.partitions.len() * PARTITION_BYTES;
         registry.sessions.bytes() + partitions + self.window_bytes.load(Relaxed) > self.max_bytes
@@ -192,6 +193,7 @@ impl SharePart {
         format!("ShareFetch is refused by {key}={limit}: {cause}.")
     }
 
+    /// The most share sessions that this broker may have, by its current configuration.
     pub(crate) fn max_sessions(&self) -> usize {
         self.config.share().partitions.max_sessions
     }
@@ -202,7 +204,7 @@ impl SharePart {
         Settings::of_group(&self.config, &image, group_id)
     }
 
-    /// The share partition of the member's group for the partition `id`, if it is in memory and not retired.
+    /// The share partition of the member's group for the partition `id`, if it is in memory and still takes requests.
     pub(crate) fn find(&self, member: &Member, id: TopicIdPartition) -> Option<Arc<LedPartition>> {
         let registry = self.registry.lock();
         let found = registry.partitions.get(&key(member, id));
@@ -251,7 +253,8 @@ impl SharePart {
         self.registry.lock().partitions.values().cloned().collect()
     }
 
-    /// Whether `led` is still the registry's share partition for its key, and so has no successor.
+    /// Whether no newer load of the same group and partition has replaced the share partition `led` in the registry,
+    /// and `led` has not been removed from it.
     fn is_latest(&self, led: &LedPartition) -> bool {
         self.registry.lock().is_latest(led)
     }

@@ -52,11 +52,12 @@ impl Denials {
         Self(denials)
     }
 
+    /// Whether the client may read every partition of the fetch.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The error of the target at `position`, if it is denied.
+    /// The authorization error for the fetch's partition at `position`; `None` if the client may read it.
     pub(super) fn get(&self, position: usize) -> Option<ResponseError> {
         self.0.get(position).copied().flatten()
     }

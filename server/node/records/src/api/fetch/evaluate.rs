@@ -109,7 +109,8 @@ impl Evaluation {
         self.ends_wait || self.is_cold || !self.any_known || self.bytes >= limits.min_bytes
     }
 
-    /// Records that the fetch also has idle partitions, which were not read but are hosted here and worth waiting for.
+    /// Records that the fetch's session also has idle partitions: ones that are hosted here but were not read, because
+    /// they have not changed. The fetch may then wait for them, even if it has read no hosted partition.
     pub(super) fn count_idle(&mut self) {
         self.any_known = true;
     }
@@ -174,7 +175,8 @@ impl Evaluation {
         }
     }
 
-    /// What the fetch session needs to know of each entry, in the order of the targets.
+    /// For each partition that was read, in order: its offsets and whether it has records or an error. The fetch
+    /// session decides by them what an incremental response may leave out.
     pub(super) fn results(&self) -> Vec<(PartitionKey, PartitionResult)> {
         self.entries
             .iter()
@@ -201,7 +203,8 @@ impl Evaluation {
 }
 
 impl Entry {
-    /// What the fetch session needs to know of this entry.
+    /// This partition's offsets, and whether it has records or something else that must be sent, such as an error. The
+    /// fetch session decides by them whether an incremental response may leave it out.
     fn result(&self) -> PartitionResult {
         match &self.outcome {
             Ok(read) => PartitionResult {
@@ -277,8 +280,9 @@ pub(super) fn evaluate(
     evaluation
 }
 
-/// Reads one partition for a consumer or a follower. The first pass of a follower also tells the leader how far that
-/// follower is. A refusal is counted, and ends the wait of the fetch.
+/// Reads one partition for a consumer or a follower. The first read of a follower's fetch also tells the leader how far
+/// that follower is; later ones, after a wait, do not. An error makes the fetch answer at once, and is counted in the
+/// metrics if it is about replication.
 fn read(
     part: &RecordsPart,
     partition: &Arc<Partition>,

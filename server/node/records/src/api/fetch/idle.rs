@@ -60,8 +60,9 @@ impl Fetch {
         true
     }
 
-    /// After the response is decided: offers each partition that it leaves out to the session, which may let it fall
-    /// idle. `is_sent` has a flag for each entry of `evaluation`.
+    /// Tells the fetch session which partitions the response leaves out for having nothing new. The session watches
+    /// them for changes, and later fetches may then skip reading them. `is_sent` has a flag for each entry of
+    /// `evaluation`. Does nothing if a later request has taken the session over.
     pub(super) fn leave_session(
         &self,
         session: &mut FetchSession,

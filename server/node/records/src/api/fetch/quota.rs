@@ -9,8 +9,9 @@ pub(super) struct Verdict {
     pub(super) is_sent: bool,
 }
 
-/// Charges `bytes` of records to the consumer's quota. If that throttles the consumer, the records are withheld and the
-/// charge is taken back.
+/// Charges `bytes` of records to the consumer's quota, and returns the throttle time and whether the records may be
+/// sent. If the consumer is throttled, they are withheld and the charge is taken back. Records that exceed the quota by
+/// themselves could never pass, so they are sent if the consumer was within its quota before.
 pub(super) fn judge(ctx: &RequestContext, allowance: &Allowance, bytes: usize) -> Verdict {
     // A batch that exceeds the quota by itself would never pass, as in Kafka. Here it is sent, and paid for afterwards.
     let is_on_credit =

@@ -17,7 +17,7 @@ const FLEXIBLE_FROM: i16 = 12;
 /// Enough for the fields of a topic or a partition, so that encoding them allocates once.
 const USUAL_FRAME_BYTES: usize = 96;
 
-/// Encodes `response` into `writer`.
+/// Encodes `response` into `writer`, which gets the records by reference, so that they are not copied.
 ///
 /// # Errors
 /// When a field is set that the version does not have, or the message would be too large.
@@ -55,10 +55,12 @@ struct Splicer<'a> {
 }
 
 impl Splicer<'_> {
+    /// Whether this Fetch version uses Kafka's flexible encoding, with compact lengths and tagged fields.
     fn flexible(&self) -> bool {
         self.version >= FLEXIBLE_FROM
     }
 
+    /// Copies already encoded `bytes` to the end of the response.
     fn put(&mut self, bytes: &[u8]) {
         self.writer.buffer().extend_from_slice(bytes);
     }

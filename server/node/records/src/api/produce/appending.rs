@@ -71,11 +71,13 @@ impl Expensive {
         inflating_cost(records, &entry.partition.log().config()) > EXTREME_COST
     }
 
+    /// The partition that this batch, which still has to be validated, is for.
     pub(super) fn partition(&self) -> &Arc<Partition> {
         &self.0.partition
     }
 
-    /// Validates the batch with no limit on the effort. Meant for a blocking thread.
+    /// Validates the batch, however much decompression that takes, and returns it with the outcome. Meant for a
+    /// blocking thread.
     pub(super) fn validate(self) -> Validated {
         let Expensive(entry, records) = self;
         let (log, mut unbounded) = (entry.partition.log(), usize::MAX);
@@ -110,6 +112,8 @@ pub(super) struct Appending {
 }
 
 impl Appending {
+    /// Begins to append `request`, with none of its partitions handled yet. `checks` has the outcomes of authorization
+    /// and of the verification of transactions.
     pub(super) fn new(request: &ProduceRequest, checks: Checks) -> Self {
         Appending {
             acks: Acks::from_wire(request.acks),
@@ -121,13 +125,15 @@ impl Appending {
         }
     }
 
-    /// Takes back, now validated, the entry at which [`Self::append_remaining`] or [`Self::check`] stopped.
+    /// Queues for appending the batch that was validated on a blocking thread, after [`Self::append_remaining`] or
+    /// [`Self::check`] stopped.
     pub(super) fn resume_with(&mut self, validated: Validated) {
         self.validated.push(validated);
     }
 
-    /// Appends or refuses the remaining entries in order. Stops at an expensive one and returns it: the caller
-    /// validates it elsewhere, passes it to [`Self::resume_with`], and calls this again.
+    /// Appends or rejects, in order, the batches of `request` that are not handled yet; `None` when all are. Stops at
+    /// one that is too expensive for the network thread and returns it: the caller validates it elsewhere, passes it to
+    /// [`Self::resume_with`], and calls this again.
     pub(super) fn append_remaining(
         &mut self,
         part: &RecordsPart,
@@ -142,8 +148,9 @@ impl Appending {
         expensive
     }
 
-    /// Checks and validates the remaining entries without appending any. Decompression is charged to `effort`. Stops at
-    /// an entry that would exceed it, or whose partition is held up, and returns that entry.
+    /// Checks and validates the batches of `request` that are not handled yet, without appending them; `None` when all
+    /// are done. `effort` is the budget for decompression on this thread, and is reduced. Stops at a batch that would
+    /// exceed it, or whose partition is locked for long, and returns that batch.
     pub(super) fn check(
         &mut self,
         part: &RecordsPart,

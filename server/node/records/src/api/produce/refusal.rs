@@ -39,7 +39,8 @@ impl From<ResponseError> for Refusal {
 }
 
 impl Refusal {
-    /// The refusal for an `error` of `partition`. Creating it also logs the error and counts it in the metrics.
+    /// Converts the `error` of an append to `partition` into what the Produce response says: error code, message,
+    /// errors of single records and log start offset. Also logs the error and counts it in the metrics.
     pub(super) fn of_append(
         part: &RecordsPart,
         partition: &Partition,
@@ -77,8 +78,8 @@ impl Refusal {
         }
     }
 
-    /// The refusal for a batch that was in flight behind a refused batch of the same producer. It is counted as a
-    /// failure.
+    /// The Produce error for a batch that was in flight behind a rejected batch of the same producer, and must be sent
+    /// again after it. It is counted as a failed produce in the metrics of `partition`.
     pub(super) fn behind(partition: &Partition, error: ResponseError) -> Self {
         count_failure(partition, error);
         let message =

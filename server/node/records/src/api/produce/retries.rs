@@ -51,7 +51,8 @@ pub(super) struct Sequenced {
 }
 
 impl Sequenced {
-    /// Reads the header of the batch in `records`; `None` if it does not parse or has no producer id.
+    /// The producer id, producer epoch and base sequence of the batch in `records`; `None` if its header does not parse
+    /// or has no producer id.
     pub(super) fn of(records: &[u8]) -> Option<Self> {
         let header = BatchHeader::parse(records).ok()?;
         header.has_producer_id().then_some(Self {
@@ -98,8 +99,9 @@ pub(super) fn on_refused(
     }
 }
 
-/// Removes the connection's remembered refusal for the producer and partition of `batch`. If that refusal was of an
-/// earlier batch, returns the error that `batch` gets in case it [leaves a gap](Sequenced::leaves_gap).
+/// Forgets the rejected batch that this connection remembers for the producer and partition of `batch`. If that was an
+/// earlier batch, returns the error that `batch` gets in case it [leaves a gap](Sequenced::leaves_gap) in the sequence
+/// numbers, so that the producer retries both in order.
 pub(super) fn take_earlier(
     session: &Session,
     topics: &[TopicProduceResponse],
@@ -140,13 +142,15 @@ struct Retries {
 }
 
 impl Retries {
-    /// The refusals of the connection `session`; `None` if it has never had any.
+    /// The idempotent batches that were rejected on the connection `session`, and that their producers will send again;
+    /// `None` if it has never had one.
     fn of(session: &Session) -> Option<&Mutex<Self>> {
         session.produce_state().get()?.downcast_ref()
     }
 
-    /// Remembers `batch` and `error` under `key`. A full map grows by a permit of `shared` or, failing that, evicts an
-    /// old entry.
+    /// Remembers under `key`, a hash of producer and partition, that `batch` was rejected with `error`. A full map
+    /// grows by one entry if it gets a permit of `shared`, which bounds the memory of all connections, and otherwise
+    /// evicts an old entry.
     fn insert(
         &mut self,
         key: u64,
@@ -175,8 +179,8 @@ impl Retries {
         self.refused.insert(key, (batch, error));
     }
 
-    /// Removes the refusal under `key`. Returns its error if it was of an earlier batch in the same producer epoch as
-    /// `batch`.
+    /// Forgets the rejected batch under `key`, a hash of producer and partition. Returns the error stored with it if it
+    /// came before `batch` in the same producer epoch.
     fn take_earlier(&mut self, key: u64, batch: Sequenced) -> Option<ResponseError> {
         let (refused, error) = self.refused.swap_remove(&key)?;
         if self.refused.is_empty() {

@@ -26,9 +26,10 @@ pub struct Together {
 }
 
 impl Together {
-    /// Decodes and checks a request, and adds it to the group. If it cannot join, this returns how it is handled alone.
-    /// Behind other requests, that is a future which appends nothing until it is polled, and it must be polled only
-    /// after [`finish`](Self::finish).
+    /// Decodes and checks a Produce request, and adds it to this group of one connection's requests, whose batches are
+    /// appended together. Returns `None` if it has joined, and otherwise how it is handled alone. Behind other
+    /// requests, that is a future which appends nothing until it is polled, and it must be polled only after
+    /// [`finish`](Self::finish).
     ///
     /// # Errors
     /// When it does not parse.
@@ -64,7 +65,8 @@ impl Together {
         Ok(None)
     }
 
-    /// Whether the group has used up its effort, so that it should be finished and other connections get the thread.
+    /// Whether this group of Produce requests has used up its budget for decompressing batches, so that it should be
+    /// appended now and other connections get the thread.
     pub fn is_full(&self) -> bool {
         self.cost >= EXPENSIVE_COST
     }

@@ -56,8 +56,9 @@ enum Next {
 }
 
 impl Fetch {
-    /// Makes the target for a partition of the session: checks it, and finds its share partition or starts to load it.
-    /// For a partition that is new to the session, a loaded state is verified with the share coordinator.
+    /// Prepares one partition of the share session for this fetch: checks that the client may read it and that this
+    /// broker leads it, and finds its share partition or starts to load it. A failure is kept in the result, for the
+    /// response. For a partition that is new to the session, a loaded state is verified with the share coordinator.
     pub(super) fn target(&mut self, in_session: SessionPartition) -> Target {
         let id = in_session.id;
         let wants_any = self.demand.max_records > 0 && self.max_bytes > 0;
@@ -259,7 +260,7 @@ impl Fetch {
         }
     }
 
-    /// Once the response is encoded: wakes the next waiting fetches, and drops the targets without acquired records.
+    /// Once the response is encoded: wakes the next waiting fetches, and drops the partitions without acquired records.
     /// The rest stay so that the delivery can be undone if the response is never sent.
     pub(super) fn keep_only_delivery(&mut self) {
         self.led_partitions()

@@ -14,7 +14,8 @@ use super::acknowledgements::{PendingAcks, take_acknowledgements};
 use super::{admit, bare, put_partitions, reply, report};
 use crate::share::SharePart;
 
-/// Handles a ShareAcknowledge request.
+/// Handles a ShareAcknowledge request. It applies the member's acknowledgements, closes the share session if the
+/// request is its last, and answers once they are stored.
 pub fn handle(
     part: &Arc<SharePart>,
     ctx: &RequestContext,

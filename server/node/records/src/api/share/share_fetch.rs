@@ -33,7 +33,8 @@ const QUOTAS: [QuotaKind; 2] = [QuotaKind::Fetch, QuotaKind::Request];
 /// The memory of a parked fetch for each of its partitions.
 const PARKED_TARGET_BYTES: usize = 256;
 
-/// Handles a ShareFetch request.
+/// Handles a ShareFetch request. It applies the request's acknowledgements and waits until they are stored. Then it
+/// acquires records for the member, waiting up to `max_wait_ms` for some.
 pub fn handle(
     part: &Arc<SharePart>,
     ctx: &RequestContext,

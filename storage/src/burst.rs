@@ -29,7 +29,8 @@ struct Bucket {
 }
 
 impl Bucket {
-    /// Adds the `bytes` that were appended in `elapsed`, and returns whether writeback is paused.
+    /// Adds the `bytes` that were appended in `elapsed` to the leaky bucket that detects bursts of appends. Returns
+    /// whether background writeback should pause: a burst is under way, and has lasted less than `MAX_PAUSE`.
     fn on_appended(&mut self, bytes: u64, elapsed: Duration) -> bool {
         let leaked = (elapsed.as_secs_f64() * LEAK_RATE) as u64;
         let level = self.level_bytes.saturating_add(bytes);
@@ -52,12 +53,13 @@ pub(crate) struct Bursts {
 }
 
 impl Bursts {
-    /// Counts appended bytes towards the detection of a burst.
+    /// Counts appended bytes towards the detection of a burst: appends so fast that background writeback pauses for
+    /// them.
     pub(crate) fn on_appended(&self, bytes: u64) {
         self.new_bytes.fetch_add(bytes, Relaxed);
     }
 
-    /// Whether writes that nobody waits for should be put off.
+    /// Whether background writeback should be put off, because a burst of appends is under way that it would slow down.
     pub(crate) fn pauses_writeback(&self) -> bool {
         let (bucket, looked_at) = &mut *self.bucket.lock();
         let now = clock::now();
@@ -65,7 +67,8 @@ impl Bursts {
         bucket.on_appended(self.new_bytes.swap(0, Relaxed), elapsed)
     }
 
-    /// Blocks for as long as [writeback is paused](Self::pauses_writeback).
+    /// Blocks while a burst of appends [pauses background writeback](Self::pauses_writeback), for about `MAX_PAUSE` at
+    /// most.
     pub(crate) fn wait_while_paused(&self) {
         // The checks are counted too, because the clock may be that of a paused runtime.
         let mut looks = 0..MAX_PAUSE.as_millis() / LOOK_INTERVAL.as_millis();

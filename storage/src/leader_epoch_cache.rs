@@ -97,7 +97,8 @@ impl LeaderEpochCache {
             .take_if(|last| last.epoch > entry.epoch || last.start_offset >= entry.start_offset);
     }
 
-    /// Writes the entries, beginning with the last deleted record, as the `leader-epoch-checkpoint` of `dir`.
+    /// Writes the epochs as the `leader-epoch-checkpoint` of `dir`. The epoch of the last deleted record, if known,
+    /// comes first, so that a restart still knows the epoch just before the log start.
     fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
         let entries = self.last_deleted.iter().chain(&self.entries);
         let mut entries = Vec::from_iter(entries.map(|entry| (entry.epoch, entry.start_offset)));
@@ -110,12 +111,14 @@ impl LeaderEpochCache {
         self.write_in(dir, Durability::Synced)
     }
 
-    /// The log continues in the directory that has the [copy](Self::write_copy).
+    /// Makes later writes of `leader-epoch-checkpoint` go to `partition_dir`. Call it once the log has moved there,
+    /// with a [copy](Self::write_copy) of that file.
     pub(crate) fn on_moved(&mut self, partition_dir: &Path) {
         self.partition_dir = partition_dir.to_owned();
     }
 
-    /// Whether `epoch` starting at `start_offset` would change anything.
+    /// Whether recording that `epoch` starts at `start_offset` would change the cache: it is not the newest epoch, or
+    /// would start earlier than is known.
     pub(crate) fn would_change(&self, epoch: LeaderEpoch, start_offset: i64) -> bool {
         self.entries
             .last()
@@ -217,12 +220,12 @@ impl LeaderEpochCache {
         self.truncate_from_start(start_offset);
     }
 
-    /// Whether [`Self::flush`] would do something.
+    /// Whether `leader-epoch-checkpoint` is out of date or not yet forced to disk, so that [`Self::flush`] has work.
     pub(crate) fn is_flush_due(&self) -> bool {
         self.file_is_stale || self.file_starts_early || self.file_is_unsynced
     }
 
-    /// Forces the file to disk, with all that is known.
+    /// Writes `leader-epoch-checkpoint` with the current epochs and forces it to disk, unless it is there already.
     pub(crate) fn flush(&mut self) -> Result<(), StorageError> {
         if self.is_flush_due() {
             let is_rewritten = self.sync_file()?;
@@ -241,8 +244,9 @@ impl LeaderEpochCache {
         Ok(())
     }
 
-    /// Writes the file anew, even if it is only unsynced: it was closed, so an fsync may not tell that its writeback
-    /// has failed. Returns `false` if there is no space for that and the file that is there will do.
+    /// Durably rewrites `leader-epoch-checkpoint`, and returns `true`. A mere fsync would not do: the file was closed,
+    /// so it may not report a failed writeback. Returns `false` if the disk is full and the existing file has all
+    /// epochs that are needed; that file is synced instead.
     fn sync_file(&self) -> Result<bool, StorageError> {
         match self.write_in(&self.partition_dir, Durability::Synced) {
             Err(error) if error.is_storage_full() && !self.file_is_stale => {
@@ -255,14 +259,15 @@ impl LeaderEpochCache {
         }
     }
 
-    /// Updates the flags after [`Self::sync_file`], which has returned `is_rewritten`.
+    /// Records that `leader-epoch-checkpoint` is on disk after [`Self::sync_file`]. Unless it `is_rewritten`, it may
+    /// still list epochs before the log start, and then stays due for a flush.
     fn on_synced(&mut self, is_rewritten: bool) {
         let starts_early = self.file_starts_early && !is_rewritten;
         self.on_written(Durability::Synced);
         self.file_starts_early = starts_early;
     }
 
-    /// Updates the flags after the file was written with this `durability`.
+    /// Records that `leader-epoch-checkpoint` is up to date, and by `durability` whether it still needs a sync.
     fn on_written(&mut self, durability: Durability) {
         (self.file_is_stale, self.file_starts_early) = (false, false);
         self.file_is_unsynced = durability == Durability::Cached;

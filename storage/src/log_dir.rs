@@ -138,6 +138,7 @@ impl LogDir {
         })
     }
 
+    /// What this directory's segments and folders are synced through: the real disk, or one that a test makes fail.
     pub(crate) fn disk(&self) -> &dyn Disk {
         &*self.disk
     }

@@ -98,7 +98,8 @@ impl MappedFile {
         with_room(|| fs::open_with(self.path(), options))
     }
 
-    /// The open file, for reading and writing.
+    /// The file's descriptor for reading and writing, which is opened if need be and then cached. Opening fails once
+    /// the file is retired, that is, marked as deleted or replaced.
     pub(crate) fn file(&self) -> io::Result<Arc<File>> {
         if let Some(file) = self.open.file.load_full() {
             self.open.note_use();
@@ -164,8 +165,8 @@ impl MappedFile {
         }
     }
 
-    /// A map that covers the first `end` bytes. It is made over `capacity` bytes, or `end` if that is more, and
-    /// kept for later calls. `end` must not exceed the published length.
+    /// A memory map that covers the file's first `end` bytes, which must be visible to readers already. A new one is
+    /// made over `capacity` bytes, or `end` if that is more, so that it also serves later calls as the file grows.
     pub(crate) fn map(&self, end: u64, capacity: u64) -> io::Result<Arc<FileMap>> {
         let map = self
             .open
@@ -203,7 +204,7 @@ impl MappedFile {
         Ok(map)
     }
 
-    /// Maps `len` bytes of `file`. Fails if the file has been retired.
+    /// Maps `len` bytes of `file` into memory. Fails if the file is retired, that is, marked as deleted or replaced.
     fn new_map(&self, file: &File, len: u64, advice: Advice) -> io::Result<Arc<FileMap>> {
         let map = FileMap::new(file, len, advice, &self.is_unreadable)?;
         // Checked after the map is registered for `shorten`, whose caller retires the file first: either that sees the
@@ -240,6 +241,7 @@ impl MappedFile {
         self.open.is_open() || self.has_descriptor()
     }
 
+    /// Whether a descriptor of the file is cached now. One that is held only for unsynced writes does not count.
     pub(crate) fn has_descriptor(&self) -> bool {
         self.open.file.load().is_some()
     }
@@ -291,6 +293,8 @@ static MAPS_SEE_APPENDS: LazyLock<bool> = LazyLock::new(|| {
     clippy::disallowed_methods,
     reason = "the file is on no disk that a host could simulate"
 )]
+/// Probes whether a memory map of `len` bytes, made over a shorter file, shows what is written to the file later. If
+/// not, a growing file has to be mapped again.
 fn map_sees_append(len: usize) -> io::Result<bool> {
     let file = system::file_in_memory(&[0])?;
     // SAFETY: nobody else can open the file, and no reference into the map exists while it is written.
@@ -312,6 +316,8 @@ impl fmt::Debug for FileMap {
 }
 
 impl FileMap {
+    /// Maps the first `len` bytes of `file` read-only, with `advice` for the kernel's read-ahead. If a page cannot be
+    /// read later, it shows zeros and `is_unreadable` is set, instead of SIGBUS ending the process.
     fn new(
         file: &File,
         len: u64,
@@ -332,20 +338,23 @@ impl FileMap {
         Ok(Self(Some(Loan::of(map, file, is_unreadable)?)))
     }
 
+    /// The whole mapped range. It may reach beyond the file's end, where it must not be touched.
     fn bytes(&self) -> &[u8] {
         self.0.as_ref().map_or(&[], Loan::as_ref)
     }
 
+    /// The length of the map in bytes, which may exceed that of the file.
     fn len(&self) -> u64 {
         self.bytes().len() as u64
     }
 
-    /// The published bytes in `range`, borrowed; empty when the range is not covered.
+    /// The file's bytes in `range`, which must be completely written; empty if the map does not cover the range.
     pub(crate) fn get(&self, range: Range<usize>) -> &[u8] {
         self.bytes().get(range).unwrap_or_default()
     }
 
-    /// The published bytes in `range`, sharing the map. The range must be covered.
+    /// The file's bytes in `range`, without a copy: the result keeps the map alive. The range must be completely
+    /// written, and covered by the map.
     pub(crate) fn slice(&self, range: Range<usize>) -> Bytes {
         (self.0.as_ref()).map_or(Bytes::new(), |all| Bytes::from_owner(all.part(range)))
     }
@@ -438,7 +447,8 @@ pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
     populate(bytes)
 }
 
-/// As [`prefault`], for a map that reads ahead by itself.
+/// Brings all pages of `bytes`, a part of a memory map, into memory, and waits for the disk. Fails if one cannot be
+/// read. Unlike [`prefault`], it leaves read-ahead to the kernel.
 pub(crate) fn populate(bytes: &[u8]) -> io::Result<()> {
     if !system::populate_advice().is_some_and(|advice| advise(bytes, advice)) {
         // No such advice (Linux before 5.14, or another system), or a read error, which touching the pages turns into
@@ -451,7 +461,8 @@ pub(crate) fn populate(bytes: &[u8]) -> io::Result<()> {
 /// What SIGBUS did before [`on_sigbus`] was installed, or why that could not be installed.
 static PREVIOUS_ACTION: OnceLock<Result<libc::sigaction, io::ErrorKind>> = OnceLock::new();
 
-/// Installs [`on_sigbus`] for the process, once.
+/// Installs [`on_sigbus`] for the process, once, so that a mapped page that cannot be read becomes a read error and
+/// does not end the process.
 fn install_sigbus_handler() -> io::Result<()> {
     let installed = PREVIOUS_ACTION.get_or_init(|| {
         // SAFETY: all zeros is a valid `sigaction` with an empty mask, both pointers are to live values, and the

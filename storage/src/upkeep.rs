@@ -19,7 +19,7 @@ const MAX_STEP_BYTES: u32 = 1 << 20;
 /// Nothing is reserved unless the disk has this many times as much free as would be reserved on it.
 const FREE_FACTOR: u64 = 32;
 
-/// After how many appended bytes a log asks for upkeep.
+/// After how many appended bytes a log queues itself for background work, such as reserving more disk space.
 pub(crate) fn step_bytes(settings: &UpkeepSettings) -> u32 {
     let steps = [
         settings.reserve_ahead_bytes / 4,
@@ -70,7 +70,8 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Begins a new period if the current one is over. `appended` is the log's total of appended bytes.
+    /// Advances the measurement of a log's append rate: begins a new period if the current one is over. `appended` is
+    /// the log's total of appended bytes.
     pub(crate) fn on_time(&mut self, now_ms: i64, appended: u64) {
         if !(0..PERIOD_MS).contains(&now_ms.saturating_sub(self.period_began_ms)) {
             self.period_began_ms = now_ms;
@@ -78,7 +79,8 @@ impl Pace {
         }
     }
 
-    /// The bytes appended in this period and the one before, given the log's total `appended`.
+    /// How busy a log is: the bytes appended in the current measuring period and the one before, given the log's total
+    /// `appended`.
     pub(crate) fn recent_bytes(&self, appended: u64) -> u64 {
         appended - self.appended_at[0]
     }
@@ -98,8 +100,8 @@ impl fmt::Debug for UpkeepQueue {
 }
 
 impl UpkeepQueue {
-    /// Registers `listener` to be called whenever the queue needs a run. Only the first registration counts. The
-    /// listener runs under a log's locks, so it must not wait.
+    /// Registers `listener` to be called whenever logs wait in this queue for background work. Only the first
+    /// registration counts. The listener runs under a log's locks, so it must not wait.
     pub fn watch(&self, listener: Box<dyn Fn() + Send + Sync>) {
         if self.listener.set(listener).is_ok() && !self.due.lock().is_empty() {
             self.wake();
@@ -115,7 +117,7 @@ impl UpkeepQueue {
         }
     }
 
-    /// Tells the listener that the queue needs a run.
+    /// Calls the listener, if there is one, to say that logs wait in this queue for background work.
     pub(crate) fn wake(&self) {
         if let Some(listener) = self.listener.get() {
             listener();

@@ -17,7 +17,7 @@ pub(crate) struct CleanShutdownMark {
 }
 
 impl CleanShutdownMark {
-    /// Reads the mark in `log_dir`; None when the last stop was not clean.
+    /// Reads the clean-shutdown marker in `log_dir`, with its broker epoch; `None` if the last shutdown was not clean.
     pub(crate) fn read(log_dir: &Path) -> Result<Option<Self>, StorageError> {
         let Some(text) = read_text(&log_dir.join(CLEAN_SHUTDOWN))? else {
             return Ok(None);
@@ -30,7 +30,8 @@ impl CleanShutdownMark {
         Ok(Some(Self { broker_epoch }))
     }
 
-    /// Writes the mark, durably: the last thing of a clean stop.
+    /// Durably writes the clean-shutdown marker into `log_dir`. It is the last step of a clean shutdown, and spares the
+    /// next start the recovery of the logs.
     pub(crate) fn write(self, log_dir: &Path) -> Result<(), StorageError> {
         let text = serde_json::json!({ "version": 0, "brokerEpoch": self.broker_epoch });
         write_atomically(

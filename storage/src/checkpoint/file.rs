@@ -16,7 +16,8 @@ pub(crate) enum Durability {
     Cached,
 }
 
-/// Writes `text` as the file `name` in `dir`, in one step.
+/// Writes `text` as the file `name` in `dir` by renaming a temporary file, so that nobody sees it half written.
+/// `durability` says whether it is also forced to disk.
 pub(crate) fn write_atomically(
     dir: &Path,
     name: &str,

@@ -63,7 +63,8 @@ impl Offsets {
         .max()
     }
 
-    /// Whether the file is `in_file` for certain, and is not about to change.
+    /// Whether the checkpoint file is known to hold exactly the offsets `in_file`: no write is under way, and no failed
+    /// one has left its contents in doubt.
     fn is_settled(&self) -> bool {
         self.being_written.is_none() && self.in_doubt.is_none()
     }
@@ -150,7 +151,8 @@ impl OffsetCheckpoint {
         BTreeMap::clone(&self.offsets.lock().in_file)
     }
 
-    /// Locks the offsets of the next write, for changes that need not be on disk yet.
+    /// Locks the offsets that the next write of the checkpoint file will store, and returns a guard for changing them
+    /// in memory. Nothing is written.
     pub(crate) fn next_write(&self) -> NextWrite<'_> {
         NextWrite(aside::lock(&self.offsets))
     }
@@ -212,8 +214,9 @@ impl OffsetCheckpoint {
         highwater_host::fs::sync_dir(&self.dir).map_err(failed)
     }
 
-    /// Writes the file durably, unless what the caller needs `is_on_disk`, now or after the write that is under way.
-    /// After an error the changes stay for the next write.
+    /// Durably writes the checkpoint file with all changes so far, unless `is_on_disk` says that it has what the caller
+    /// needs. That is asked again after waiting for another thread's write, so that callers share writes. After an
+    /// error the changes stay for the next write.
     fn write_unless(&self, is_on_disk: impl Fn(&Offsets) -> bool) -> Result<(), StorageError> {
         if is_on_disk(&self.offsets.lock()) {
             return Ok(());

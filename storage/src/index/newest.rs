@@ -21,10 +21,12 @@ impl<E: Copy> Newest<E> {
         &self.entries[self.written..]
     }
 
+    /// Adds `entry` as the newest index entry in memory. It counts as not yet written to the file.
     pub(super) fn push(&mut self, entry: E) {
         self.entries.push(entry);
     }
 
+    /// The newest index entry, if any is in memory.
     pub(super) fn last(&self) -> Option<E> {
         self.entries.last().copied()
     }

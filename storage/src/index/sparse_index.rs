@@ -62,6 +62,8 @@ pub(crate) struct SparseIndex<E> {
 }
 
 impl<E: Entry> SparseIndex<E> {
+    /// An offset or time index in the file `name` of `dir`, for the segment at `base_offset`. It is full at `max_bytes`
+    /// (`segment.index.bytes`). Touches no file.
     pub(crate) fn new(dir: Arc<Path>, name: String, base_offset: i64, max_bytes: u32) -> Self {
         Self {
             base_offset,
@@ -99,8 +101,9 @@ impl<E: Entry> SparseIndex<E> {
             .is_ok_and(|len| len.is_multiple_of(E::BYTES as u64))
     }
 
-    /// The number of entries in the file. The first call checks the file's length and last entries, and fails if they
-    /// are invalid. So are the zeros that Apache Kafka leaves at the end of an active segment's index after a crash.
+    /// The number of entries in the index file. The first call checks the file's length and last entries, and fails if
+    /// they are invalid, as are the zeros that Apache Kafka leaves at the end of an active segment's index after a
+    /// crash.
     fn load(&self) -> io::Result<usize> {
         let entries = self.entries_in_file.load(Ordering::Acquire);
         if entries != NOT_LOADED {
@@ -175,7 +178,8 @@ impl<E: Entry> SparseIndex<E> {
         (self.max_bytes as usize / E::BYTES).saturating_sub(self.count())
     }
 
-    /// The number of entries, without those of a file that was never looked at.
+    /// The number of index entries, in the file and still in memory. Does no I/O, so a file that was not loaded yet
+    /// counts as empty.
     fn count(&self) -> usize {
         let newest = self.newest.lock();
         let in_file = match self.entries_in_file.load(Ordering::Acquire) {
@@ -320,7 +324,8 @@ impl<E: Entry> SparseIndex<E> {
         unless_absent(self.file.sync())
     }
 
-    /// Detaches the index from its path, before that is given to another file; see [`MappedFile::retire`].
+    /// Stops the index from opening its path again, before its file is deleted or replaced. Readers that still hold it
+    /// go on with a memory map of the present entries, or get an error; see [`MappedFile::retire`].
     pub(crate) fn retire(&self) {
         let _writing = self.writing.lock();
         self.file.retire(|| Ok((self.load()? * E::BYTES) as u64));

@@ -39,6 +39,7 @@ impl AbortedTxn {
         }
     }
 
+    /// Parses one entry of a transaction index. Fails if its version is unknown, or it ends before it begins.
     fn decode(bytes: &[u8; ENTRY_BYTES]) -> io::Result<Self> {
         let field = |number: usize| {
             let mut field = [0; 8];
@@ -95,6 +96,8 @@ struct State {
 }
 
 impl TransactionIndex {
+    /// The index of aborted transactions in the file `name` of `dir`, for the segment at `base_offset`. Touches no
+    /// file.
     pub(crate) fn new(dir: Arc<Path>, name: String, base_offset: i64) -> Self {
         Self {
             file: MappedFile::new(dir, name),
@@ -168,7 +171,7 @@ impl TransactionIndex {
         }
     }
 
-    /// Whether the file is absent or makes sense.
+    /// Whether the transaction index file is absent, or can be read and has valid entries.
     pub(crate) fn is_sane(&self) -> bool {
         self.entries().is_ok()
     }
@@ -258,7 +261,8 @@ impl TransactionIndex {
         unless_absent(self.file.sync())
     }
 
-    /// Closes the file and forgets what can be read again.
+    /// Writes pending entries, closes the file and drops the entries from memory, to be read again when needed. If the
+    /// write fails, it only logs that, and keeps everything.
     pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         if let Err(error) = self.write(&mut state) {

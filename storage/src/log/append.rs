@@ -133,7 +133,9 @@ impl Log {
             .inspect_err(|error| self.on_append_error(error))
     }
 
-    /// Checks, writes and publishes the batches of [`Log::append_validated`] under the writer lock.
+    /// Does the work of [`Log::append_validated`] under the writer lock: checks the first batch's producer, rolls if
+    /// due, then writes it, with the following batches that can share the write, and makes them visible to readers.
+    /// Returns the offsets of each batch that was taken; for a producer's retry, those of the original.
     fn append_produced(
         &self,
         batches: &[ValidatedBatch],

@@ -43,7 +43,8 @@ impl Log {
         ExpectedTruncation(Arc::clone(self))
     }
 
-    /// Caps `offset` at an [expected truncation](Self::expect_truncation), for writing it to a checkpoint.
+    /// The value to store in a checkpoint for `offset`: no higher than the target of an
+    /// [announced truncation](Self::expect_truncation), so that a periodic write does not raise the checkpoint again.
     pub(crate) fn for_checkpoint(&self, offset: i64) -> i64 {
         if self.is_closed.load(Ordering::Acquire) {
             offset

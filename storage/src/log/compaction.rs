@@ -398,6 +398,8 @@ struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
+    /// A buffered writer of the batches that compaction keeps, into the new `segment`. It builds the indexes as it
+    /// goes, and `throttle` limits its I/O.
     fn new(
         segment: &'a Segment,
         index_interval_bytes: u32,
@@ -415,7 +417,8 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// Charges the reading of `batch` to the throttle, which may wait.
+    /// Counts the bytes of `batch`, which compaction has read, against the cleaner's I/O limit, and sleeps if that is
+    /// exceeded. Fails once the cleaner is stopped.
     fn pay_for(&mut self, batch: &[u8]) -> Result<(), String> {
         let paid = self.throttle.pay(batch.len());
         self.note(paid.map_err(CompactionError::from))

@@ -36,7 +36,8 @@ pub(super) enum Remainder {
 }
 
 impl Remainder {
-    /// Classifies `bytes`, which reach from the end of the last valid batch to the end of the file.
+    /// Classifies `bytes`, which reach from the end of a segment's last valid batch to the end of its file: as zeros,
+    /// as one torn batch, or as unknown bytes that may hold records.
     fn of(bytes: &[u8]) -> Self {
         let Some(last_written) = bytes.iter().rposition(|byte| *byte != 0) else {
             return Self::Zeros;
@@ -62,7 +63,8 @@ impl Remainder {
 }
 
 impl Damage {
-    /// Classifies the bytes from the damage on. Fails if they are messages of an old format.
+    /// Classifies the bytes of `segment` from this first invalid position on: as zeros, as one torn batch, or as
+    /// unknown bytes that may hold records. Fails if they are messages of format 0 or 1.
     pub(super) fn remainder(&self, segment: &Segment) -> Result<Remainder, StorageError> {
         refuse_old_format(&segment.path(), self.position)?;
         let bytes = segment.slice(self.position, segment.size())?;

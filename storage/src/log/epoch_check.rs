@@ -21,7 +21,8 @@ pub(super) struct EpochCheck<'a> {
 }
 
 impl EpochCheck<'_> {
-    /// Makes `epochs` agree with the batches.
+    /// Checks the leader epochs from the checkpoint file against the batches of a log that is being opened. If they
+    /// disagree, it rebuilds `epochs` from the batches and rewrites the file.
     pub(super) fn run(&self, epochs: &mut LeaderEpochCache) -> Result<(), StorageError> {
         epochs.trim(self.start_offset, self.end_offset);
         if self.agrees(epochs)? {
@@ -91,7 +92,7 @@ impl EpochCheck<'_> {
         Ok(true)
     }
 
-    /// Whether no batch contradicts the entry.
+    /// Whether the batches just before and at the start offset of `entry` allow that its leader epoch began there.
     fn is_possible(&self, entry: &EpochEntry) -> Result<bool, StorageError> {
         let is_earlier = |batch: BatchHeader| batch.partition_leader_epoch < entry.epoch;
         let can_follow = |batch: BatchHeader| {

@@ -167,7 +167,8 @@ impl Log {
         )
     }
 
-    /// Forces the names in the partition's directory to disk, and its own name and topic id if they are new.
+    /// Forces the partition's directory to disk, so that created, renamed and deleted files stay so after a power cut.
+    /// For a new partition it also syncs `partition.metadata` and the parent directory.
     pub(super) fn sync_dir(&self) -> Result<(), StorageError> {
         self.sync_topic_id()?;
         self.on_synced(
@@ -229,8 +230,9 @@ impl Log {
         self.on_writeback(segments.try_for_each(|segment| segment.check_writeback()))
     }
 
-    /// Starts the writeback of the idle segments, which the sweep is about to wait for. Calling it for all logs first
-    /// lets the disk work on many at once.
+    /// Starts the kernel's writeback of the segments that were not used since the last periodic flush (the sweep),
+    /// which the next one waits for before it closes their files. Calling it for all logs first lets the disk work on
+    /// many at once.
     pub(crate) fn start_idle_writeback(&self) {
         let segments = self.segments.load_full();
         let idle = segments
@@ -260,8 +262,8 @@ impl Log {
         self.on_writeback(result)
     }
 
-    /// The offset below which a sweep must flush: the log end offset once `flush.ms` is over, and otherwise
-    /// [`Self::offset_always_due`].
+    /// The offset below which the periodic flush must force the log to disk: the log end offset once `flush.ms` is
+    /// over, and otherwise [`Self::offset_always_due`].
     pub(crate) fn offset_due_on_disk(&self, now_ms: i64) -> i64 {
         let flush_ms = self.config.load().flush_ms;
         let has_waited = |since| now_ms.saturating_sub(since) >= flush_ms;
@@ -277,8 +279,8 @@ impl Log {
         self.offset_always_due()
     }
 
-    /// The offset below which a sweep flushes whatever `flush.ms` says: all rolled segments, and what `flush.messages`
-    /// has synced.
+    /// The offset below which the periodic flush forces the log to disk whatever `flush.ms` says: all rolled segments,
+    /// and the batches that `flush.messages` has synced without their indexes.
     pub(super) fn offset_always_due(&self) -> i64 {
         let segments = self.segments.load();
         let rolled = segments.active().map_or(0, |active| active.base_offset());
@@ -286,8 +288,8 @@ impl Log {
         rolled.max(self.synced_offset())
     }
 
-    /// The sweep: flushes what `flush.ms` makes due, and segments that were rolled; builds damaged indexes again;
-    /// closes files that were not used since the last sweep.
+    /// The periodic maintenance of one log: flushes rolled segments and what `flush.ms` makes due, rebuilds damaged
+    /// indexes, and closes the files that were not used since the last call.
     pub(crate) fn sweep(&self, now_ms: i64) -> Result<(), StorageError> {
         self.fail_if_unreadable();
         let written_back = self.sweep_writeback();

@@ -173,6 +173,7 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
+    /// An empty run: the consecutive batches of the fetched `records` that a follower collects for one write.
     fn new(records: &'a [u8]) -> Self {
         Self {
             records,

@@ -53,8 +53,8 @@ struct SegmentCopy {
 }
 
 impl FutureLog {
-    /// An empty copy in `dir`, which must exist and be empty. With `starts_writeback`, each full step of copying starts
-    /// the writeback of its bytes.
+    /// An empty copy of a log that is to move to another log directory (Kafka's future replica). `dir` must exist and
+    /// be empty. With `starts_writeback`, each full step of copying starts the writeback of its bytes.
     pub(crate) fn new(dir: PathBuf, starts_writeback: bool) -> Self {
         Self {
             dir,
@@ -66,15 +66,18 @@ impl FutureLog {
         }
     }
 
+    /// The `-future` directory into which the log is being copied.
     pub(super) fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// How often the log had been truncated when the copy was last synced.
+    /// How often the source log had been truncated when this copy was last synced. A different count now means that the
+    /// copied indexes and snapshots may be out of date.
     pub(super) fn truncations(&self) -> u64 {
         self.truncations
     }
 
+    /// The bytes of `.log` files that have been copied so far.
     pub(crate) fn size_in_bytes(&self) -> u64 {
         self.segments
             .values()
@@ -286,6 +289,7 @@ impl SegmentCopy {
     }
 }
 
+/// The path of the `.log` file of the segment at `base_offset` in `dir`.
 fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
     dir.join(file_name(base_offset, LOG_SUFFIX))
 }
@@ -310,7 +314,8 @@ fn open_only(
     Ok(Arc::clone(file))
 }
 
-/// Closes the files once the disk has taken their bytes.
+/// Waits for the kernel's writeback of each `unsynced` file, closes them and empties the map. Fails if a writeback has
+/// failed.
 fn finish_writeback(unsynced: &mut BTreeMap<PathBuf, Arc<File>>) -> Result<(), StorageError> {
     for (path, file) in std::mem::take(unsynced) {
         fs::finish_writeback(&file).map_err(|error| StorageError::io("write back", path, error))?;

@@ -53,14 +53,16 @@ impl Gaps {
         ranges.any(|range| range.start <= gap.start && gap.end <= range.end)
     }
 
-    /// A list that is complete up to the same offset, with `ranges` as its gaps.
+    /// A list of compaction's gaps between segments that has `ranges` in place of the present ones, and is complete up
+    /// to the same offset.
     pub(super) fn with_ranges(&self, ranges: Vec<Range<i64>>) -> Self {
         Self { ranges, ..*self }
     }
 
-    /// Adds `gap` to the file, durably, before a swap or an append creates it. An empty `gap` only records that the log
-    /// is rewritten up to `gap.end`. The other gaps between the present `segments` stay listed, since a crash may undo
-    /// the swap.
+    /// Durably lists the offset range `gap` in the `gaps` file, before compaction or a follower's append leaves it
+    /// between two segments, so that a start does not take it for lost records. An empty `gap` only records that the
+    /// log is rewritten up to `gap.end`. The other gaps between the present `segments` stay listed, since a crash may
+    /// undo compaction's swap.
     pub(super) fn add(
         &mut self,
         dir: &Path,

@@ -38,7 +38,8 @@ impl Log {
         self.flush_owed_offset.store(offset, SeqCst);
     }
 
-    /// Forces all batches to disk if a flush [is owed](Self::is_flush_owed). Appends go on meanwhile.
+    /// Forces all batches to disk if `flush.messages` [requires a flush](Self::is_flush_owed) that has not happened
+    /// yet. Appends go on meanwhile.
     ///
     /// # Errors
     /// Those of [`Log::flush`].

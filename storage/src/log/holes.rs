@@ -54,7 +54,8 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    /// The holes of a log whose segments cover the offset ranges `extents`.
+    /// The offset ranges that a log has lost (its holes), given the ranges `extents` that its segments cover: the gaps
+    /// that compaction does not explain, and what the leader epochs show to be missing before the first segment.
     pub(super) fn holes(&self, extents: &[Range<i64>]) -> Vec<Range<i64>> {
         let head = self.first_epoch_offset.zip(extents.first());
         let head = head.and_then(|(offset, first)| {
@@ -70,7 +71,7 @@ impl Evidence {
         head.into_iter().chain(between).collect()
     }
 
-    /// The gaps between the `extents` that compaction has left.
+    /// Those gaps between the segments' offset ranges `extents` that compaction has left, and so are no lost records.
     pub(super) fn compaction_gaps(&self, extents: &[Range<i64>]) -> Gaps {
         let gaps = gaps_between(extents).filter(|(start, gap)| self.is_of_compaction(*start, gap));
         let known = self.gaps.clone().unwrap_or_default();
@@ -86,13 +87,15 @@ impl Evidence {
         may_be && !self.was_removed(gap)
     }
 
-    /// Whether a segment that began inside `gap` is known to have been removed from outside.
+    /// Whether the `.log` file of a segment that began inside the offset range `gap` is known to have been removed by
+    /// someone other than the broker.
     fn was_removed(&self, gap: &Range<i64>) -> bool {
         self.removed_logs.iter().any(|at| gap.contains(at))
     }
 }
 
-/// Each gap, with the base offset of the segment before it.
+/// Each offset range that lies between two neighbours of `extents`, the offset ranges of a log's segments, with the
+/// base offset of the segment before it.
 fn gaps_between(extents: &[Range<i64>]) -> impl Iterator<Item = (i64, Range<i64>)> {
     let pairs = extents.windows(2);
     let gaps = pairs.map(|pair| (pair[0].start, pair[0].end..pair[1].start));
@@ -131,7 +134,8 @@ pub(super) fn has_changed(listing: &Listing, recovery_point: i64, end_offset: i6
     end_offset != recovery_point || listing.snapshots.last() > Some(&end_offset)
 }
 
-/// Checks a log that is not open yet: fails if it has a hole, or has changed since the clean shutdown. Changes no file.
+/// Checks a log that is not open yet: fails if offsets are missing that compaction does not explain, or if it is not as
+/// the clean shutdown left it, ending at `recovery_point`. Changes no file.
 pub(crate) fn check_complete(
     log_dir: &LogDir,
     topic_partition: &TopicPartition,
@@ -185,8 +189,8 @@ fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
     }
 }
 
-/// Merges the holes that this start has `found` with those in the `holes` file, logs each, rewrites the file and
-/// returns them in order. `end_offset` is the log end offset.
+/// Merges the holes (offset ranges that the log has lost) that this start has `found` with those in the `holes` file,
+/// logs each, rewrites the file and returns them in order. `end_offset` is the log end offset.
 pub(super) fn remember_holes(
     topic_partition: &TopicPartition,
     dir: &Path,
@@ -220,8 +224,8 @@ pub(super) fn remember_holes(
 }
 
 impl Log {
-    /// Stores the holes that the start has found. It reads the log now to see which have no records, so that an
-    /// election need not.
+    /// Stores the offset ranges that the start has found lost or doubtful (the holes). It reads the log now to see
+    /// which have no records at all, so that a leader election need not.
     pub(super) fn set_holes(&self, holes: Vec<Range<i64>>) {
         let look_into = |offsets: Range<i64>| {
             let from = offsets.start.max(self.log_start_offset());
@@ -233,25 +237,29 @@ impl Log {
         *self.holes.write() = holes;
     }
 
-    /// The lowest hole that the start has found and that was neither truncated nor accepted since.
+    /// The lowest hole: an offset range whose records the start has found lost or doubtful, as after a segment file was
+    /// removed. Holes that were truncated away or accepted since do not count.
     #[doc(hidden)]
     pub fn first_hole(&self) -> Option<Range<i64>> {
         self.holes.read().first().map(|hole| hole.offsets.clone())
     }
 
-    /// Whether some hole has no records at all, as opposed to records that may be from another history.
+    /// Whether one of the offset ranges that the start has found lost or doubtful (the holes) has no records at all, as
+    /// opposed to records that may be from another history of the partition.
     #[doc(hidden)]
     pub fn lacks_records(&self) -> bool {
         self.holes.read().iter().any(|hole| hole.is_empty)
     }
 
-    /// Gives up on repairing the holes that end at or before `offset`: they no longer count as holes.
+    /// Gives up on fetching the lost offset ranges (holes) that end at or before `offset` again: they are no longer
+    /// reported, and readers skip what is missing.
     #[doc(hidden)]
     pub fn accept_holes_below(&self, offset: i64) {
         self.forget_holes(|hole| hole.end <= offset);
     }
 
-    /// Forgets the holes for which `is_gone` holds, and removes the `holes` file with the last one.
+    /// Forgets the lost offset ranges (holes) for which `is_gone` holds, and removes the `holes` file with the last
+    /// one.
     pub(super) fn forget_holes(&self, is_gone: impl Fn(&Range<i64>) -> bool) {
         let was_last = {
             let mut holes = self.holes.write();

@@ -20,13 +20,14 @@ use crate::types::TopicPartition;
 pub(crate) struct LogsInUse(Mutex<BTreeSet<TopicPartition>>);
 
 impl LogsInUse {
-    /// Adds `log` to the set, and lets it add itself again later. Call it for each log, once the manager can find the
-    /// log by its name.
+    /// Adds `log` to the set of logs that periodic flushes and checkpoints visit, and lets it add itself again after it
+    /// was idle. Call it for each log, once the manager can find the log by its name.
     pub(crate) fn register(self: &Arc<Self>, log: &Log) {
         log.idleness.in_use.get_or_init(|| Arc::clone(self));
         self.0.lock().insert(log.topic_partition.clone());
     }
 
+    /// The partitions whose logs are in use, so that periodic flushes and checkpoints must visit them.
     pub(crate) fn names(&self) -> Vec<TopicPartition> {
         self.0.lock().iter().cloned().collect()
     }
@@ -55,8 +56,8 @@ pub(super) struct Idleness {
 }
 
 impl Log {
-    /// Marks the log as in use, so that sweeps and checkpoints visit it again. Call it after the change that gives a
-    /// sweep work, or under the writer or the rewriting lock.
+    /// Marks the log as in use, so that the periodic flushes (sweeps) and checkpoint writes, which skip idle logs,
+    /// visit it again. Call it after the change that gives them work, or under the writer or the rewriting lock.
     #[inline]
     pub(crate) fn note_use(&self) {
         // A load before the swap, since all readers of the log share this cache line.
@@ -68,13 +69,14 @@ impl Log {
         }
     }
 
+    /// Whether the periodic flushes skip this log, because the last one left nothing to do and it was not used since.
     #[inline]
-    /// Whether sweeps skip this log, because the last one left nothing to do and it was not used since.
     pub(crate) fn is_idle(&self) -> bool {
         self.idleness.is_idle.load(SeqCst)
     }
 
-    /// Marks the log as idle if later sweeps would have nothing to do. Call it after a successful sweep.
+    /// Marks the log as idle, so that the periodic flushes (sweeps) skip it, if they would have nothing to do. Call it
+    /// after a successful sweep.
     pub(crate) fn become_idle_if_done(&self) {
         // The flag is set before the check, so that a concurrent use is either seen by the check or clears the flag.
         self.idleness.is_idle.store(true, SeqCst);

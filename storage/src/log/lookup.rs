@@ -27,7 +27,8 @@ impl Log {
             .inspect_err(|_| self.fail_if_unreadable())
     }
 
-    /// Does the search of [`Log::offset_for_timestamp`] in one list of segments.
+    /// The first record in `segments` whose timestamp is at least `target_ms`, if it lies below `upper_bound_offset`.
+    /// This is one attempt of [`Log::offset_for_timestamp`].
     fn find_timestamp(
         &self,
         segments: &SegmentList,
@@ -66,7 +67,8 @@ impl Log {
             .inspect_err(|_| self.fail_if_unreadable())
     }
 
-    /// Does the search of [`Log::offset_of_max_timestamp`] in one list of segments.
+    /// The first record in `segments` that has the largest timestamp, if it lies below `upper_bound_offset`. This is
+    /// one attempt of [`Log::offset_of_max_timestamp`].
     fn find_max_timestamp(
         &self,
         segments: &SegmentList,

@@ -18,8 +18,9 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::segment::{Segment, file_name};
 
 impl OpenLog {
-    /// Collects what tells, besides the segments, which offsets the log should have. `epochs` must be as read from
-    /// their file, not yet trimmed to the segments.
+    /// Collects what tells, besides the segments, which offsets the log should have, so that lost segments can be
+    /// detected: the gaps that compaction has listed, the log start offset and the first leader epoch. `epochs` must be
+    /// as read from their file, not yet trimmed to the segments.
     pub(super) fn evidence(
         &self,
         listing: &Listing,

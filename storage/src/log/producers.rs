@@ -317,9 +317,9 @@ pub(super) struct Replay<'a> {
     pub(super) expiration_ms: i64,
 }
 
-/// Loads into `producers` the state from which the replay begins: the recovery mark's, the latest usable snapshot's, or
-/// an empty one at `first_offset`. Returns the offset from which batches must be applied. Deletes snapshots beyond the
-/// log end.
+/// Loads into `producers` the state from which the replay of batches begins: that stored in the `recovery-mark` file,
+/// that of the latest usable snapshot, or an empty one at `first_offset`. Returns the offset from which batches must be
+/// applied. Deletes snapshots beyond the log end.
 fn load_snapshot(
     producers: &mut ProducerStateManager,
     replay: &Replay<'_>,

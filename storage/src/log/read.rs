@@ -42,7 +42,8 @@ impl Log {
         })
     }
 
-    /// Calls `look` with the log's segments, and again if one of them is [retired](Segment::retire) under it.
+    /// Calls `look` with the log's current segments, and returns its result. If it fails because a segment was
+    /// [deleted or replaced](Segment::retire) meanwhile, it is called again with the new list.
     pub(super) fn with_segments<T>(
         &self,
         mut look: impl FnMut(&SegmentList) -> Result<T, ReadError>,
@@ -64,7 +65,7 @@ impl Log {
         }
     }
 
-    /// Like [`Log::read`], but never waits for the rewriting lock.
+    /// Like [`Log::read`], but never waits for a truncation, deletion or compaction that is replacing segments.
     ///
     /// # Errors
     /// Those of [`Log::read`], and a storage error if the segment was deleted or replaced and the new list of segments
@@ -123,7 +124,7 @@ impl Log {
         Ok(LogRead { records, ..read })
     }
 
-    /// The read error that one of the files has had, if any.
+    /// The I/O error that reading one of this log's segment files has had, if any.
     pub(super) fn read_error(&self) -> Option<StorageError> {
         let segments = self.segments.load();
         segments
@@ -230,7 +231,8 @@ impl Log {
         segment.next_read_ahead(range)
     }
 
-    /// Does one attempt of [`Log::read`] in `segments`. The caller checks that this list is still current.
+    /// Does one attempt of [`Log::read`]: whole batches from `fetch_offset` on, out of one of `segments`. The caller
+    /// checks afterwards that this list is still current.
     fn read_in(
         &self,
         segments: &SegmentList,

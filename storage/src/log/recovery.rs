@@ -50,7 +50,7 @@ struct Start {
 }
 
 impl Start {
-    /// A walk over the whole segment, which keeps no index entry.
+    /// The starting point for recovering a whole segment: position 0, with none of the existing index entries kept.
     fn of_segment() -> Self {
         Self {
             position: 0,
@@ -59,8 +59,9 @@ impl Start {
         }
     }
 
-    /// A walk from the last index entry at or before `offset`. Falls back to the whole segment if an index is invalid
-    /// or the entry does not point at its batch.
+    /// The starting point for recovering `segment` from its last index entry at or before `offset`, with the entries up
+    /// to there kept. Falls back to the segment's start if an index is invalid or the entry does not point at its
+    /// batch.
     fn at_index_entry(segment: &Segment, offset: i64) -> Self {
         let entries = || {
             let mut offsets = segment.offset_index.entries().ok()?;
@@ -109,7 +110,8 @@ impl FoundTimes {
         })
     }
 
-    /// Takes `max`, the largest timestamp after one more batch, and marks an equal entry as right.
+    /// Called during recovery with `max`, the largest timestamp up to the batch just read. If the time index found on
+    /// disk has that very entry, it is marked as confirmed by the batches.
     fn on_max(&mut self, max: TimeEntry) {
         while self
             .entries
@@ -123,7 +125,8 @@ impl FoundTimes {
         }
     }
 
-    /// Whether the found index has all of the rebuilt entries `times`, and otherwise only entries marked as right.
+    /// Whether the time index found on disk can stay: it has all of the rebuilt entries `times`, and the batches have
+    /// confirmed each of its others.
     fn fits(&self, times: &[TimeEntry]) -> bool {
         let mut times = times.iter().peekable();
         let mut entries = self.entries.iter().zip(&self.is_right);
@@ -132,8 +135,9 @@ impl FoundTimes {
     }
 }
 
-/// Verifies the end of `segment` as far as `trust` requires, and makes its offset and time index match the batches. If
-/// it finds invalid bytes, it calls `truncate` to remove them.
+/// Verifies the end of `segment`, and makes its offset and time index match the batches. `trust` says how: only the
+/// last headers after a clean shutdown, or the checksums from an offset on after a crash. If it finds invalid bytes, it
+/// calls `truncate` to remove them. Returns the end offset and index state from which appends continue.
 pub(super) fn recover_segment(
     segment: &mut Segment,
     trust: Trust,
@@ -172,8 +176,9 @@ pub(super) fn recover_segment(
     }
 }
 
-/// Does the walk of [`recover_segment`] from `start`. Returns `None`, with nothing changed, if `start` is inside the
-/// segment and no valid batch begins there, so that the segment's end offset is unknown.
+/// Does the work of [`recover_segment`] from `start`: verifies the batches, truncates at invalid bytes, corrects the
+/// indexes and returns the segment's end. Returns `None`, with nothing changed, if `start` is inside the segment and no
+/// valid batch begins there, so that the end offset is unknown.
 fn recover_from(
     segment: &mut Segment,
     start: Start,

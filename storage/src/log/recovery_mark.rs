@@ -38,6 +38,8 @@ pub(super) struct LastBatch {
 }
 
 impl LastBatch {
+    /// What identifies the batch with this `header`: its end offset, leader epoch and checksum. A start compares them
+    /// to see that the `recovery-mark` file belongs to this log.
     pub(super) fn of(header: &BatchHeader) -> Self {
         Self {
             next_offset: header.next_offset(),
@@ -59,8 +61,9 @@ pub(super) struct RecoveryMark {
 }
 
 impl RecoveryMark {
-    /// A mark after `last_batch`, which is in `segment`. The index entries up to that batch must be in their files.
-    /// Returns `None` if the segment's file has no cache id, without which no mark is trusted.
+    /// A recovery mark, which lets a start after a killed process skip verifying the log up to `last_batch`, and take
+    /// `producers` as the state there. That batch is in `segment`, and the index entries up to it must be in their
+    /// files. Returns `None` if the segment's file has no cache id, by which a start would notice a reboot.
     pub(super) fn new(
         segment: &Segment,
         last_batch: LastBatch,
@@ -74,14 +77,15 @@ impl RecoveryMark {
         })
     }
 
-    /// The offset below which the log needs no verification.
+    /// The offset below which the log was written back when this recovery mark was made, so that a start after a killed
+    /// process need not verify it.
     pub(super) fn offset(&self) -> i64 {
         self.last_batch.next_offset
     }
 
-    /// Whether the mark is valid for these `segments`: the file, the index lengths and the last batch are those that it
-    /// recorded, and no offsets are missing between the segment of `recovery_point` and the mark. A mark in an earlier
-    /// segment than that is of no use.
+    /// Whether this recovery mark can be trusted, so that a start need not verify `segments` below its offset: the
+    /// file, the index lengths and the last batch are those that it recorded, and no offsets are missing between the
+    /// segment of `recovery_point` and the mark. A mark in an earlier segment than that is of no use.
     pub(super) fn fits(&self, segments: &[Segment], recovery_point: i64) -> bool {
         let count = segments.partition_point(|segment| segment.base_offset() < self.offset());
         let first = segments.partition_point(|segment| segment.base_offset() <= recovery_point);
@@ -106,8 +110,8 @@ impl RecoveryMark {
             && unflushed.windows(2).all(has_no_gap)
     }
 
-    /// Reads the mark in the partition directory `dir`. `None` if it is unreadable or invalid: recovery works without
-    /// it.
+    /// Reads the `recovery-mark` file in the partition directory `dir`, which says how far a start may skip verifying
+    /// the log. `None` if it is unreadable or invalid: recovery works without it.
     pub(super) fn read(dir: &Path) -> Option<Self> {
         let bytes = fs::read(dir.join(RECOVERY_MARK)).inspect_err(|error| {
             tracing::warn!(dir = %dir.display(), %error, "cannot read the recovery mark");
@@ -115,7 +119,8 @@ impl RecoveryMark {
         Self::decode(&bytes.ok()?)
     }
 
-    /// Overwrites the mark in the partition directory `dir`, without a sync.
+    /// Overwrites the `recovery-mark` file in the partition directory `dir`, which says how far a start may skip
+    /// verifying the log. No sync is needed, since the file is not trusted after a reboot.
     pub(super) fn write(&self, dir: &Path) -> io::Result<()> {
         // Neither truncated nor renamed over: ext4 takes both as a reason to write to the disk.
         let file = fs::open_with(
@@ -125,6 +130,7 @@ impl RecoveryMark {
         fs::write_all_at(&file, &self.encode(), 0)
     }
 
+    /// The bytes of the `recovery-mark` file: checksum and length, then a version and the fields.
     fn encode(&self) -> Vec<u8> {
         let mut body = vec![VERSION];
         body.put_i64(self.last_batch.next_offset);
@@ -138,6 +144,7 @@ impl RecoveryMark {
         [head.as_flattened(), &body].concat()
     }
 
+    /// Parses the bytes of a `recovery-mark` file; `None` if they are cut off, or the checksum or version is wrong.
     fn decode(mut bytes: &[u8]) -> Option<Self> {
         let (crc, len) = (bytes.try_get_u32().ok()?, bytes.try_get_u32().ok()?);
         let mut body = bytes.get(..len as usize)?;

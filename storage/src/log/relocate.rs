@@ -139,7 +139,8 @@ impl Log {
         renamed.map(|()| true)
     }
 
-    /// Takes a snapshot of the log's segments, epochs and offsets. The caller holds the writer lock.
+    /// Captures the log's present segments, leader epochs and offsets: what a copy in another log directory must have
+    /// before the log can move there. The caller holds the writer lock.
     fn extent(&self, epochs: &LeaderEpochCache) -> Extent {
         debug_assert!(self.writer.is_locked(), "an append could change the extent");
         Extent {
@@ -152,8 +153,8 @@ impl Log {
         }
     }
 
-    /// Completes `future` up to at least `extent`, forces it to disk, and writes its entries in the checkpoints of
-    /// `target`.
+    /// Brings `future`, the log's copy in the log directory `target`, up to at least the state `extent`, forces it to
+    /// disk, and writes its recovery point and log start into the checkpoints of `target`.
     fn sync_copy(
         &self,
         future: &mut FutureLog,
@@ -193,8 +194,9 @@ impl Log {
         to.log_dir.sync_names().inspect_err(fail)
     }
 
-    /// Replaces the retired segments by new ones at the log's current location. These take over the descriptors with
-    /// unsynced writes: those of the copy `moved_to`, or the old segments' own if the move failed.
+    /// After a move to another log directory, or a failed one, replaces the segments by new ones that open their files
+    /// at the log's current location. These take over the descriptors with unsynced writes: those of the copy
+    /// `moved_to`, or the old segments' own if the move failed.
     fn reopen_segments(&self, writer: &Writer, moved_to: Option<&FutureLog>) {
         let (location, config) = (self.location(), self.config());
         let reopen = |old: &Arc<Segment>| {
@@ -217,7 +219,8 @@ impl Log {
     }
 }
 
-/// Retires all `segments` before their directory is renamed, so that their readers no longer open files by path.
+/// Stops all `segments` from opening files by path, before their directory is renamed. Their transaction indexes are
+/// loaded first, for readers that still hold them.
 fn retire(segments: &SegmentList) -> Result<(), StorageError> {
     segments.as_slice().iter().try_for_each(|segment| {
         let txns = &segment.txn_index;

@@ -30,6 +30,7 @@ use crate::segment::list::SegmentList;
 pub(super) struct OnShortened(Mutex<Option<Box<dyn Fn() + Send>>>);
 
 impl OnShortened {
+    /// Calls the registered callback, if any, to report that the log start offset has moved or the log was truncated.
     pub(super) fn call(&self) {
         self.0.lock().iter().for_each(|callback| callback());
     }
@@ -74,8 +75,9 @@ impl Log {
         Ok(start)
     }
 
-    /// The part of [`Log::increment_log_start_offset`] before the checkpoint is written. If it is done for many logs
-    /// first, they share one write.
+    /// Raises the log start offset to `offset` in memory, queues it for the next write of the checkpoint, and returns
+    /// the resulting log start. This is the first half of [`Log::increment_log_start_offset`]: done for many logs
+    /// first, it lets them share one write.
     ///
     /// # Errors
     /// [`StorageError::OffsetOutOfRange`] above the high watermark.
@@ -265,7 +267,8 @@ impl Log {
         self.note_use();
     }
 
-    /// Renames the files of segments, in this order and up to the first error, to be unlinked after `delay_ms`.
+    /// Renames the files of `segments` to `.deleted`, in this order and up to the first error, and queues them to be
+    /// unlinked after `delay_ms`.
     pub(super) fn discard<'a>(
         &self,
         segments: impl IntoIterator<Item = &'a Arc<Segment>>,

@@ -68,7 +68,8 @@ impl Log {
         Ok(new)
     }
 
-    /// Completes the active segment, which is `old`, and makes `new` the active one.
+    /// Ends a roll: completes the indexes of the active segment `old`, writes a producer snapshot, and makes `new` the
+    /// active segment. Errors are only logged, since indexes and snapshot can be rebuilt.
     pub(super) fn switch_to(
         &self,
         writer: &mut Writer,

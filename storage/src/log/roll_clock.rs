@@ -15,7 +15,7 @@ pub(super) struct RollClock {
 }
 
 impl RollClock {
-    /// The clock of a segment that was just created.
+    /// The clock that measures the age of a segment created at `now_ms` against `segment.ms`, with a random jitter.
     pub(super) fn new(now_ms: i64) -> Self {
         Self {
             created_ms: now_ms,
@@ -24,7 +24,8 @@ impl RollClock {
         }
     }
 
-    /// The clock of an existing segment, whose first timestamp is read when it is needed.
+    /// The clock that measures the age of an existing active segment against `segment.ms`. The segment's first
+    /// timestamp is read when it is needed.
     pub(super) fn of_old_segment(now_ms: i64) -> Self {
         Self {
             first_timestamp: None,
@@ -39,7 +40,8 @@ impl RollClock {
         }
     }
 
-    /// What is taken off `segment.ms` for this segment.
+    /// This segment's random share of `segment.jitter.ms`, which is taken off `segment.ms` so that logs do not all roll
+    /// at once.
     pub(super) fn jitter_ms(&self, config: &LogConfig) -> i64 {
         let share = i128::from(config.max_jitter_ms()) * i128::from(self.jitter);
         (share >> 16) as i64

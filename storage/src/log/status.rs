@@ -30,7 +30,8 @@ pub struct LogStatus {
 }
 
 impl Log {
-    /// The status; `None` while the log is being changed, and once it is closed or offline. Never waits.
+    /// A consistent view of the log's offsets, segments, leader epochs and producers. Never waits: `None` while the log
+    /// is being changed, and once it is closed or offline.
     pub fn try_status(&self) -> Option<LogStatus> {
         let rewrites = self.rewriting.try_lock()?;
         let writer = self.writer.try_lock()?;

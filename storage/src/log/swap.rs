@@ -17,7 +17,8 @@ use crate::segment::list::SegmentList;
 use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment};
 
 impl Log {
-    /// Takes the rewriting lock, if the log is open and was truncated exactly `truncations` times.
+    /// Takes the rewriting lock, which guards the replacement of segments. Fails if the log is not open, or its count
+    /// of truncations is no longer `truncations`: what the caller has prepared without the lock is then out of date.
     pub(super) fn lock_unless_truncated(
         &self,
         truncations: u64,
@@ -30,7 +31,9 @@ impl Log {
         Ok(rewrites)
     }
 
-    /// Puts `cleaned`, which is on disk, in the place of `group`. Appends and reads go on meanwhile.
+    /// Puts `cleaned`, a compacted segment that is on disk, in the place of the segments `group` that it was made from.
+    /// Appends and reads go on meanwhile. Fails as outdated if the log's count of truncations is no longer
+    /// `truncations`, or a segment of `group` has left the log.
     pub(super) fn swap(
         &self,
         cleaned: &Segment,

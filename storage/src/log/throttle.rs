@@ -35,6 +35,7 @@ struct State {
 pub(crate) struct Stopped;
 
 impl Throttle {
+    /// A limit of `bytes_per_second` on the I/O of the threads that share it, as for compaction or the move of a log.
     pub(crate) fn new(bytes_per_second: f64) -> Self {
         Self {
             state: Mutex::new(State {
@@ -46,6 +47,7 @@ impl Throttle {
         }
     }
 
+    /// The configured limit in bytes per second, not a measured rate.
     pub(crate) fn rate(&self) -> f64 {
         self.state.lock().bytes_per_second
     }
@@ -58,12 +60,14 @@ impl Throttle {
         self.changed.notify_all();
     }
 
-    /// Ends all waits, and makes every later [`Self::pay`] fail.
+    /// Stops the throttled work for good, as at shutdown: wakes all sleeping threads, and makes every later
+    /// [`Self::pay`] fail.
     pub(crate) fn stop(&self) {
         self.state.lock().is_stopped = true;
         self.changed.notify_all();
     }
 
+    /// Whether `stop` was called, so that the throttled work must end.
     pub(crate) fn is_stopped(&self) -> bool {
         self.state.lock().is_stopped
     }
@@ -86,7 +90,8 @@ impl Throttle {
         }
     }
 
-    /// Sleeps until `state.paid_at`, or until the throttle is stopped or its rate changes.
+    /// Sleeps until `state.paid_at`, the time at which the bytes counted so far are within the rate limit, or until the
+    /// throttle is stopped or its rate changes.
     fn wait_until_paid(&self, state: &mut parking_lot::MutexGuard<'_, State>) {
         while !state.is_stopped && state.paid_at > Instant::now() {
             let until = state.paid_at;

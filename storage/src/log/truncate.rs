@@ -362,7 +362,8 @@ impl Log {
     }
 }
 
-/// The position and the offset at which the segment ends without the batches that reach `offset`.
+/// Where `segment` would end if truncated to `offset`: the byte position of the first batch that reaches `offset`, and
+/// the offset after the last batch that stays (the base offset if none does).
 fn truncation_point(segment: &Segment, offset: i64) -> Result<(u32, i64), ReadError> {
     let (position, first_dropped) = match segment.find(offset, segment.size())? {
         Some(found) => (found.position, found.header.base_offset),

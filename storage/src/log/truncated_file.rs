@@ -23,6 +23,7 @@ impl TruncatedFile {
         })
     }
 
+    /// The name of this file of truncated batches: `<offset>.log.<time in ms>.truncated`.
     pub(super) fn name(&self) -> String {
         let segment = file_name(self.offset, LOG_SUFFIX);
         format!("{segment}.{}{SUFFIX}", self.time_ms)

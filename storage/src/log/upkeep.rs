@@ -37,8 +37,9 @@ const IDLE_FACTOR: u64 = 32;
 type PreparedMark = (RecoveryMark, Vec<Arc<Segment>>);
 
 impl Log {
-    /// The upkeep settings, or `None` if the log gets no upkeep. The metadata log gets none: the quorum relies on the
-    /// space that is [reserved](Log::reserve_space) there, which upkeep would release.
+    /// The settings of upkeep, the background work for appends (reserving space, early writeback, recovery marks), or
+    /// `None` if the log gets none. The metadata log gets none: the quorum relies on the space that is
+    /// [reserved](Log::reserve_space) there, which upkeep would release.
     fn upkeep_settings(&self, log_dir: &LogDir) -> Option<UpkeepSettings> {
         let settings = log_dir.upkeep.settings.get().copied();
         settings.filter(|_| *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC)
@@ -83,7 +84,8 @@ impl Log {
         }
     }
 
-    /// Starts the writeback of the completed pieces of all segments from the recovery point on.
+    /// Asks the kernel to write the unflushed segments to disk, in whole pieces of `log.writeback.bytes`, so that a
+    /// later flush has little to wait for. This is no sync.
     pub(crate) fn start_writeback(&self) {
         let piece_bytes = self.location().log_dir.upkeep.writeback_bytes();
         let segments = self.segments.load_full();
@@ -103,8 +105,8 @@ impl Log {
         }
     }
 
-    /// Does one step of upkeep for a busy log: reserves space, writes pending index entries, and asks for a recovery
-    /// mark if one is due.
+    /// Does one round of background work for a busy log: reserves disk space ahead of appends, writes pending index
+    /// entries, and, if due, queues the log for a recovery mark, which shortens recovery after a killed process.
     pub(crate) fn upkeep_step(&self) {
         self.try_upkeep(|rewrites, active| {
             let log_dir = &self.location().log_dir;
@@ -127,8 +129,9 @@ impl Log {
         });
     }
 
-    /// The sweep's share of upkeep: asks for a recovery mark for a log that grows too slowly to ask itself, and
-    /// releases the reserved space of rolled segments and of a log that has slowed down.
+    /// The periodic part of a log's background work: releases the reserved disk space of rolled segments and of a log
+    /// that has slowed down. Also queues a log that grows too slowly to ask itself for a recovery mark, which shortens
+    /// recovery after a killed process.
     pub(crate) fn sweep_upkeep(&self, now_ms: i64) {
         self.try_upkeep(|rewrites, active| {
             if let Some(settings) = self.upkeep_settings(&self.location().log_dir) {
@@ -200,8 +203,9 @@ impl Log {
         }
     }
 
-    /// Queues the log for a recovery mark if `distance` bytes are not covered by one; a log with many producers waits
-    /// longer. A `distance` of 0 turns marks off.
+    /// Queues the log for a new recovery mark, the file that says how far a start may skip verification, if `distance`
+    /// bytes are not covered by one. A log with many producers waits longer, since the mark holds their state. A
+    /// `distance` of 0 turns marks off.
     fn mark_if_due(&self, rewrites: &Rewrites, distance: u32) {
         let steps = 1 + rewrites.marked_producers / PRODUCERS_PER_STEP;
         let appended = self.appended_bytes() - rewrites.appended_at_mark;
@@ -211,7 +215,8 @@ impl Log {
         }
     }
 
-    /// Writes a recovery mark at the log's present end, once the disk has taken all that is before it.
+    /// Writes the `recovery-mark` file for the present log end, once all before it is written back, so that a start
+    /// after a killed process verifies only what follows. An error is only logged.
     pub(crate) fn mark(&self) {
         // The files are closed again at once: after a crash, thousands of idle logs may be due together.
         let written = self
@@ -223,8 +228,9 @@ impl Log {
         }
     }
 
-    /// Prepares a recovery mark, waits without a lock for the writeback of what it covers, and writes it unless those
-    /// segments have changed meanwhile.
+    /// Writes the `recovery-mark` file, which says how far a start may skip verifying the log. It first waits, without
+    /// a lock, for the writeback of the segments that the mark covers, and writes nothing if they have changed
+    /// meanwhile.
     fn write_mark(&self) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let Some((mark, segments)) = self.prepare_mark(&mut rewrites)? else {
@@ -254,8 +260,9 @@ impl Log {
         written.map_err(|error| StorageError::io("write", dir.join(RECOVERY_MARK), error))
     }
 
-    /// Builds a recovery mark for the log end, and writes the pending index entries. Returns it with the unflushed
-    /// segments that it covers, or `None` if no mark is possible.
+    /// Builds a recovery mark, which lets a start skip verifying the log up to its present end, and writes the pending
+    /// index entries. Returns it with the unflushed segments whose writeback must end before it is stored, or `None` if
+    /// no mark is possible.
     fn prepare_mark(&self, rewrites: &mut Rewrites) -> Result<Option<PreparedMark>, StorageError> {
         (rewrites.unmarked_bytes, rewrites.appended_at_mark) = (0, self.appended_bytes());
         if self.check_open().is_err() || self.active_segment()?.cache_id().is_none() {
@@ -285,8 +292,8 @@ impl Log {
         Ok(mark.map(|mark| (mark, unflushed.to_vec())))
     }
 
-    /// Removes the recovery mark before a truncation or after a move, and counts the whole log as unmarked, so that
-    /// upkeep soon writes a new one.
+    /// Removes the `recovery-mark` file, which lets a start skip verifying batches, since a truncation or a move makes
+    /// it invalid. The whole log then counts as not covered, so that a new one is soon written.
     pub(super) fn forget_mark(&self, rewrites: &mut Rewrites, writer: &mut Writer) {
         self.remove_mark();
         rewrites.unmarked_bytes = self.size_in_bytes();
@@ -294,7 +301,8 @@ impl Log {
         self.note_use();
     }
 
-    /// Deletes the `recovery-mark` file, if there may be one.
+    /// Deletes the `recovery-mark` file, if there may be one, so that the next start verifies the log from the recovery
+    /// point on. An error is only logged.
     pub(super) fn remove_mark(&self) {
         if self.has_mark.swap(false, Ordering::SeqCst)
             && let Err(error) = remove(&self.location().dir.join(RECOVERY_MARK))
@@ -303,8 +311,8 @@ impl Log {
         }
     }
 
-    /// Flushes a log that has grown by [`MARKS_PER_FLUSH`] mark distances, and takes a producer snapshot at the flushed
-    /// offset. That bounds what a start after a power cut has to read.
+    /// Flushes the log and takes a producer snapshot at the flushed offset, if it has grown by [`MARKS_PER_FLUSH`]
+    /// times `recovery_mark_bytes` since the last time. That bounds what a start after a power cut has to read.
     pub(super) fn advance_recovery_point(&self) -> Result<(), StorageError> {
         let log_dir = &self.location().log_dir;
         let settings = self.upkeep_settings(log_dir);
@@ -357,7 +365,8 @@ impl Log {
             .map_err(|error| StorageError::io("flush", &path, error))
     }
 
-    /// Removes the snapshots inside of segments that are older than the one that a start would use.
+    /// Removes the producer snapshots that are older than the one a start would use, the newest at or below the
+    /// checkpointed recovery point. Those at a segment's base offset stay.
     fn remove_outdated_snapshots(&self) -> Result<(), StorageError> {
         let location = self.location();
         let checkpoint = location.log_dir.recovery_points.get(&self.topic_partition);

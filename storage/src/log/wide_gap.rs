@@ -25,8 +25,9 @@ use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
 use crate::segment::{CLEANED_SUFFIX, LOG_LAST, Segment};
 
 impl Log {
-    /// Appends `batch` as the first of a segment that begins with it, and returns that segment. After an error the
-    /// log is as it was, or offline.
+    /// Appends a follower's `batch` that lies so far beyond the log end, after compaction on the leader, that the
+    /// 31-bit offsets of an index cannot reach it. It becomes the first batch of a new segment, which is returned.
+    /// After an error the log is as it was, or offline.
     pub(super) fn append_behind_wide_gap(
         &self,
         writer: &mut MutexGuard<'_, Writer>,
@@ -63,8 +64,8 @@ impl Log {
 }
 
 impl OpenLog {
-    /// Whether the gap from `end_offset` to the segment `next` is a listed wide gap, and so no sign of records lost in
-    /// a crash.
+    /// Whether the offsets from `end_offset` to the segment `next` were skipped on purpose, and so are no sign of
+    /// records lost in a crash: the gap is too wide for an index's 31-bit offsets, and the `gaps` file lists it.
     pub(super) fn is_wide_gap(
         &self,
         listing: &Listing,

@@ -37,9 +37,9 @@ impl Default for Running {
 }
 
 impl Running {
-    /// Registers a pass over `log` and returns its even share of `buffer_bytes`. `None` if no thread or not enough
-    /// memory is free, or the log has a pass already. After a change of the settings, running passes may hold more than
-    /// their share.
+    /// Registers a compaction pass over `log`, and returns the bytes for its offset map: one cleaner thread's share of
+    /// `buffer_bytes`. `None` if no thread or not enough memory is free, or the log has a pass already. After a change
+    /// of the settings, running passes may hold more than their share.
     fn begin(&mut self, log: &TopicPartition, buffer_bytes: usize) -> Option<usize> {
         let threads = self.threads.max(1);
         let share = buffer_bytes / threads;
@@ -93,7 +93,8 @@ impl LogManager {
         self.cleaner_throttle.set_rate(bytes_per_second);
     }
 
-    /// Ends compaction for good, in the middle of a log too: what it was writing goes, and the next start begins again.
+    /// Stops compaction for good, as at shutdown. A running pass is aborted and its unfinished segment deleted; the
+    /// next start compacts that part again.
     pub fn stop_cleaner(&self) {
         self.cleaner_throttle.stop();
     }

@@ -7,14 +7,16 @@ use super::LogManager;
 use crate::log_dir::LogDir;
 
 impl LogManager {
-    /// From now on these directories, and no others, are cordoned. What is in them or on its way there stays.
+    /// Replaces the set of cordoned log directories, which get no new logs (KIP-1066). Logs that are in them, or are
+    /// being moved there, stay.
     #[doc(hidden)]
     pub fn set_cordoned(&self, dirs: &[PathBuf]) {
         let dirs = dirs.iter().map(|dir| absolute(dir));
         self.cordoned.store(Arc::new(dirs.collect()));
     }
 
-    /// Whether a directory is cordoned, by its configured or its absolute path.
+    /// Whether a log directory is cordoned, and so gets no new logs (KIP-1066). `dir` may be its configured or its
+    /// absolute path.
     #[doc(hidden)]
     pub fn is_cordoned(&self, dir: &Path) -> bool {
         let cordoned = self.cordoned.load();
@@ -42,6 +44,7 @@ impl LogManager {
     }
 }
 
+/// `dir` as an absolute path, for comparing log directories; unchanged if that fails. Links are not resolved.
 fn absolute(dir: &Path) -> PathBuf {
     std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned())
 }

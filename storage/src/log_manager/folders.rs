@@ -33,7 +33,8 @@ pub(super) fn is_folder(entry: &DirEntry) -> io::Result<bool> {
     entry.file_type().map(may_be_dir)
 }
 
-/// Tells a broken link from a directory that does not exist.
+/// Fails if `path` is a broken symbolic link, as to an unmounted disk, which must not be taken for a directory that
+/// does not exist yet. Any other path passes, even an absent one.
 ///
 /// # Errors
 /// When `path` is a symbolic link that cannot be followed.

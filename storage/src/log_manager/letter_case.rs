@@ -10,7 +10,8 @@ use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
 impl LogManager {
-    /// Refuses `dir`, which was found under the name of `wanted`, if it is the directory of another partition.
+    /// Fails if `dir`, which was found under the name of `wanted`, is the directory of another partition. That happens
+    /// on a file system that ignores case, with topics such as `orders` and `Orders`.
     pub(super) fn check_own_dir(
         &self,
         wanted: &TopicPartition,

@@ -213,7 +213,8 @@ impl LogManager {
             .collect()
     }
 
-    /// Whether the watchdog's last round has found a directory that hangs.
+    /// Whether the disk watchdog's last round has found one of `log.dirs` with a disk operation that has lasted too
+    /// long.
     #[doc(hidden)]
     pub fn hangs(&self) -> bool {
         self.data_dirs().iter().any(|dir| dir.calls.hangs())

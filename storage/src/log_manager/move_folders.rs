@@ -65,6 +65,7 @@ impl LogManager {
         }
     }
 
+    /// Whether the partition's log is being moved to another log directory.
     pub(super) fn is_moving(&self, topic_partition: &TopicPartition) -> bool {
         self.moves.running.lock().contains_key(topic_partition)
     }
@@ -89,8 +90,8 @@ impl LogManager {
             .collect()
     }
 
-    /// Whether the partition has a `-moved` directory that may be of `topic_id`. Its log may then be in another log
-    /// directory than the cluster metadata says.
+    /// Whether a move between log directories has left a `-moved` directory of the partition that may be of `topic_id`.
+    /// Its log may then be in another log directory than the cluster metadata says.
     pub fn has_moved(&self, topic_partition: &TopicPartition, topic_id: TopicId) -> bool {
         let moved = self
             .move_folders(|folder| !folder.is_future && folder.topic_partition == *topic_partition);
@@ -115,7 +116,8 @@ impl LogManager {
         idle
     }
 
-    /// Deletes the [leftovers](Self::leftovers_of) of the wanted partitions. The caller holds the `changing` lock.
+    /// Queues for deletion the `-future` and `-moved` directories that [ended moves have left](Self::leftovers_of) of
+    /// the wanted partitions. Errors are only logged. The caller holds the `changing` lock.
     pub(super) fn discard_leftovers(&self, is_wanted: &dyn Fn(&TopicPartition) -> bool) {
         debug_assert!(
             self.changing.is_locked(),

@@ -51,6 +51,7 @@ pub(super) struct Moves {
 }
 
 impl Moves {
+    /// The state of moves between log directories, with none running. Together they may copy `bytes_per_second`.
     pub(super) fn new(bytes_per_second: f64) -> Self {
         Self {
             running: Mutex::default(),
@@ -211,8 +212,9 @@ impl LogManager {
         Ok(())
     }
 
-    /// Takes one step of one move; logs move one after the other. Waits for the disk and for the throttle. A move
-    /// that fails is logged and given up.
+    /// Copies the next piece of a log that is moving to another log directory, and switches the log over once the copy
+    /// has caught up. Returns whether a log has moved, more may be left to do, or nothing is. Logs move one after the
+    /// other. Waits for the disk and for the throttle. A move that fails is logged and given up.
     pub fn run_move(&self) -> MoveStep {
         let Some(running) = self.moves.running.lock().values().next().cloned() else {
             return MoveStep::Idle;
@@ -297,7 +299,7 @@ impl LogManager {
         }
     }
 
-    /// The copies of the logs that are being moved.
+    /// The copies of the logs that are being moved to another log directory, each with its size and offset lag.
     pub fn future_replicas(&self) -> Vec<FutureReplica> {
         let describe = |running: &Arc<Move>| {
             let (log, (size_bytes, end_offset)) = (&running.log, *running.progress.lock());
@@ -312,7 +314,8 @@ impl LogManager {
         self.moves.running.lock().values().map(describe).collect()
     }
 
-    /// Ends the waiting of [`LogManager::run_move`] for good. The next start takes the moves up again.
+    /// Stops the moves between log directories, as at shutdown: [`LogManager::run_move`] no longer sleeps for the
+    /// throttle or asks to be called again. The next start begins unfinished moves anew.
     pub fn stop_moves(&self) {
         self.moves.throttle.stop();
     }

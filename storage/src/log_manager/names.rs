@@ -24,7 +24,8 @@ pub(super) enum DirName {
     Other,
 }
 
-/// Reads a directory's name.
+/// Classifies the name of a folder in a log directory: a partition's `<topic>-<partition>`, one that ends in `-delete`,
+/// `-future` or `-moved`, or anything else.
 pub(super) fn parse_dir_name(name: &str) -> DirName {
     let with_suffix = || {
         let (rest, suffix) = name.rsplit_once('-')?;

@@ -16,7 +16,8 @@ const MAX_FLUSHING_THREADS: usize = 32;
 const UNFLUSHED_LOGS_PER_THREAD: usize = 8;
 
 impl LogManager {
-    /// Deletes what retention says, and forgets idle producers. Gives the logs whose start moved.
+    /// Deletes the segments that retention makes due in all logs, and forgets producers after
+    /// `producer.id.expiration.ms`. Returns the partitions that lost segments. Errors are only logged.
     pub fn run_retention(&self, now_ms: i64) -> Vec<TopicPartition> {
         let mut moved = Vec::new();
         let expiration_ms = self.settings.load().producer_id_expiration_ms;
@@ -70,8 +71,9 @@ impl LogManager {
         });
     }
 
-    /// Removes files and directories whose `file.delete.delay.ms` is over; all of them if a disk was found full. Also
-    /// the records that followers have set aside, where they are too old or too many.
+    /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their
+    /// disk was found full. Also removes the `.truncated` files, in which followers keep truncated batches, that are
+    /// too old or too many.
     pub fn delete_renamed(&self, now_ms: i64) {
         let mut with_files = self.logs_in_use();
         with_files.retain(|log| log.has_truncated_files());

@@ -7,8 +7,9 @@ use crate::log_dir::LogDir;
 use crate::upkeep::{UpkeepQueue, UpkeepSettings, must_release};
 
 impl LogManager {
-    /// From now on appends ask for background work; the settings of the first call stay. The caller
-    /// [watches](UpkeepQueue::watch) each of the queues and [runs](Self::run_upkeep) it.
+    /// Turns on the background work for appends (reserving disk space, early writeback, recovery marks), and returns
+    /// the queues in which logs ask for it, three for each log directory. The caller [watches](UpkeepQueue::watch) each
+    /// queue and [runs](Self::run_upkeep) it. The settings of the first call stay.
     #[must_use = "nothing is done unless the queues are run"]
     pub fn start_upkeep(&self, settings: UpkeepSettings) -> Vec<Arc<UpkeepQueue>> {
         let mut queues = Vec::new();

@@ -45,7 +45,8 @@ struct Queue {
 }
 
 impl Queue {
-    /// Puts `handles` at the end of the queue.
+    /// Puts a file's `handles` at the end of the queue of open files, whose front is closed first when too many are
+    /// open.
     fn push(&mut self, handles: &Arc<Handles>) {
         self.last_place += 1;
         handles.place.store(self.last_place, Ordering::SeqCst);
@@ -65,11 +66,12 @@ pub(super) struct Handles {
 }
 
 impl Handles {
+    /// Whether the file is in the process's queue of open files, and so may have a descriptor or a memory map.
     pub(super) fn is_open(&self) -> bool {
         self.place.load(Ordering::SeqCst) != 0
     }
 
-    /// Marks the file as used, which spares it once when files are closed.
+    /// Marks the file as recently used, so that it is passed over once when files are closed because too many are open.
     pub(super) fn note_use(&self) {
         // A load before the store, since all readers of the file share this cache line.
         if !self.was_used.load(Ordering::Relaxed) {
@@ -77,7 +79,8 @@ impl Handles {
         }
     }
 
-    /// Adds the file to the queue, and closes others if too many are open. Call it after storing a descriptor or a map.
+    /// Adds the file to the process's queue of open files, and closes others that were not used lately if too many are
+    /// open. Call it after storing a descriptor or a map.
     pub(super) fn note_opened(self: &Arc<Self>) {
         let mut open = OPEN.lock();
         if self.is_open() {
@@ -92,7 +95,8 @@ impl Handles {
         }
     }
 
-    /// Leaves the queue and drops descriptor and map. Returns whether either was open.
+    /// Takes the file out of the process's queue of open files, and drops its descriptor and memory map. Returns
+    /// whether either was open.
     pub(super) fn close(&self) -> bool {
         if self.is_open() {
             let mut open = OPEN.lock();
@@ -163,6 +167,7 @@ pub(crate) fn check_spare_descriptors(dir: &Path) -> Result<(), StorageError> {
 pub(super) struct Counted<T>(pub(super) Arc<T>, &'static AtomicUsize);
 
 impl<T> Counted<T> {
+    /// Wraps `open`, a descriptor or a map, and counts it in `total` until the wrapper is dropped.
     pub(super) fn new(open: Arc<T>, total: &'static AtomicUsize) -> Self {
         total.fetch_add(1, Ordering::Relaxed);
         Self(open, total)

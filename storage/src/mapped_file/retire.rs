@@ -26,7 +26,8 @@ pub(super) struct Retirement {
 }
 
 impl Retirement {
-    /// Fails if the path no longer names this file: with [`Retired`], or with `NotFound` if the whole log is gone.
+    /// Fails if the path must no longer be opened: with [`Retired`] if the file was deleted or replaced, so that the
+    /// reader retries with the log's new segments, or with `NotFound` if the whole log is gone.
     pub(super) fn check_path(&self) -> io::Result<()> {
         if !self.is_retired.load(Ordering::SeqCst) {
             Ok(())
@@ -37,25 +38,28 @@ impl Retirement {
         }
     }
 
-    /// Whether the file is retired while its log lives on.
+    /// Whether the file was deleted or replaced while its log lives on, as after compaction or a truncation. `false` if
+    /// it is still in use, or the whole log was deleted.
     pub(super) fn has_successor(&self) -> bool {
         self.is_retired.load(Ordering::SeqCst) && !self.is_abandoned.load(Ordering::SeqCst)
     }
 
-    /// The map that was made when the file was retired, if there was room for one.
+    /// The memory map that was made for late readers just before the file was deleted or replaced. `None` if the file
+    /// is still in use, or no such map could be made.
     pub(super) fn kept_map(&self) -> Option<Arc<FileMap>> {
         self.kept_map.get().map(|map| Arc::clone(&map.0))
     }
 }
 
 impl MappedFile {
-    /// Whether the path must not be opened any more.
+    /// Whether the file is marked as deleted or replaced, so that its path, which may name another file by now, must
+    /// not be opened any more.
     pub(crate) fn is_retired(&self) -> bool {
         self.retirement.is_retired.load(Ordering::SeqCst)
     }
 
-    /// Marks the file as retired, before its path is given to another file. If there is room, it first maps the
-    /// published bytes, whose length `end` gives, for readers that come late.
+    /// Stops the file's path from being opened again, before the file is deleted or replaced. Unless the process has
+    /// too many such maps, it first maps the readable bytes, whose length `end` gives, for readers that come late.
     pub(crate) fn retire(&self, end: impl FnOnce() -> io::Result<u64>) {
         let was_open = self.has_descriptor();
         if KEPT_MAPS.load(Ordering::Relaxed) < MAX_KEPT_MAPS {
@@ -72,13 +76,15 @@ impl MappedFile {
         self.retirement.is_retired.store(true, Ordering::SeqCst);
     }
 
-    /// As [`Self::retire`], but all readers that have no map yet get [`Retired`].
+    /// Closes the file and stops its path from being opened again. Unlike [`Self::retire`] it keeps no map for late
+    /// readers: those that have none yet get [`Retired`], and retry with the log's new segments.
     pub(crate) fn retire_unmapped(&self) {
         self.retirement.is_retired.store(true, Ordering::SeqCst);
         self.close();
     }
 
-    /// Makes sure that the path is never opened again, and forgets what was written.
+    /// For a log that is deleted or set aside: makes sure that the path is never opened again, and no longer checks
+    /// whether unsynced writes reach the disk.
     pub(crate) fn abandon(&self) {
         self.retirement.is_abandoned.store(true, Ordering::SeqCst);
         self.retirement.is_retired.store(true, Ordering::SeqCst);

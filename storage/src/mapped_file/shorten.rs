@@ -35,7 +35,8 @@ struct Mapping {
 }
 
 impl Mapping {
-    /// Registers `range` as held by a reader until the returned loan is dropped.
+    /// Registers the byte `range` of this memory map as held by a reader until the returned guard is dropped, so that a
+    /// truncation of the file copies those pages first.
     fn lend(self: &Arc<Self>, range: Range<usize>) -> Loan {
         self.lent.lock().push(range.clone());
         Loan(Arc::clone(self), range)
@@ -81,7 +82,8 @@ fn pages_to_copy(
 pub(super) struct Loan(Arc<Mapping>, Range<usize>);
 
 impl Loan {
-    /// Registers a new `map` of `file` for truncations and for the SIGBUS handler, and returns a loan of all of it.
+    /// Registers a new `map` of `file` for truncations and for the SIGBUS handler, which sets `is_unreadable` after a
+    /// read error. Returns a handle on all its bytes, which stay valid while it is held, even if the file is truncated.
     pub(super) fn of(map: Mmap, file: &File, is_unreadable: &Arc<AtomicBool>) -> io::Result<Self> {
         let (file, all) = (file.metadata()?, 0..map.len());
         let key = (file.dev(), file.ino(), map.as_ptr().addr());
@@ -92,7 +94,8 @@ impl Loan {
         Ok(loan)
     }
 
-    /// A new loan of `range`, in positions of the whole map.
+    /// A further handle on the same memory map, for the bytes in `range`, counted from the start of the whole map. They
+    /// stay valid while it is held, even if the file is truncated.
     pub(super) fn part(&self, range: Range<usize>) -> Self {
         self.0.lend(range)
     }
@@ -114,8 +117,9 @@ impl Drop for Loan {
 }
 
 impl MappedFile {
-    /// Truncates the file to `len` without changing what readers hold. A later sync makes that durable. The
-    /// `MappedFile` that published the removed bytes must be [retired](super::retire), and nobody may write meanwhile.
+    /// Truncates the file to `len` bytes. Mapped pages behind the cut that readers hold are first replaced by copies in
+    /// memory. A later sync makes the cut durable. The `MappedFile` through which the removed bytes were read must be
+    /// [closed to new readers](super::retire), and nobody may write meanwhile.
     pub(crate) fn shorten(&self, len: u64) -> io::Result<()> {
         // The map that is kept for later calls would count as a reader's.
         self.close();

@@ -43,6 +43,7 @@ struct Writes {
 }
 
 impl Writes {
+    /// The descriptor that is kept open because writes through it may not have reached the disk, if there is one.
     fn file(&self) -> Option<Arc<File>> {
         self.file.as_ref().map(|file| Arc::clone(&file.0))
     }
@@ -110,8 +111,8 @@ impl MappedFile {
         (guard, replaced)
     }
 
-    /// Forces the file's data to disk. For a retired file without a descriptor it does nothing: the segment that has
-    /// replaced it syncs the bytes that stay.
+    /// Forces the file's data to disk. Syncs nothing if the file was deleted or replaced and has no descriptor left:
+    /// the segment that has replaced it syncs the bytes that stay.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         let file = match self.unsynced_file().map_or_else(|| self.file(), Ok) {
             Err(_) if self.retirement.has_successor() => None,
@@ -121,7 +122,8 @@ impl MappedFile {
             .map_err(SyncError::Failed)
     }
 
-    /// Waits until the disk has taken all that was written, which a power cut may still undo.
+    /// Waits for the kernel's writeback of all that was written, and fails if a write was lost. This is no fsync: a
+    /// power cut may still undo the writes.
     pub(crate) fn finish_writeback(&self) -> io::Result<()> {
         self.ask(None, fs::finish_writeback, true)
     }

@@ -5,7 +5,8 @@ use crate::record_batch::DecompressLimits;
 use crate::record_batch::compaction::{CompactionRules, LastProducerRecord};
 
 impl CompactionRules {
-    /// Rules with the producers that `producers` knows now.
+    /// The rules for one pass of compaction at `now_ms`. They record the epoch and last offset of each of `producers`,
+    /// since a known producer's last batch must stay in the log.
     pub fn new(
         now_ms: i64,
         delete_retention_ms: i64,

@@ -59,6 +59,7 @@ pub struct ProducerStateEntry {
 }
 
 impl ProducerStateEntry {
+    /// The state of a producer that has `producer_epoch`, no batches yet and no open transaction.
     pub(super) fn new(producer_epoch: i16) -> Self {
         Self {
             producer_epoch,
@@ -111,7 +112,8 @@ impl ProducerStateEntry {
         self.last_batch().map(|batch| batch.last_offset)
     }
 
-    /// Whether the last five batches are known, or all there are of this epoch.
+    /// Whether the producer's last five batches are known, or all there are of its epoch, so that a retry can be
+    /// recognised without searching the log. A snapshot restores only the last one.
     pub fn is_history_complete(&self) -> bool {
         self.history_complete || self.batches.len() == RETAINED_BATCHES
     }

@@ -50,13 +50,14 @@ impl HistoryScan {
         self.producer_id
     }
 
-    /// Batches from this offset on need not be shown: look into the segment that holds the offset
-    /// before it, then into older ones.
+    /// The offset below which the search for the producer's older batches must look. The caller scans the segment that
+    /// holds the offset before it, then older ones.
     pub fn before_offset(&self) -> i64 {
         self.before_offset
     }
 
-    /// Takes the next batch header of the segment that is being scanned.
+    /// Takes the next batch header of the segment that is being searched for a producer's older batches, and remembers
+    /// it if it is a data batch of that producer and epoch.
     pub fn observe(&mut self, header: &BatchHeader) {
         if header.producer_id != self.producer_id || header.base_offset >= self.before_offset {
             return;

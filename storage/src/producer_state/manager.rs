@@ -81,11 +81,12 @@ impl ProducerStateManager {
         }
     }
 
-    /// Judges a batch before it is appended. `header` has the offsets that the batch will get, and
-    /// `batch` its bytes (looked into only for control batches, which are never compressed).
+    /// Checks a batch's producer epoch and sequence before it is appended. Returns whether to append it, to answer it
+    /// as a duplicate, or to search the log for the producer's older batches first. `header` has the offsets that the
+    /// batch will get, and `batch` its bytes (read only for control batches, which are never compressed).
     ///
-    /// Batches without a producer id pass. From [`AppendOrigin::Client`], sequence and epoch must
-    /// fit; from the coordinator the epochs; from replication everything is taken as it comes.
+    /// Batches without a producer id pass. From [`AppendOrigin::Client`], sequence and epoch must fit; from the
+    /// coordinator only the epochs; from replication nothing is checked.
     ///
     /// # Errors
     /// `OutOfOrderSequence`, `InvalidProducerEpoch`, `InvalidTxnState`,
@@ -178,7 +179,8 @@ impl ProducerStateManager {
         self.producers.contains_key(&producer_id)
     }
 
-    /// Checks a batch that is no duplicate against what `check` requires of its transaction.
+    /// Checks a batch that is no duplicate against what `check` requires (KIP-890): an open transaction of its epoch, a
+    /// verification by the coordinator that is still valid, or for a marker a bumped epoch.
     pub(crate) fn check_transaction(
         &self,
         header: &BatchHeader,
@@ -241,16 +243,17 @@ impl ProducerStateManager {
         ))
     }
 
-    /// Takes the batches that a scan of the log has found.
+    /// Adds the older batches that `scan` has found in the log to its producer's state, so that retries of them are
+    /// recognised as duplicates.
     pub fn complete_history(&mut self, scan: HistoryScan) {
         if let Some(entry) = self.producers.get_mut(&scan.producer_id()) {
             entry.complete_history(&scan.into_batches());
         }
     }
 
-    /// Takes note of a batch that is now in the log, at the offsets that `header` has: one that was
-    /// just appended, or one that a start or a truncation replays. Batches without a producer id only
-    /// move the end.
+    /// Updates producer state for a batch that is now in the log, at the offsets that `header` has: one that was just
+    /// appended, or one that a start or a truncation replays. Returns the transaction that it ends, if it is such a
+    /// marker. A batch without a producer id only advances the offset up to which batches are applied.
     pub fn apply(&mut self, header: &BatchHeader, batch: &[u8]) -> Option<CompletedTxn> {
         self.map_end_offset = self.map_end_offset.max(header.next_offset());
         if !header.has_producer_id() {
@@ -321,7 +324,8 @@ impl ProducerStateManager {
         })
     }
 
-    /// Ends a transaction of which neither a batch nor the marker is left.
+    /// Closes the producer's open transaction without a marker, for one whose batches and marker compaction has
+    /// removed.
     pub(crate) fn forget_transaction(&mut self, producer_id: i64) {
         let entry = self.producers.get_mut(&producer_id);
         if let Some(first_offset) = entry.and_then(|entry| entry.current_txn_first_offset.take()) {
@@ -458,7 +462,7 @@ impl ProducerStateManager {
         self.map_end_offset
     }
 
-    /// Moves the end past batches that need not be applied since none has a producer id.
+    /// Raises the offset up to which batches count as applied to `offset`, as for batches that have no producer id.
     pub fn update_map_end_offset(&mut self, offset: i64) {
         self.map_end_offset = self.map_end_offset.max(offset);
     }

@@ -21,7 +21,8 @@ pub fn producer_state_bytes() -> usize {
     PRODUCERS.load(Relaxed) * PRODUCER_BYTES
 }
 
-/// Above `max_bytes`, a log no longer remembers a producer of which it has seen nothing but a marker.
+/// Sets the memory limit for the producer state of all logs in the process. Above `max_bytes`, a log no longer
+/// remembers a producer of which it has seen nothing but a transaction marker.
 #[doc(hidden)]
 pub fn limit_producer_state(max_bytes: usize) {
     MAX_BYTES.store(max_bytes, Relaxed);
@@ -33,8 +34,8 @@ pub fn lend_to_producers(loan: Option<Box<dyn Loan>>) {
     LOAN.store(loan.map(Arc::new));
 }
 
-/// The bytes that producer state may take now: its own limit and what it can borrow. The call also returns borrowed
-/// memory that is no longer used.
+/// The bytes that the producer state of all logs may take now: its configured limit, plus what another memory budget
+/// can spare for it (see `lend_to_producers`). The call also releases such extra memory that is no longer used.
 #[doc(hidden)]
 pub fn producer_limit() -> usize {
     let own = MAX_BYTES.load(Relaxed);
@@ -42,7 +43,7 @@ pub fn producer_limit() -> usize {
     own + (LOAN.load().as_ref()).map_or(0, |loan| loan.draw(beyond))
 }
 
-/// The limit, if the producers have exceeded it.
+/// The memory limit in bytes for the producer state of all logs, if that state now exceeds it; otherwise `None`.
 #[doc(hidden)]
 pub fn exceeded_producer_limit() -> Option<usize> {
     let bytes = producer_state_bytes();
@@ -55,7 +56,7 @@ pub fn exceeded_producer_limit() -> Option<usize> {
 pub(super) struct Counted(usize);
 
 impl Counted {
-    /// Changes this log's share to `producers`.
+    /// Sets this log's number of `producers` in the process-wide count, from which their memory is estimated.
     #[inline]
     pub(super) fn set(&mut self, producers: usize) {
         if producers != self.0 {

@@ -60,6 +60,8 @@ pub struct SnapshotEntry {
 }
 
 impl SnapshotEntry {
+    /// What a snapshot file stores of a producer's state `entry`: its epochs, last timestamp, open transaction and only
+    /// its last batch.
     pub(super) fn of(producer_id: i64, entry: &ProducerStateEntry) -> Self {
         let last = entry.last_batch();
         Self {

@@ -45,7 +45,8 @@ pub enum TxnCheck {
 }
 
 impl TxnCheck {
-    /// The check of a marker of this transaction version.
+    /// What to check when a commit or abort marker is appended: from transaction version 2 on, that it bumps the
+    /// producer epoch (KIP-890); before that, nothing.
     pub fn for_marker(transaction_version: i16) -> Self {
         if transaction_version >= EPOCH_BUMP_FROM {
             Self::BumpedMarker
@@ -173,11 +174,12 @@ impl Verifications {
         self.0.shrink_to_fit();
     }
 
+    /// How many producers have a transaction verification pending.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Invalidates all guards.
+    /// Forgets all pending transaction verifications, so that an append with the guard of one of them is refused.
     pub(crate) fn clear(&mut self) {
         self.0.clear();
     }

@@ -43,7 +43,8 @@ impl AbortedTransactions {
         }
     }
 
-    /// Judges the next batch. It must be given every batch, in the order of the log.
+    /// Classifies the next batch for a `read_committed` reader: as plain, committed or aborted data, a commit or abort
+    /// marker, or another control batch. It must be given every batch, in the order of the log.
     ///
     /// # Errors
     /// When a control batch cannot be decompressed.

@@ -132,14 +132,15 @@ impl RecordBatchBuilder {
         self
     }
 
-    /// Sets the time in ms at which compaction may drop what it keeps for readers' sake only.
+    /// Sets the delete horizon: the time in ms from which compaction may drop the batch's tombstones or transaction
+    /// marker (KIP-534).
     pub fn delete_horizon_ms(mut self, horizon_ms: Option<i64>) -> Self {
         self.delete_horizon_ms = horizon_ms;
         self
     }
 
-    /// Fixes the last offset less the base offset, which is that of the last record otherwise:
-    /// compaction keeps it.
+    /// Sets the header's last offset delta, which otherwise is that of the last record. Compaction uses it to keep a
+    /// batch's offset range when it removes records.
     pub fn last_offset_delta(mut self, last_offset_delta: i32) -> Self {
         self.last_offset_delta = Some(last_offset_delta);
         self

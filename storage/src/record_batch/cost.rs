@@ -38,9 +38,9 @@ pub fn inflating_cost(records: &[u8], config: &LogConfig) -> usize {
     }
 }
 
-/// Takes a turn at the decoders' gate for validating `records`, and subtracts their [`inflating_cost`] from the budget
-/// `effort`. `None` if the budget is too small or the turn would need a wait. With a budget of `usize::MAX` it waits,
-/// and always returns a turn.
+/// Reserves the decompression memory for validating `records`, and subtracts their [`inflating_cost`] from the work
+/// budget `effort`. Returns a guard for that memory, or `None` if the budget is too small or the memory would need a
+/// wait. With a budget of `usize::MAX` it waits, and always returns a guard.
 pub(crate) fn turn_to_validate(
     records: &[u8],
     config: &LogConfig,

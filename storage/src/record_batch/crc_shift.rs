@@ -21,7 +21,8 @@ static BYTE_SHIFTS: LazyLock<[u32; 32]> = LazyLock::new(|| {
     })
 });
 
-/// The product of two polynomials, reduced.
+/// The product of two polynomials over GF(2), modulo the generator of CRC-32C. It serves to update a checksum without
+/// reading the bytes again.
 fn multiply(a: u32, mut b: u32) -> u32 {
     let mut product = 0;
     for bit in (0..32).rev() {
@@ -31,7 +32,8 @@ fn multiply(a: u32, mut b: u32) -> u32 {
     product
 }
 
-/// What the difference of two checksums becomes when the same `count` bytes follow on both sides.
+/// Given the XOR `difference` of the CRC-32Cs of two byte strings, returns that XOR after the same `count` bytes are
+/// appended to both. So a batch's checksum can follow a change of its header without a read of the records.
 pub(super) fn append_zeros(difference: u32, count: usize) -> u32 {
     BYTE_SHIFTS
         .iter()

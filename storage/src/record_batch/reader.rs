@@ -24,7 +24,8 @@ pub struct Keep {
 }
 
 impl Keep {
-    /// The key and the value, each if it has no more than so many bytes, and no header.
+    /// Tells a record reader to keep a record's key and its value, each only if it has at most `field_bytes`, and none
+    /// of its headers.
     pub fn fields(field_bytes: usize) -> Self {
         Keep {
             field_bytes,
@@ -110,7 +111,8 @@ impl<'a> RecordReader<'a> {
         .map_err(|fault| fault.at(stream.begun))
     }
 
-    /// Reads the record that [`advance`](Self::advance) has gone to.
+    /// Reads the record that [`advance`](Self::advance) has gone to, and returns as much of its key, value and headers
+    /// as `keep` says. `on_piece` is shown their bytes as they are read.
     ///
     /// # Errors
     /// When it is malformed.

@@ -91,6 +91,8 @@ impl RecordIter {
         })
     }
 
+    /// Parses the next record, with its absolute offset and timestamp. Its key, value and headers share the batch's
+    /// buffer.
     fn read_next(&mut self) -> Result<Record, BatchError> {
         let raw = RawRecord::parse(&self.records, &mut self.position, self.index)?;
         self.index += 1;
@@ -283,7 +285,8 @@ impl<'a, H: Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone> RecordBody<'a
     }
 }
 
-/// Appends what comes before the key of a record that has `rest_bytes` from there on.
+/// Appends a record's length, attributes, timestamp delta and offset delta to `out`. `rest_bytes` is the encoded size
+/// of the key, value and headers that will follow. Fails if the length exceeds an `i32`.
 pub(super) fn put_record_head(
     out: &mut Vec<u8>,
     timestamp_delta: i64,

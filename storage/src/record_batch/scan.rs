@@ -98,8 +98,9 @@ impl RecordSource for SliceSource<'_> {
     }
 }
 
-/// Reads the record at `*position` and moves on, if it has the form that most have: no headers, and
-/// small numbers before the key.
+/// The fast path of validation: reads the record at `*position` and moves on, if it has no headers, small varints
+/// before its key, and `index` as its offset delta. Returns its timestamp delta and whether it has a key; for any other
+/// record `None`, without moving.
 #[inline]
 fn usual_record(bytes: &[u8], position: &mut usize, index: usize) -> Option<(i64, bool)> {
     let head = bytes.get(*position..)?.first_chunk::<HEAD_BYTES>()?;
@@ -155,6 +156,8 @@ pub(super) struct InflatingSource<'a> {
 }
 
 impl<'a> InflatingSource<'a> {
+    /// A source of record bytes that decompresses them from `inflater` through a small window, so that the whole batch
+    /// is never in memory.
     pub(super) fn new(inflater: Inflater<'a>) -> Self {
         Self {
             inflater,

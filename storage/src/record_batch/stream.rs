@@ -112,7 +112,8 @@ impl<'a> RecordStream<'a> {
         self.end.saturating_sub(self.source.position())
     }
 
-    /// Checks the rest of the record, and shows its key to `on_key`.
+    /// Reads and checks the key, value and headers of the current record, and passes the key to `on_key` in pieces.
+    /// Returns whether key and value are non-null.
     pub(super) fn read_fields(
         &mut self,
         on_key: &mut dyn FnMut(&[u8]),

@@ -219,8 +219,8 @@ fn stamp(batch: Bytes, log_append_time: Option<i64>, max_timestamp: i64) -> Vali
     }
 }
 
-/// Size of the one batch in `records`. Bytes after it that are no whole batch are left out, unless
-/// they cannot become one.
+/// The size in bytes of the one batch in a produce request's `records`. Fails if there is no whole batch, a second one,
+/// or a magic other than 2. An incomplete batch after it is ignored, unless its framing is invalid.
 fn single_batch_size(records: &[u8]) -> Result<usize, AppendError> {
     let size = framed_size(records)?
         .ok_or_else(|| not_one_batch("there must be a batch in the records of a partition"))?;
@@ -337,6 +337,8 @@ struct RecordCheck {
 }
 
 impl RecordCheck {
+    /// A check of the keys and timestamps in the produced batch with `header`, by the topic's `rules`. With CreateTime,
+    /// the allowed range of timestamps is measured from `now_ms`.
     fn new(rules: &ValidationRules, header: &BatchHeader, now_ms: i64) -> Self {
         let is_create_time = rules.timestamp_type == TimestampType::CreateTime;
         Self {
@@ -438,10 +440,12 @@ fn corrupt(message: impl Into<String>) -> AppendError {
     AppendError::CorruptMessage(message.into())
 }
 
+/// The refusal of produced records that are not exactly one batch of magic 2.
 fn not_one_batch(message: &str) -> AppendError {
     AppendError::NotOneBatch(message.to_owned())
 }
 
+/// The `InvalidRecord` refusal of a whole batch, which names no single record.
 fn invalid(message: impl Into<String>) -> AppendError {
     AppendError::InvalidRecord {
         message: message.into(),

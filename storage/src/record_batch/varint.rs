@@ -57,6 +57,7 @@ pub(crate) fn put_varlong(out: &mut impl BufMut, value: i64) {
     put_unsigned(out, ((value << 1) ^ (value >> 63)) as u64);
 }
 
+/// Writes `value` as an unsigned varint: seven bits a byte, the lowest first.
 fn put_unsigned(out: &mut impl BufMut, mut value: u64) {
     while value >= 0x80 {
         out.put_u8((value & 0x7f) as u8 | 0x80);
@@ -75,6 +76,7 @@ pub(crate) fn varlong_size_in_bytes(value: i64) -> usize {
     unsigned_size_in_bytes(((value << 1) ^ (value >> 63)) as u64)
 }
 
+/// The bytes that `value` takes as an unsigned varint.
 fn unsigned_size_in_bytes(value: u64) -> usize {
     (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
 }

@@ -9,6 +9,7 @@ use super::Segment;
 pub(crate) struct SegmentList(Vec<Arc<Segment>>);
 
 impl SegmentList {
+    /// An immutable list of a log's `segments`. There must be at least one, and their base offsets must ascend.
     pub(crate) fn new(segments: Vec<Arc<Segment>>) -> Self {
         debug_assert!(!segments.is_empty(), "a log has no segment");
         debug_assert!(

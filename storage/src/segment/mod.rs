@@ -199,7 +199,8 @@ impl Segment {
         self.log.path()
     }
 
-    /// The number of published bytes, which is also the position of the next append.
+    /// The bytes of the `.log` file that readers may see (the published ones), which is also the position of the next
+    /// append.
     pub(crate) fn size(&self) -> u32 {
         self.size.load(Ordering::Acquire)
     }
@@ -210,7 +211,7 @@ impl Segment {
         self.size.store(size, Ordering::Release);
     }
 
-    /// Writes bytes at the published end without publishing them.
+    /// Writes `parts` at the end of the segment's batches. Readers do not see them until `publish_size` is called.
     pub(crate) fn write_at_end(&self, parts: &mut [IoSlice<'_>]) -> Result<(), StorageError> {
         self.note_use();
         // A write behind the end of a shortened file would fill the gap with zeros.
@@ -224,7 +225,7 @@ impl Segment {
         written.map_err(|error| StorageError::io("append to", self.path(), error))
     }
 
-    /// Removes what a failed append may have left behind the published end.
+    /// Cuts the `.log` file back to the size that readers see, to remove what a failed append may have left behind it.
     pub(crate) fn truncate_unpublished(&self) -> Result<(), StorageError> {
         self.check_readable()?;
         self.log
@@ -262,7 +263,7 @@ impl Segment {
         }
     }
 
-    /// A map over the published bytes up to `end`.
+    /// A memory map of the `.log` file that covers its first `end` bytes. `end` must not exceed the segment's size.
     pub(crate) fn map(&self, end: u32) -> Result<Arc<FileMap>, StorageError> {
         self.note_use();
         // Only a growing segment is mapped at its full capacity, since addresses far apart cost page tables of their
@@ -392,7 +393,8 @@ impl Segment {
         result
     }
 
-    /// Closes the files for good: their paths may soon belong to a new partition of the same name.
+    /// For a log that is deleted or set aside: releases reserved disk space and closes the files for good, since their
+    /// paths may soon belong to a new partition of the same name.
     pub(crate) fn abandon(&self) {
         self.release_space();
         self.close();

@@ -24,8 +24,9 @@ const EXTRA_BYTES: usize = SENDFILE_MARGIN_BYTES;
 /// A consumer that takes more at a time gets no further read-ahead than one that takes this much.
 const MAX_STEP_BYTES: usize = 2 << 20;
 
-/// For a consumer that was just given `read`: up to where the segment should be cached, and up to where a read-ahead
-/// goes if it is not. `None` if it takes too little at a time to outrun [`EXTRA_BYTES`].
+/// Plans the read-ahead for a consumer that was just given the byte range `read` of a segment. Returns two positions:
+/// up to the first the segment should be cached, and if it is not, it is loaded up to the second. `None` if the
+/// consumer takes too little at a time to outrun the [`EXTRA_BYTES`] that a read from disk loads anyway.
 fn plan_read_ahead(read: Range<usize>) -> Option<(usize, usize)> {
     let step = read.len().min(MAX_STEP_BYTES);
     let after = |fetches| read.end + fetches * step;
@@ -42,7 +43,8 @@ impl Drop for ReadingAhead {
 }
 
 impl Segment {
-    /// Whether the bytes from `position` on were appended by this process not long ago.
+    /// Whether the bytes from `position` on were appended by this process so recently that they can be assumed to be in
+    /// the page cache.
     fn is_hot(&self, position: u32) -> bool {
         position >= self.appended_from && position >= self.size().saturating_sub(HOT_BYTES)
     }

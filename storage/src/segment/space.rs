@@ -19,15 +19,16 @@ impl Segment {
             .map_err(|error| StorageError::io("reserve space for", self.path(), error))
     }
 
-    /// The space beyond the end that [`Self::release_space`] would give back.
+    /// The bytes of disk space that are preallocated behind the segment's end, which [`Self::release_space`] would
+    /// free.
     pub(crate) fn reserved_bytes(&self) -> u32 {
         self.reserved_until
             .load(Ordering::Relaxed)
             .saturating_sub(self.size())
     }
 
-    /// Reserves disk space up to position `end`. An append meanwhile has to wait, and leaves the network thread for
-    /// that.
+    /// Preallocates disk space for the `.log` file up to position `end`, without changing its length. An append
+    /// meanwhile has to wait for the file system, and moves off the network thread for that.
     pub(crate) fn reserve_until(&self, end: u32) -> io::Result<()> {
         let start = self.reserved_until.load(Ordering::Relaxed).max(self.size());
         if start >= end {

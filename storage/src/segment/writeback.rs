@@ -65,12 +65,13 @@ impl Segment {
         }
     }
 
-    /// Whether nobody has used the segment since the last sweep.
+    /// Whether nobody has used the segment since the last periodic flush, so that the next one may close its files.
     pub(crate) fn is_idle(&self) -> bool {
         !self.was_used.load(Ordering::Relaxed)
     }
 
-    /// Whether no file is open, and no index waits for its repair.
+    /// Whether the periodic flush has nothing to close or repair here: no file is open, and no index waits for a
+    /// rebuild.
     pub(crate) fn needs_no_sweep(&self) -> bool {
         self.is_idle()
             && !self.has_open_files()

@@ -31,14 +31,16 @@ thread_local! {
     static HAS_TURN: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Lets the decoders of this process hold `max_bytes` together, and one more in each lane.
+/// Limits the memory of all large decompressors in the process to about `max_bytes`; further ones wait. The limit is
+/// split evenly among the queues for quick, expensive and slow work, each of which may exceed its share by one
+/// decompressor.
 #[doc(hidden)]
 pub fn limit_decoders(max_bytes: usize) {
     GATE.state.lock().limit = max_bytes.div_ceil(LANES).max(1);
     GATE.changed.notify_all();
 }
 
-/// How many decoders of this process have waited at the gate.
+/// How many decompressors of this process have had to wait for memory so far.
 #[doc(hidden)]
 pub fn decoder_waits() -> u64 {
     GATE.state.lock().waits
@@ -77,6 +79,7 @@ struct Queue {
 }
 
 impl Gate {
+    /// A gate that admits decompressors to each of its queues while those admitted there hold less than `limit` bytes.
     const fn new(limit: usize) -> Self {
         let empty = Queue {
             taken_bytes: 0,
@@ -93,8 +96,9 @@ impl Gate {
         }
     }
 
-    /// Admits a decoder of `bytes` to `lane`, in order of arrival, once the lane is below its limit. `None` if it would
-    /// have to wait and `may_wait` is false.
+    /// Admits a decompressor that needs `bytes` of memory, in order of arrival in the queue `lane`, once that lane is
+    /// below its memory limit. Returns a guard that holds the memory, or `None` if it would have to wait and `may_wait`
+    /// is false. A small one passes at once, and so does a thread that holds a guard already.
     fn pass(&'static self, lane: Lane, bytes: usize, may_wait: bool) -> Option<Turn> {
         // A thread that has a turn passes at once, since it could otherwise wait for itself.
         if bytes <= SMALL_BYTES || HAS_TURN.get() {
@@ -124,13 +128,14 @@ impl Gate {
 pub(crate) struct Turn(Option<(&'static Gate, Lane, usize)>, PhantomData<*const ()>);
 
 impl Turn {
-    /// Takes a turn for a decoder that needs `bytes` of memory. `None` if it would have to wait and `may_wait` is
-    /// false.
+    /// Reserves `bytes` of the memory that all decompressors share, until the result is dropped. Waits in the queue
+    /// `lane` if too much is in use, or returns `None` then if `may_wait` is false.
     pub(crate) fn take(lane: Lane, bytes: usize, may_wait: bool) -> Option<Self> {
         GATE.pass(lane, bytes, may_wait)
     }
 
-    /// Whether a decoder of so many bytes may have to wait for others.
+    /// Whether a decompressor that needs `bytes` of memory is large enough to count against the shared limit, and so
+    /// may have to wait for others.
     pub(crate) fn is_needed(bytes: usize) -> bool {
         bytes > SMALL_BYTES
     }

@@ -61,7 +61,8 @@ pub(super) fn max_block_bytes(payload: &[u8]) -> usize {
     1 << (8 + 2 * (descriptor >> 4 & 7))
 }
 
-/// The layout of the first frame; `None` if it is truncated.
+/// Walks the block headers of the first LZ4 frame, and returns the frame's size, a bound on its inflated size, and
+/// whether data follows an empty block. `None` if the frame is truncated.
 fn layout(payload: &[u8]) -> Option<Layout> {
     let flags = *payload.get(FRAME_MAGIC.len())?;
     let optional = |flag: u8, bytes: usize| if flags & flag == 0 { 0 } else { bytes };

@@ -159,7 +159,8 @@ enum Stream<'a> {
 }
 
 impl<'a> Inflater<'a> {
-    /// A decoder for `payload`. A large one waits at the [`gate`] for memory, unless this thread has a turn already.
+    /// A streaming decompressor for `payload`. One that needs much memory waits at the [`gate`], which limits that of
+    /// all decompressors together, unless this thread has been admitted already.
     pub(crate) fn new(
         codec: Compression,
         payload: &'a [u8],
@@ -332,6 +333,7 @@ pub(super) struct Deflater {
 }
 
 impl Deflater {
+    /// A streaming compressor for a batch's records, with the given codec and level.
     pub(super) fn new(
         CompressionCodec {
             compression: codec,

@@ -31,6 +31,8 @@ pub(super) struct SnappyReader<'a> {
 }
 
 impl<'a> SnappyReader<'a> {
+    /// A reader that decompresses `payload`, in xerial's framing or as one raw snappy block. A block may inflate to
+    /// `max_bytes` at most.
     pub(super) fn new(payload: &'a [u8], max_bytes: usize) -> Self {
         let is_xerial = payload.len() >= XERIAL_HEADER_BYTES && payload.starts_with(&XERIAL_MAGIC);
         Self {

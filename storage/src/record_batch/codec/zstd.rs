@@ -46,7 +46,8 @@ struct Frame {
 }
 
 impl Frame {
-    /// The first frame of `payload`; `None` if that is none, or is cut off.
+    /// Parses the headers of the first zstd frame of `payload` for its size, its window and a bound on its inflated
+    /// size. `None` if no frame begins there, or it is cut off.
     fn of(payload: &[u8]) -> Option<Self> {
         let number = |at: usize, bytes: usize| {
             let digits = payload.get(at..)?.get(..bytes)?.iter().rev();
@@ -131,6 +132,7 @@ pub(super) struct ZstdReader<'a> {
 }
 
 impl<'a> ZstdReader<'a> {
+    /// A reader that decompresses the zstd frames of `payload`. It reuses this thread's idle context, if there is one.
     pub(super) fn new(payload: &'a [u8]) -> Self {
         let context = IDLE_CONTEXT.take().or_else(DCtx::try_create);
         Self {

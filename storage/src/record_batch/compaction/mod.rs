@@ -135,7 +135,9 @@ pub(crate) fn index_records(
     Ok(true)
 }
 
-/// Says what becomes of a batch. Batches must come in the order of the log, from its start.
+/// Compacts one batch: drops aborted records, those whose key has a later offset in `map`, and expired tombstones and
+/// markers. Returns whether the batch is kept as it is, dropped, or replaced by a rewritten one. Batches must come in
+/// the order of the log, from its start.
 ///
 /// # Errors
 /// A batch that cannot be read; the log must not be compacted then.

@@ -38,10 +38,12 @@ impl KeyHash {
 pub(super) struct KeyHasher([DefaultHasher; 2]);
 
 impl KeyHasher {
+    /// Feeds the next `piece` of a record's key into the hash.
     pub(super) fn write(&mut self, piece: &[u8]) {
         self.0.iter_mut().for_each(|half| half.write(piece));
     }
 
+    /// The 128-bit hash of the key so far, which stands for the key in compaction's offset map.
     pub(super) fn finish(&self) -> KeyHash {
         KeyHash(self.0[0].finish(), self.0[1].finish())
     }
@@ -81,6 +83,7 @@ impl OffsetMap {
         self.latest_of_hash(self.hash(key))
     }
 
+    /// The latest offset that was noted for the key with this `hash`, if any.
     pub(super) fn latest_of_hash(&self, hash: KeyHash) -> Option<i64> {
         self.tables[hash.table()].get(&hash).copied()
     }
@@ -105,10 +108,12 @@ impl OffsetMap {
         self.len == 0
     }
 
+    /// A hasher with this map's random seeds, for a record key that is read in pieces.
     pub(super) fn key_hasher(&self) -> KeyHasher {
         KeyHasher(self.seeds.each_ref().map(RandomState::build_hasher))
     }
 
+    /// The 128-bit hash under which the map stores `key`.
     fn hash(&self, key: &[u8]) -> KeyHash {
         let mut hasher = self.key_hasher();
         key.chunks(PIECE_BYTES)

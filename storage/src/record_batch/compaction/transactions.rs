@@ -69,7 +69,8 @@ impl TransactionFilter {
         false
     }
 
-    /// Takes note of a control batch; gives whether it is a marker that no record needs.
+    /// Notes a control batch during compaction. Returns whether it is a marker whose transaction has no batches left,
+    /// so that it may be removed after `delete.retention.ms`.
     pub(super) fn on_control_batch(
         &mut self,
         header: &BatchHeader,

@@ -20,7 +20,8 @@ enum Element<'a> {
 }
 
 impl<'a> LongBlock<'a> {
-    /// Checks `block`, which begins with its size, `inflated_bytes`.
+    /// Prepares a large snappy `block` for decompression in steps, and finds how far back its copies refer. Fails
+    /// unless it is well-formed and inflates to exactly `inflated_bytes`, the size that it begins with.
     pub(super) fn new(block: &'a [u8], inflated_bytes: usize) -> io::Result<Self> {
         let size_bytes = block.iter().take_while(|byte| **byte >= 0x80).count() + 1;
         let elements = block.get(size_bytes..).unwrap_or_default();
@@ -44,12 +45,14 @@ impl<'a> LongBlock<'a> {
         })
     }
 
+    /// Whether the whole snappy block has been decompressed.
     pub(super) fn is_done(&self) -> bool {
         self.elements.is_empty()
     }
 
-    /// Appends to `out`, which ends with what was inflated before and loses what no copy needs. Returns where the new
-    /// bytes begin.
+    /// Decompresses the next part of the snappy block onto the end of `out`, and returns the index at which the new
+    /// bytes begin. `out` must end with the earlier output; its front may be dropped, as far as no back-reference can
+    /// reach it.
     pub(super) fn inflate_more(&mut self, out: &mut Vec<u8>) -> io::Result<usize> {
         // Not at each step, since the window is moved for it.
         if out.len() > self.window_bytes + self.window_bytes / 4 {

@@ -1,4 +1,7 @@
-//! Errors as Kafka's error codes: here those of storage and replication. Crates above implement the trait for theirs.
+//! The Kafka error code with which each of Highwater's errors is answered.
+//!
+//! The errors of storage and replication are mapped here, since those crates know nothing of the protocol. The crates
+//! above implement [`ErrorCode`] for their own.
 
 use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::delegation_tokens::TokenError;
@@ -10,7 +13,6 @@ use kafka_protocol::ResponseError;
 
 /// The Kafka error that a client is answered with.
 pub trait ErrorCode {
-    /// Kafka's error for this one.
     fn error_code(&self) -> ResponseError;
 }
 
@@ -95,7 +97,7 @@ impl ErrorCode for PartitionError {
     }
 }
 
-/// What an operator can do if another node has answered this one with `error_code`, if that is a denial.
+/// Advice for the operator if `error_code`, from another node, says that this node is not authorized.
 pub fn missing_cluster_action(error_code: i16) -> Option<&'static str> {
     (error_code == ResponseError::ClusterAuthorizationFailed.code()).then_some(
         "this node's principal lacks ClusterAction on the cluster: add it to super.users on every node",

@@ -8,7 +8,7 @@ use std::ops::Range;
 use memchr::memchr;
 use memchr::memmem::Finder;
 
-/// Matches in one field that are marked.
+/// The most matches that are marked in one field.
 pub const MAX_MARKS: usize = 8;
 
 /// Which differences the normal form removes.
@@ -16,7 +16,7 @@ pub const MAX_MARKS: usize = 8;
 struct Form {
     ignores_case: bool,
     undoes_escapes: bool,
-    /// Those beside JSON's punctuation.
+    /// Whether blanks next to JSON's punctuation are removed.
     drops_blanks: bool,
 }
 
@@ -61,7 +61,7 @@ impl Form {
         }
     }
 
-    /// How many bytes from the start on need no look of their own. A search spends most of its time here.
+    /// The number of leading bytes that pass into the normal form as one piece. A search spends most of its time here.
     fn plain_bytes(self, raw: &[u8]) -> usize {
         const CHUNK: usize = 16;
         let is_special = |byte: &u8| {
@@ -162,12 +162,12 @@ impl Needle {
 pub struct Text {
     plain: Needle,
     unescaped: Needle,
-    /// If the text has punctuation: it without blanks, and its longest word, without which there is no match.
+    /// For a text with punctuation: its form without blanks, and its longest word, which every match must contain.
     compact: Option<(Needle, Finder<'static>)>,
 }
 
 impl Text {
-    /// The text is UTF-8, or else bytes that are looked for as they are.
+    /// Prepares the search for a text. Bytes that are not UTF-8 are looked for as they are.
     pub fn new(text: &[u8], ignores_case: bool) -> Self {
         let needle = |undoes_escapes, drops_blanks| {
             Needle::new(

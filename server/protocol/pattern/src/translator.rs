@@ -215,7 +215,7 @@ impl<'a> Translator<'a> {
         repeated.starts_with('[') && is_distinct && !is_optional && !self.has('x')
     }
 
-    /// From behind its opening bracket.
+    /// Translates a character class whose opening bracket has been read.
     fn class(&mut self, depth: usize) -> Translated {
         if depth > MAX_DEPTH {
             return Err("character classes nest too deeply".to_owned());

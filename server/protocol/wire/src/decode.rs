@@ -12,12 +12,12 @@ pub enum DecodeError {
     /// A count or length exceeds what the request holds.
     #[error("request body does not parse: {0}")]
     Shape(#[from] ShapeError),
-    /// Anything else.
+    /// The decoder rejected a value, such as a null where none is allowed.
     #[error("request body does not parse: {0}")]
     Body(String),
 }
 
-/// Decodes a request body of a version. Bytes behind it are ignored, as Kafka does.
+/// Checks a request body against its schema and decodes it. Bytes after the body are ignored, as Kafka does.
 pub fn decode<R: Request>(api_version: i16, body: Bytes) -> Result<R, DecodeError> {
     let mut body = request_shape::checked(R::KEY, api_version, body)?;
     R::decode(&mut body, api_version).map_err(|error| DecodeError::Body(error.to_string()))

@@ -26,7 +26,7 @@ fn newer_error(code: i16) -> Option<(&'static str, &'static str)> {
     Some((name, text))
 }
 
-/// `LIST_OFFSETS` of `ListOffsets`.
+/// Turns a name such as `ListOffsets` into Kafka's constant, `LIST_OFFSETS`.
 pub fn constant_name(name: &str) -> String {
     let mut constant = String::new();
     for character in name.chars() {
@@ -38,7 +38,7 @@ pub fn constant_name(name: &str) -> String {
     constant
 }
 
-/// `UNKNOWN_TOPIC_OR_PARTITION` of 3; `None` of 0 and of a code that is not known.
+/// Kafka's name of an error code, such as `UNKNOWN_TOPIC_OR_PARTITION` for 3; `None` for 0 and for an unknown code.
 pub fn error_name(code: i16) -> Option<String> {
     match ResponseError::try_from_code(code)? {
         ResponseError::Unknown(_) => newer_error(code).map(|(name, _)| name.to_owned()),

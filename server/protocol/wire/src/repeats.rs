@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use kafka_protocol::ResponseError;
 
-/// How often one response describes the same thing.
+/// The most times that one response describes the same key.
 const MAX_DESCRIPTIONS: u8 = 2;
 
 /// What a response has described so far. A name takes a few bytes and a description any number, so without this bound a
@@ -23,7 +23,7 @@ impl<K: Hash + Eq> Repeats<K> {
     /// Counts a description of `key`.
     ///
     /// # Errors
-    /// INVALID_REQUEST, for that entry of the response, when there are enough already.
+    /// INVALID_REQUEST, for that entry of the response, if `key` has been described twice already.
     pub fn admit(&mut self, key: K) -> Result<(), ResponseError> {
         let count = self.0.entry(key).or_default();
         if *count == MAX_DESCRIPTIONS {

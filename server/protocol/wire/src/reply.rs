@@ -13,8 +13,8 @@ use kafka_protocol::protocol::{Encodable, HeaderVersion};
 pub enum Reply {
     /// The response is complete.
     Ready(ResponseBody),
-    /// Stage 1 of the request is done, its effects are ordered before those of the connection's next request, and the
-    /// connection goes on with requests that may overlap it. The response is sent, in request order, when the future completes.
+    /// The request has taken effect, but its response waits, for instance for the replicas. The connection goes on with
+    /// requests that may overlap this one, and sends the response, in request order, when the future completes.
     ///
     /// The future is polled only when every earlier response has left, so a time limit must be fixed when it is made.
     /// It should end early when the broker stops: see `Broker::until_stopping`.
@@ -81,7 +81,6 @@ pub enum CloseReason {
     /// No file descriptor was left for the connection.
     NoDescriptorLeft,
     TlsHandshakeFailed,
-    /// The SASL login failed.
     LoginFailed,
     /// A request came that the state of the SASL login does not allow.
     NotLoggedIn,
@@ -93,7 +92,8 @@ pub enum CloseReason {
     TooManyLogins,
     /// The `connection_creation_rate` of the address is exceeded.
     ConnectionRate,
-    /// `max.connections` is reached, and another broker needs a connection, or a client that of a silent one or of an address that has more.
+    /// A limit on connections is reached, and this one makes room for a new one: it has sent nothing yet, its address
+    /// has more connections than the new one's, or another broker needs the place.
     MadeRoom,
 }
 
@@ -167,7 +167,7 @@ impl ResponseBody {
         ResponseBody::default()
     }
 
-    /// A response whose header and body are there already; without its length prefix.
+    /// A response from its encoded header and body. The length prefix is added here.
     pub fn from_frame(frame: Bytes) -> Self {
         match u32::try_from(frame.len()) {
             Ok(length) => ResponseBody {
@@ -197,19 +197,19 @@ impl ResponseBody {
         self.len() - self.spliced_bytes + self.rest.len() * PIECE_BYTES
     }
 
-    /// Whether there is nothing to send.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Makes one piece of all.
+    /// Copies all pieces into one buffer.
     pub fn join(&mut self) {
         if !self.rest.is_empty() {
             self.first = std::mem::take(self).to_vec().into();
         }
     }
 
-    /// Raises the response's throttle time; see [`throttle::raise`](crate::throttle::raise). Not for one with records.
+    /// Raises the response's throttle time; see [`throttle::raise`](crate::throttle::raise).
+    /// This copies the whole response, so it is not meant for one with records.
     pub fn raise_throttle_time(&mut self, api_key: i16, version: i16, throttle_ms: u32) -> u32 {
         self.join();
         let mut frame = Vec::from(std::mem::take(&mut self.first));
@@ -225,7 +225,7 @@ impl ResponseBody {
         self.has_guard = true;
     }
 
-    /// Whether it [keeps a guard](Self::keep_until_sent), to which it matters whether the client is still there.
+    /// Whether the response [keeps a guard](Self::keep_until_sent), to whose owner it matters whether the client is still there.
     #[doc(hidden)]
     pub fn has_guard(&self) -> bool {
         self.has_guard
@@ -279,7 +279,7 @@ impl ResponseWriter {
     /// Pieces shorter than this are copied: a slice of its own costs more than the copy.
     const MIN_SPLICE_BYTES: usize = 512;
 
-    /// A writer behind the response header.
+    /// Begins a frame with room for its length, and the response header.
     pub fn new(correlation_id: i32, header_version: i16, capacity: usize) -> Self {
         let mut tail = Vec::with_capacity(capacity);
         tail.extend_from_slice(&[0; Self::LENGTH_BYTES]);
@@ -313,7 +313,8 @@ impl ResponseWriter {
             if highwater_host::read_errors::check_intact(&bytes).is_ok() {
                 return;
             }
-            // Records that could not be read. As a piece of their own they make the write fail.
+            // The disk failed to read these mapped records. They stay a piece of their own, which makes the write to
+            // the socket fail; a copy would be sent as if it were intact.
             self.tail.truncate(self.tail.len() - bytes.len());
         }
         self.pieces

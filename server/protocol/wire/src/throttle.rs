@@ -10,9 +10,9 @@ const FIELD_BYTES: usize = 4;
 
 /// Where a response has the field.
 enum Place {
-    /// First, from this version on.
+    /// At the start of the body, from this version on.
     First(i16),
-    /// Last, before tagged fields that are never there.
+    /// At the end of the body, followed at most by an empty list of tagged fields.
     Last,
     /// Nowhere, or where only its handler can tell.
     Other,
@@ -20,7 +20,7 @@ enum Place {
 
 fn place(api_key: i16) -> Place {
     use ApiKey::*;
-    // So it is in every API that is newer than kafka-protocol.
+    // Every API that is newer than kafka-protocol has the field first.
     let Ok(api_key) = ApiKey::try_from(api_key) else {
         return Place::First(0);
     };
@@ -85,7 +85,7 @@ fn field(api_key: i16, version: i16, frame: &mut [u8]) -> Option<&mut [u8; FIELD
     let tags = usize::from(api.response_header_version(version) >= 1);
     let at = match place(api_key) {
         Place::First(from) if version >= from => HEADER_BYTES + tags,
-        // Behind its error code.
+        // OffsetDelete has the field after its error code.
         _ if api_key == ApiKey::OffsetDelete as i16 => HEADER_BYTES + 2,
         Place::Last => frame.len().checked_sub(FIELD_BYTES + tags)?,
         _ => return None,

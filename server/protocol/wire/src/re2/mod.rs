@@ -80,10 +80,10 @@ pub fn check(regex: &str) -> Result<(), Re2Error> {
 pub struct Pattern(Regex);
 
 impl Pattern {
-    /// Compiles the expression.
+    /// Compiles the expression, anchored at both ends.
     ///
     /// # Errors
-    /// As [`check`].
+    /// Those of [`check`].
     pub fn new(regex: &str) -> Result<Pattern, Re2Error> {
         let whole = vec![
             Hir::look(Look::Start),

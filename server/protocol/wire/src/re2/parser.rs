@@ -23,7 +23,7 @@ struct Piece {
 struct Group {
     /// The alternatives before the last `|`.
     alternatives: Vec<Hir>,
-    /// The pieces since then.
+    /// The pieces of the current alternative.
     pieces: Vec<Piece>,
     size: usize,
     depth: usize,
@@ -75,7 +75,7 @@ pub(super) fn parse(regex: &str) -> Result<Hir, Re2Error> {
             Some((min, max)) => parser.repeat(min, max)?,
             None => parser.element()?,
         }
-        // For RE2/J also after a brace that stands for itself.
+        // RE2/J also refuses a repetition after a brace that is a literal.
         follows_repetition = counts.is_some() || is_brace;
     }
     if parser.outer.is_empty() {
@@ -99,7 +99,7 @@ impl<'a> Parser<'a> {
         next
     }
 
-    /// The text before `end`, which is passed too.
+    /// Consumes the text up to and including `end`, and returns what came before `end`.
     fn until(&mut self, end: &str) -> Option<&'a str> {
         let (text, rest) = self.rest.split_once(end)?;
         self.rest = rest;
@@ -155,7 +155,7 @@ impl<'a> Parser<'a> {
         if !(min..=MAX_COUNT).contains(&max.unwrap_or(min)) {
             return Err(Re2Error::InvalidCount);
         }
-        // Whether it is greedy makes no difference to a match of the whole name.
+        // Whether the repetition is greedy makes no difference to a match of the whole name.
         self.eat("?");
         Ok(counts)
     }

@@ -34,7 +34,7 @@ impl Cluster {
         self.options.on_mistake(CallError::Conflict(text))
     }
 
-    /// Returns a warning, if there is one.
+    /// Checks that such requests can exist, and adds the fault. Returns a warning about an unknown error code.
     pub(crate) fn add_request_fault(
         &self,
         requests: Requests,

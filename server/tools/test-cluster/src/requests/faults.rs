@@ -22,14 +22,14 @@ const MAX_NAMED: usize = 10;
 /// A request fault that is not used up.
 pub(super) struct Rule {
     pub(super) api: &'static str,
-    /// Its count is what is left of it.
+    /// The requests that it affects; their `count` goes down with each one.
     pub(super) requests: Requests,
     pub(super) fault: Fault,
     /// It has met no request, is not optional, and has not been reported as unused.
     pub(super) must_fire: bool,
 }
 
-/// As the call that made it, without what it left at the default.
+/// Shows the call that made the rule, without the arguments that have their defaults.
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (api, wanted) = (self.api, &self.requests);
@@ -64,7 +64,7 @@ fn name_of_error(code: i16) -> String {
     error_name(code).unwrap_or_else(|| code.to_string())
 }
 
-/// The first of some faults, and how many more there are.
+/// Lists the first [`MAX_NAMED`] faults and the number of the others; `None` if there are none.
 pub(super) fn list<T: fmt::Display>(faults: impl IntoIterator<Item = T>) -> Option<String> {
     let mut faults = faults.into_iter();
     let mut named = Vec::from_iter(
@@ -86,16 +86,16 @@ pub(crate) type Hold = (TopicId, i32, i32);
 
 #[derive(Default)]
 pub(crate) struct Faults {
-    /// The first one that matches is used.
+    /// A request meets the first rule that matches it.
     pub(super) rules: Mutex<Vec<Rule>>,
-    /// Those that were withdrawn before they had met a request, and have not been reported.
+    /// The rules that were withdrawn before they had met a request, and have not been reported.
     withdrawn_unused: Mutex<Vec<Rule>>,
     /// Each request that is being delayed holds a clone.
     pub(super) delayed: Arc<()>,
     /// Ends the delays that have begun.
     pub(super) cleared: watch::Sender<()>,
     pub(super) holds: RwLock<BTreeSet<Hold>>,
-    /// Each with the error of its response.
+    /// The latest requests, each with the first error of its response once that is known.
     log: Mutex<VecDeque<(LoggedRequest, Arc<OnceLock<i16>>)>>,
 }
 
@@ -157,7 +157,7 @@ impl Faults {
         kinds.into_iter().filter_map(sentence).collect()
     }
 
-    /// Returns whether that is a change. Fetches that are being handled end first.
+    /// Sets or lifts a hold, and returns whether that changed anything. Waits for the fetches that are being handled.
     pub(crate) fn set_held(&self, hold: Hold, is_held: bool) -> bool {
         if is_held {
             self.holds.write().insert(hold)
@@ -174,7 +174,7 @@ impl Faults {
             .collect()
     }
 
-    /// Returns where the error of the response goes.
+    /// Logs a request, and returns the cell for the error of its response.
     pub(super) fn log(&self, request: LoggedRequest) -> Arc<OnceLock<i16>> {
         let (mut log, error) = (self.log.lock(), Arc::default());
         if log.len() == MAX_LOGGED {

@@ -187,7 +187,8 @@ impl Interceptor {
 
     /// Refuses the partitions in which the sender is held, if it is a follower that fetches.
     fn of_broker(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
-        // Kept until the fetch has counted, so that none counts once a hold has been set.
+        // The lock is kept until the leader has noted the fetch offset, so that no fetch advances a follower's position
+        // once its hold is set.
         let holds = self.faults.holds.read();
         let is_fetch = frame.starts_with(&(ApiKey::Fetch as i16).to_be_bytes());
         let Some(mut request) = (is_fetch && !holds.is_empty())
@@ -265,7 +266,7 @@ fn note_error(exchange: Exchange, response: ResponseBody, error: &OnceLock<i16>)
     response
 }
 
-/// The connection begins no other request meanwhile.
+/// Runs `reply` as an asynchronous handler: the connection begins no other request meanwhile.
 fn running(reply: impl Future<Output = Reply> + Send + 'static) -> Dispatched {
     Dispatched::Running(Box::pin(reply))
 }
@@ -282,7 +283,7 @@ async fn completed(dispatched: Dispatched) -> Reply {
     }
 }
 
-/// Changes the response whenever it comes, but not when it comes.
+/// Applies `change` to the response, and keeps the reply as it is otherwise: ready, parked or running.
 fn map_response(
     dispatched: Dispatched,
     change: impl FnOnce(ResponseBody) -> ResponseBody + Send + 'static,

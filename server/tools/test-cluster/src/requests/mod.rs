@@ -88,13 +88,13 @@ impl Requests {
         self
     }
 
-    /// So many of them.
+    /// Affects the next `count` matching requests instead of one.
     pub fn count(mut self, count: u32) -> Self {
         self.count = count;
         self
     }
 
-    /// It is no mistake if no such request comes.
+    /// Allows the fault to meet no request, which otherwise counts as a mistake of the test.
     pub fn optional(mut self) -> Self {
         self.is_optional = true;
         self
@@ -105,9 +105,9 @@ impl Requests {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum When {
-    /// Before it takes effect.
+    /// Before the request takes effect.
     Before,
-    /// After it has taken effect, before its response.
+    /// After the request has taken effect, before its response.
     After,
 }
 
@@ -116,10 +116,11 @@ pub enum When {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum FaultKind {
-    /// It answers with an error.
+    /// Answers with an error.
     Fail,
+    /// Holds back the request or its response.
     Delay,
-    /// It closes the connection.
+    /// Closes the connection.
     Disconnect,
 }
 
@@ -162,7 +163,7 @@ pub struct LoggedRequest {
     pub api: &'static str,
     /// The version of the API.
     pub version: i16,
-    /// Up to 255 bytes of it.
+    /// The client id, cut to 255 bytes.
     pub client_id: Option<String>,
     /// The first 16 topics that it names.
     pub topics: Vec<String>,

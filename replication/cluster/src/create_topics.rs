@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use highwater_types::cold::ColdCollect;
 use highwater_types::{BrokerId, TopicId};
 
 use super::configs::{ConfigOperation, ConfigRules, alter_new_resource};
@@ -233,7 +234,7 @@ fn config_records(
         .configs
         .iter()
         .filter_map(|(name, value)| Some((name.as_str(), ConfigOperation::Set(value.clone()?))))
-        .collect();
+        .cold_collect();
     let operations: Vec<(String, ConfigOperation)> = operations
         .into_iter()
         .map(|(name, operation)| (name.to_owned(), operation))

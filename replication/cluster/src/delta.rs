@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use highwater_types::cold::ColdCollect;
 use highwater_types::{BrokerId, TopicId};
 
 use super::image::{ClusterImage, ConfigResource, TopicImage};
@@ -88,7 +89,7 @@ impl ClusterDelta {
                     known.and_then(|known| known.partition(*index)) != Some(*partition)
                 })
                 .map(|(index, _)| index)
-                .collect();
+                .cold_collect();
             if !changed.is_empty() {
                 delta.changed_partitions.insert(topic.id, changed);
             }

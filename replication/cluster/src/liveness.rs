@@ -18,6 +18,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_types::cold::ColdCollect;
 use highwater_types::{BrokerEpoch, BrokerId};
 
 use super::image::ClusterImage;
@@ -94,7 +95,7 @@ impl BrokerLiveness {
             config,
             sessions: BTreeMap::new(),
             gone_controllers: BTreeSet::new(),
-            unheard: fenced.map(|broker| broker.id).collect(),
+            unheard: fenced.map(|broker| broker.id).cold_collect(),
             active_since_ms: now_ms,
         };
         for broker in image.brokers().values().filter(|broker| !broker.fenced) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use highwater_types::cold::ColdCollect;
 use rpds::RedBlackTreeMapSync;
 
 use super::error::{ClusterError, check_record_count};
@@ -153,7 +154,7 @@ pub fn alter_scram_credentials(
     let results = decided
         .into_iter()
         .map(|(user, change)| (user, change.map(|record| records.push(record))));
-    let results = results.collect();
+    let results = results.cold_collect();
     check_record_count(records.len())?;
     Ok((records, results))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use highwater_types::cold::ColdCollect;
 use highwater_types::{BrokerId, TopicId};
 
 use super::configs::config_record;
@@ -20,7 +21,7 @@ impl ClusterImage {
             .features
             .iter()
             .map(|(name, level)| (name, *level))
-            .collect();
+            .cold_collect();
         // `metadata.version` comes first, because it says how to read the other records.
         let metadata_version = METADATA_VERSION_FEATURE.to_owned();
         if let Some(feature_level) = features.remove(&metadata_version) {

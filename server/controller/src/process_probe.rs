@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use highwater_host::cold::ColdCollect;
 use highwater_host::{net, task};
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_storage::{BrokerEpoch, BrokerId};
@@ -30,7 +31,7 @@ pub(super) async fn processes_gone(
         let broker = image.broker(suspect.0)?;
         Some(async move { is_gone(broker).await.then_some(suspect) })
     });
-    join_all(probes).await.into_iter().flatten().collect()
+    join_all(probes).await.into_iter().flatten().cold_collect()
 }
 
 /// What connecting to a listener shows.

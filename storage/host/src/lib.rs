@@ -8,6 +8,8 @@
 pub mod aside;
 pub mod clock;
 #[doc(hidden)]
+pub mod cold;
+#[doc(hidden)]
 pub mod disk_calls;
 pub mod fs;
 #[doc(hidden)]

@@ -18,6 +18,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use highwater_host::cold::ColdSort;
 use highwater_host::fs;
 
 use super::Log;
@@ -203,7 +204,7 @@ pub(super) fn remember_holes(
         found.extend(text.lines().filter_map(parse_range));
         found.retain(|hole| (0..end_offset).contains(&hole.start));
     }
-    found.sort_by_key(|hole| (hole.start, hole.end));
+    found.cold_sort_by_key(|hole| (hole.start, hole.end));
     found.dedup();
     for hole in &found {
         tracing::warn!(

@@ -5,6 +5,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use highwater_host::clock;
+use highwater_host::cold::ColdSort;
 use parking_lot::{Condvar, Mutex};
 
 use super::LogManager;
@@ -184,7 +185,7 @@ impl LogManager {
                 due.push((log, dirty.dirty_ratio));
             }
         }
-        due.sort_by(|(_, first), (_, second)| second.total_cmp(first));
+        due.cold_sort_by(|(_, first), (_, second)| second.total_cmp(first));
         due.into_iter().map(|(log, _)| log).collect()
     }
 

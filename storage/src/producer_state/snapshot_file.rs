@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use highwater_host::cold::ColdSort;
 use highwater_host::fs;
 
 use super::snapshot::ProducerSnapshot;
@@ -33,7 +34,7 @@ pub fn list_snapshots(dir: &Path) -> Result<Vec<(i64, PathBuf)>, StorageError> {
             snapshots.push((offset, file.path()));
         }
     }
-    snapshots.sort_unstable();
+    snapshots.cold_sort();
     Ok(snapshots)
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_host::cold::ColdCollect;
 use serde::{Deserialize, Serialize};
 
 pub(super) type Membership = openraft::Membership<u64, Member>;
@@ -81,7 +82,7 @@ pub(super) fn details_of(membership: &Membership) -> DetailsById {
     let nodes = membership.nodes();
     nodes
         .filter_map(|(id, node)| Some((*id, node.0.clone()?)))
-        .collect()
+        .cold_collect()
 }
 
 /// Puts `details`, the members' addresses and directory ids, back into a decoded membership, whose encoding leaves them
@@ -90,7 +91,7 @@ pub(super) fn restore(membership: &mut Membership, mut details: DetailsById) {
     let nodes: BTreeMap<_, _> = membership
         .nodes()
         .map(|(id, _)| (*id, Member(details.remove(id))))
-        .collect();
+        .cold_collect();
     *membership = Membership::new(membership.get_joint_config().clone(), nodes);
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
 
+use highwater_host::cold::ColdCollect;
 use highwater_types::log_config::LogConfig;
 
 use crate::authorizer::{AuthorizerConfig, authorizer_config};
@@ -204,7 +205,7 @@ fn listener_limits(layers: &Layers<'_>, listeners: &Listeners) -> BTreeMap<Strin
         (listener.name.clone(), limits)
     };
     let all = listeners.broker.iter().chain(&listeners.controller);
-    all.map(limits).collect()
+    all.map(limits).cold_collect()
 }
 
 fn log_dirs(layers: &Layers<'_>) -> Result<Vec<PathBuf>, ConfigError> {

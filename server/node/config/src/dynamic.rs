@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
+use highwater_host::cold::ColdCollect;
 use highwater_types::log_config::topic_config_key;
 
 use crate::broker_config::BrokerConfig;
@@ -324,7 +325,7 @@ impl DynamicConfig {
         let mut names: BTreeSet<&str> = keys::all()
             .filter(|key| !key.internal)
             .map(|key| key.name)
-            .collect();
+            .cold_collect();
         names.extend(self.base.entries().keys().map(String::as_str));
         names.extend(all_brokers.keys().map(String::as_str));
         names.extend(this_broker.keys().map(String::as_str));
@@ -428,7 +429,7 @@ fn usable(entries: &BTreeMap<String, String>, scope: DynamicScope) -> Entries {
             usable
         })
         .map(|(name, text)| (name.clone(), text.clone()))
-        .collect()
+        .cold_collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use highwater_host::cold::ColdCollect;
+
 use crate::error::ConfigError;
 use crate::keys;
 use crate::layers::{Entries, Layers};
@@ -68,7 +70,7 @@ impl HttpSecurityConfig {
                         given(&format!("{prefix}{name}"))?.to_owned(),
                     ))
                 })
-                .collect()
+                .cold_collect()
         };
         // The key store is taken as a whole from one or the other.
         let of_store = |name: &str| name.starts_with("ssl.keystore.") || name == "ssl.key.password";

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_host::cold::ColdCollect;
 use tracing::level_filters::LevelFilter;
 
 /// The logger above all others.
@@ -62,7 +63,7 @@ impl LogLevels {
         });
         LogLevels {
             names: [ROOT, PRODUCT].map(str::to_owned).into(),
-            at_start: at_start.collect(),
+            at_start: at_start.cold_collect(),
             changed: BTreeMap::new(),
         }
     }

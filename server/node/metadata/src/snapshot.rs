@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use highwater_host::cold::ColdSort;
 use highwater_host::fs;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::StorageError;
@@ -30,7 +31,7 @@ pub fn list(dir: &Path) -> Result<Vec<SnapshotId>, MetadataError> {
         let name = entry.map_err(io)?.file_name();
         snapshots.extend(name.to_str().and_then(SnapshotId::parse));
     }
-    snapshots.sort_unstable();
+    snapshots.cold_sort();
     Ok(snapshots)
 }
 

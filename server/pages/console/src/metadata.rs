@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use highwater_cluster::{BrokerRegistration, ClusterImage, PartitionImage, TopicImage};
 use highwater_config::QuorumVoter;
+use highwater_host::cold::ColdCollect;
 use highwater_storage::BrokerId;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, PARTITIONS_PER_PAGE};
@@ -152,7 +153,7 @@ pub(crate) fn controller_rows(
         });
         (format!("controller/{:08}", voter.id), row)
     };
-    voters.iter().map(row).collect()
+    voters.iter().map(row).cold_collect()
 }
 
 fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>, health: &Health) -> Value {
@@ -170,7 +171,7 @@ fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>, health: &Health
 pub(crate) fn topic_row(image: &ClusterImage, topic: &Arc<TopicImage>, health: &Health) -> Value {
     let configs: BTreeMap<&String, &String> = image
         .topic_configs(&topic.name)
-        .map(|configs| configs.iter().collect())
+        .map(|configs| configs.iter().cold_collect())
         .unwrap_or_default();
     let mut row = counts([topic].into_iter(), health);
     row["topic"] = json!(&*topic.name);
@@ -236,7 +237,7 @@ pub(crate) fn broker_rows(image: &ClusterImage, health: &Health) -> Rows {
     let brokers = image.brokers().values();
     brokers
         .map(|broker| (broker_key(broker.id), row(broker)))
-        .collect()
+        .cold_collect()
 }
 
 fn state(broker: &BrokerRegistration) -> &'static str {
@@ -253,7 +254,7 @@ pub(crate) fn partition_rows(page: &Page, image: &ClusterImage, answers: &Answer
         let key = format!("partition/{}/{:06}", shown.topic, shown.number);
         (key, partition_row(shown, image, answers))
     });
-    rows.collect()
+    rows.cold_collect()
 }
 
 pub(crate) fn partition_row(

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
 use highwater_client::{Client, ClientError};
+use highwater_host::cold::ColdCollect;
 use highwater_storage::BrokerId as NodeId;
 use highwater_wire::kafka_names;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -89,7 +90,7 @@ pub async fn readable(
         for_consumers(client, partitions)
     )?;
     let both = |(partition, start)| ends.get(&partition).map(|end| (partition, start..*end));
-    Ok(starts.into_iter().filter_map(both).collect())
+    Ok(starts.into_iter().filter_map(both).cold_collect())
 }
 
 async fn of_leader(
@@ -103,7 +104,7 @@ async fn of_leader(
     let answer = log_ends(&offsets).into_iter();
     Ok(answer
         .filter_map(|(partition, offsets)| Some((partition, offsets.ok()?.log_end_offset)))
-        .collect())
+        .cold_collect())
 }
 
 /// As [`of_replicas`], for any broker.

@@ -2,6 +2,7 @@
 
 use highwater_authorizer::Resource;
 use highwater_cluster::ResourceType;
+use highwater_host::cold::ColdSort;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{ApiKey, DescribeConfigsRequest, DescribeLogDirsRequest};
 use serde::Deserialize;
@@ -53,7 +54,7 @@ pub(crate) async fn settings(caller: &Caller<'_>, owner: Owner) -> Result {
     check(result.error_code, result.error_message.as_ref())?;
     result
         .configs
-        .sort_by(|one, other| one.name.cmp(&other.name));
+        .cold_sort_by(|one, other| one.name.cmp(&other.name));
     let rows = result.configs.iter().map(|entry| {
         json!({
             "name": entry.name.as_str(),

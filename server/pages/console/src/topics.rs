@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use highwater_cluster::TopicImage;
+use highwater_host::cold::ColdSort;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
 use kafka_protocol::messages::DescribeLogDirsRequest;
@@ -75,7 +76,7 @@ pub(crate) async fn list(caller: &Caller<'_>, wanted: Wanted) -> Value {
             order
         }
     };
-    topics.sort_by(|one, other| match (key(one), key(other)) {
+    topics.cold_sort_by(|one, other| match (key(one), key(other)) {
         _ if wanted.sort == Column::Name => directed(one.name.cmp(&other.name)),
         (Some(one), Some(other)) => directed(one.cmp(&other)),
         // What is unknown comes last either way.

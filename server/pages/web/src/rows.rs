@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use highwater_host::cold::ColdCollect;
 use serde_json::{Value, json};
 
 /// The rows of a page: `broker/1`, `partition/orders/0` and so on.
@@ -18,7 +19,7 @@ pub fn changes(before: &Rows, now: &Rows) -> Option<Value> {
     let set: BTreeMap<&String, &Value> = now
         .iter()
         .filter(|(key, value)| before.get(*key) != Some(value))
-        .collect();
+        .cold_collect();
     let remove: Vec<&String> = before
         .keys()
         .filter(|key| !now.contains_key(*key))

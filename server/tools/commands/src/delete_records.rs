@@ -9,6 +9,7 @@ use clap::Args;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, Results, TopicPartition, by_topic, topic_name,
 };
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
@@ -59,7 +60,7 @@ fn parse_offsets(text: &str) -> Result<Offsets> {
     if !repeated.is_empty() {
         bail!("Offset json file contains duplicate topic partitions: {repeated}");
     }
-    Ok(offsets.into_iter().collect())
+    Ok(offsets.into_iter().cold_collect())
 }
 
 async fn delete(cluster: &Cluster, offsets: &Offsets) -> Result<Results<i64>, KafkaError> {

@@ -1,6 +1,7 @@
 //! The order in which Java goes through a hash map: some tools print in it.
 
 use highwater_cluster_client::admin::TopicPartition;
+use highwater_host::cold::ColdSort;
 use highwater_wire::java::java_hash;
 
 /// The capacity of a map that nothing is said about.
@@ -35,7 +36,7 @@ pub(super) fn hash_map_order_by<T>(
         capacity *= 2;
     }
     let mask = u32::try_from(capacity - 1).unwrap_or(u32::MAX);
-    items.sort_by_key(|item| {
+    items.cold_sort_by_key(|item| {
         let hash = hash(item).cast_unsigned();
         (hash ^ (hash >> 16)) & mask
     });

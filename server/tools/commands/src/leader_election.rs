@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
@@ -130,7 +131,7 @@ fn parse_partitions(text: &str) -> Result<Wanted> {
     if !repeated.is_empty() {
         bail!("Replica election data contains duplicate partitions: [{repeated}]");
     }
-    Ok(partitions.into_iter().collect())
+    Ok(partitions.into_iter().cold_collect())
 }
 
 fn request(election_type: ElectionType, partitions: Option<&Wanted>) -> ElectLeadersRequest {

@@ -5,6 +5,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
@@ -300,7 +301,7 @@ impl Group {
             .iter()
             .filter(|(_, supporters)| **supporters == self.members.len())
             .map(|(name, _)| (&**name, 0))
-            .collect();
+            .cold_collect();
         for member in self.members.values() {
             if let Some(name) = member.vote(&votes) {
                 votes.entry(name).and_modify(|count| *count += 1);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use highwater_config::ConfigSynonym;
+use highwater_host::cold::ColdSort;
 use highwater_replication::cluster::{ClusterImage, ConfigMap, ConfigResource};
 use highwater_storage::TOPIC_CONFIG_KEYS;
 use highwater_storage::log_config::ConfigType;
@@ -99,7 +100,7 @@ pub(super) fn topic_config_entries(
             }
         })
         .collect();
-    entries.sort_unstable_by_key(|entry| entry.name);
+    entries.cold_sort_by_key(|entry| entry.name);
     entries
 }
 

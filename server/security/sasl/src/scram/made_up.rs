@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use highwater_host::cold::ColdCollect;
 use parking_lot::Mutex;
 
 use super::keys::{self, Algorithm, MIN_ITERATIONS, ScramCredential};
@@ -74,7 +75,7 @@ impl MadeUp {
                 ScramCredential::from_password(self.algorithm, password, &salt, self.iterations);
             (name.clone(), keys)
         };
-        (self.users).get_or_init(|| passwords.iter().map(derive).collect())
+        (self.users).get_or_init(|| passwords.iter().map(derive).cold_collect())
     }
 
     pub(super) fn place_for(&self, token: &Token) -> LazyCredential {

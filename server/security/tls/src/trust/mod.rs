@@ -10,6 +10,7 @@ mod names;
 mod path;
 mod policies;
 
+use highwater_host::cold::ColdSort;
 use rustls::DistinguishedName;
 use rustls::pki_types::CertificateDer;
 
@@ -50,7 +51,7 @@ impl Trust {
             }
         });
         let mut names: Vec<_> = names.collect();
-        names.sort();
+        names.cold_sort();
         names.dedup();
         // More does not fit into a message that Java reads. With no names, clients show what they have.
         if names.iter().map(|name| name.len() + 2).sum::<usize>() > 30_000 {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::Instant;
 
@@ -32,7 +33,7 @@ impl Cluster {
     ) -> Result<Results<T>, KafkaError> {
         let began = Instant::now();
         let mut done = BTreeMap::new();
-        let mut open: BTreeSet<_> = partitions.into_iter().collect();
+        let mut open: BTreeSet<_> = partitions.into_iter().cold_collect();
         let mut why_open = BTreeMap::new();
         let outcome = self
             .retry(call, async || {
@@ -72,7 +73,7 @@ impl Cluster {
                         Err(error) => return Err(error),
                     }
                 }
-                open = why_open.keys().cloned().collect();
+                open = why_open.keys().cloned().cold_collect();
                 match why_open.values().next() {
                     None => Ok(()),
                     Some(error) => Err(error.clone()),
@@ -131,7 +132,7 @@ fn leaderless(leaders: Results<i32>) -> BTreeSet<TopicPartition> {
             Err(error) => NO_LEADER.contains(&error.code),
         })
         .map(|(partition, _)| partition)
-        .collect()
+        .cold_collect()
 }
 
 fn leaders_of(partitions: &BTreeSet<TopicPartition>, response: &MetadataResponse) -> Results<i32> {
@@ -154,7 +155,7 @@ fn leaders_of(partitions: &BTreeSet<TopicPartition>, response: &MetadataResponse
     let partitions = partitions.iter();
     partitions
         .map(|partition| (partition.clone(), leader(partition)))
-        .collect()
+        .cold_collect()
 }
 
 #[cfg(test)]

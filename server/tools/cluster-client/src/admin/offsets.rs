@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_client::Client;
+use highwater_host::cold::ColdCollect;
 use highwater_wire::messages::ListOffsetsRequest;
 use highwater_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_commit_request::{
@@ -184,7 +185,7 @@ pub(crate) async fn offsets_of(
             let partitions = partitions.iter().cloned();
             return Ok(partitions
                 .map(|partition| (partition, Err(error.clone())))
-                .collect());
+                .cold_collect());
         }
     };
     let topics = response.topics.into_iter();
@@ -196,7 +197,7 @@ pub(crate) async fn offsets_of(
             (partition, result.map(|()| found.offset))
         })
     });
-    Ok(results.collect())
+    Ok(results.cold_collect())
 }
 
 fn list_request(

@@ -1,5 +1,6 @@
 //! Topics as a client sees them: names, partitions, replicas.
 
+use highwater_host::cold::ColdSort;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -57,7 +58,7 @@ impl Cluster {
         let response = self.metadata_of("listTopics", None).await?;
         let topics = response.topics.iter().filter_map(listing);
         let mut topics: Vec<_> = topics.collect();
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
         Ok(topics)
     }
 
@@ -71,7 +72,7 @@ impl Cluster {
         limit: i32,
     ) -> Result<Vec<TopicDescription>, KafkaError> {
         let mut names = names.to_vec();
-        names.sort_unstable();
+        names.cold_sort();
         let mut topics: Vec<TopicDescription> = Vec::new();
         let mut cursor: Option<Cursor> = None;
         loop {
@@ -117,7 +118,7 @@ impl Cluster {
         for topic in &mut topics {
             topic
                 .partitions
-                .sort_by_key(|partition| partition.partition);
+                .cold_sort_by_key(|partition| partition.partition);
         }
         Ok(topics)
     }
@@ -143,7 +144,7 @@ impl Cluster {
         let topics = response.topics.iter().map(|topic| {
             KafkaError::check(topic.error_code, None)?;
             let mut partitions: Vec<_> = topic.partitions.iter().map(PartitionInfo::from).collect();
-            partitions.sort_by_key(|partition| partition.partition);
+            partitions.cold_sort_by_key(|partition| partition.partition);
             let name = topic.name.as_ref().map(|name| name.0.to_string());
             Ok(TopicDescription {
                 name: name.unwrap_or_default(),
@@ -157,7 +158,7 @@ impl Cluster {
 
 fn listing(topic: &MetadataResponseTopic) -> Option<TopicListing> {
     let mut partitions: Vec<_> = topic.partitions.iter().map(|p| p.partition_index).collect();
-    partitions.sort_unstable();
+    partitions.cold_sort();
     Some(TopicListing {
         name: topic.name.as_ref()?.0.to_string(),
         id: topic.topic_id,

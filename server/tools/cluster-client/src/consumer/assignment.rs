@@ -1,5 +1,6 @@
 //! How a consumer learns which partitions it reads: from its group in either protocol, or from the metadata.
 
+use highwater_host::cold::ColdCollect;
 use tokio::time::Instant;
 
 use super::client::{Consumer, METADATA_INTERVAL};
@@ -88,7 +89,7 @@ impl Consumer {
         self.positions = partitions
             .into_iter()
             .map(|partition| (partition, Position::default()))
-            .collect();
+            .cold_collect();
         self.rebalance_time += began.elapsed();
         Ok(())
     }

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use highwater_host::cold::{ColdCollect, ColdSort};
 use kafka_protocol::messages::MetadataRequest;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
@@ -220,7 +221,7 @@ impl Consumer {
                 partitions.extend(indexes.map(|index| TopicPartition::new(name.as_str(), index)));
             }
         }
-        partitions.sort();
+        partitions.cold_sort();
         Ok(partitions)
     }
 
@@ -245,7 +246,7 @@ impl Consumer {
             .positions
             .iter()
             .filter_map(|(partition, position)| Some((partition.clone(), position.consumed?)))
-            .collect();
+            .cold_collect();
         if offsets.is_empty() {
             return Ok(());
         }
@@ -253,7 +254,7 @@ impl Consumer {
             Err(error) if matches!(error.code, REBALANCING | STALE_EPOCH) => Ok(()),
             Err(error) if EVICTED.contains(&error.code) => Ok(()),
             result => result.map_err(|error| {
-                let topics: BTreeSet<_> = offsets.keys().map(|it| it.topic.as_str()).collect();
+                let topics: BTreeSet<_> = offsets.keys().map(|it| it.topic.as_str()).cold_collect();
                 error.about_topic(&Vec::from_iter(topics).join(", "))
             }),
         }

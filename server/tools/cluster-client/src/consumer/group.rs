@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition as Assigned;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -164,7 +165,7 @@ impl Membership {
             .values()
             .flatten()
             .map(String::as_str)
-            .collect();
+            .cold_collect();
         let topics: Vec<_> = topics.into_iter().collect();
         let metadata = self.cluster.metadata(Some(&topics)).await?;
         let found = metadata.topics.iter().filter(|topic| topic.error_code == 0);
@@ -173,7 +174,7 @@ impl Membership {
                 let count = i32::try_from(topic.partitions.len()).ok()?;
                 Some((topic.name.as_ref()?.0.to_string(), count))
             })
-            .collect();
+            .cold_collect();
         assignor::range(&subscriptions, &partitions)
             .into_iter()
             .map(|(member, partitions)| {

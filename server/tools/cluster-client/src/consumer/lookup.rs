@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use tokio::time::Instant;
 
 use super::client::{Answer, Consumer};
@@ -94,7 +95,7 @@ impl Consumer {
                 let partitions = listed.partitions.into_iter();
                 partitions
                     .map(|partition| (partition, Err(error.clone())))
-                    .collect()
+                    .cold_collect()
             }
             result => result?,
         };
@@ -144,7 +145,7 @@ impl Consumer {
 
     async fn find_leaders(&mut self) -> Result<(), KafkaError> {
         let unled = self.positions.iter().filter(|(_, it)| it.leader.is_none());
-        let missing = BTreeSet::from_iter(unled.map(|(partition, _)| partition.clone()));
+        let missing = BTreeSet::cold_from_iter(unled.map(|(partition, _)| partition.clone()));
         if missing.is_empty() {
             return Ok(());
         }

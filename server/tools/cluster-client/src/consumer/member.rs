@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use highwater_host::cold::ColdCollect;
 use highwater_host::random;
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
@@ -172,7 +173,7 @@ impl Member {
         let owned = self.owned.iter();
         let mut names: BTreeMap<_, _> = owned
             .map(|(partition, id)| (*id, partition.topic.clone()))
-            .collect();
+            .cold_collect();
         let assigned = &assignment.topic_partitions;
         if assigned
             .iter()

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use highwater_config::Secret;
+use highwater_host::cold::ColdCollect;
 
 use crate::cluster_options::EitherBootstrap;
 use crate::options::Given;
@@ -146,8 +147,9 @@ impl FromArgMatches for EntityNames {
                 .flatten()
                 .zip(values.cloned())
         };
-        let by_position: BTreeMap<usize, String> =
-            given(ENTITY_NAME).chain(given(ENTITY_DEFAULT)).collect();
+        let by_position: BTreeMap<usize, String> = given(ENTITY_NAME)
+            .chain(given(ENTITY_DEFAULT))
+            .cold_collect();
         Ok(Self(by_position.into_values().collect()))
     }
 

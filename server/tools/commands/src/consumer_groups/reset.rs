@@ -5,6 +5,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::Cluster;
+use highwater_host::cold::ColdCollect;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::groups;
@@ -35,7 +36,9 @@ pub(super) async fn run(
         }
         let current = async || {
             let committed = cluster.committed(&group).await?.into_iter();
-            Ok(committed.map(|(it, found)| (it, found.offset)).collect())
+            Ok(committed
+                .map(|(it, found)| (it, found.offset))
+                .cold_collect())
         };
         let offsets = reset.plan(cluster, &group, current, out).await?;
         if options.execute {

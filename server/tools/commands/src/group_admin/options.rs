@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster};
+use highwater_host::cold::ColdSort;
 
 use crate::cluster_options::CLIENT_ID;
 
@@ -171,7 +172,7 @@ impl GroupOptions {
     /// The groups that are named, sorted and each once.
     pub(crate) fn named_groups(&self) -> Vec<String> {
         let mut named = self.group.clone();
-        named.sort();
+        named.cold_sort();
         named.dedup();
         named
     }

@@ -8,6 +8,7 @@ use anyhow::{Result, anyhow, bail};
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, TopicPartition, by_topic, replicas_in, topic_name,
 };
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::messages::AlterReplicaLogDirsRequest;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
@@ -40,13 +41,18 @@ pub(super) async fn replica_dirs(
     cluster: &Cluster,
     replicas: impl IntoIterator<Item = Replica>,
 ) -> Result<BTreeMap<Replica, ReplicaDirs>, KafkaError> {
-    let wanted: BTreeSet<_> = replicas.into_iter().collect();
+    let wanted: BTreeSet<_> = replicas.into_iter().cold_collect();
     let mut replica_dirs: BTreeMap<Replica, ReplicaDirs> = BTreeMap::new();
     if wanted.is_empty() {
         return Ok(replica_dirs);
     }
-    let brokers: BTreeSet<_> = wanted.iter().map(|replica| replica.broker).collect();
-    let known: BTreeSet<_> = cluster.nodes().await?.iter().map(|node| node.id).collect();
+    let brokers: BTreeSet<_> = wanted.iter().map(|replica| replica.broker).cold_collect();
+    let known: BTreeSet<_> = cluster
+        .nodes()
+        .await?
+        .iter()
+        .map(|node| node.id)
+        .cold_collect();
     for &broker in brokers.intersection(&known) {
         let response = cluster.describe_log_dirs("describeReplicaLogDirs", broker);
         let response = response.await?;
@@ -86,7 +92,7 @@ pub(super) async fn current(
     });
     let replica_dirs = replica_dirs(cluster, replicas).await?.into_iter();
     let current = replica_dirs.filter_map(|(replica, place)| Some((replica, place.current?)));
-    Ok(current.collect())
+    Ok(current.cold_collect())
 }
 
 /// Starts moves to directories; a replica that is not on its broker yet is waited for.
@@ -129,7 +135,7 @@ async fn start(cluster: &Cluster, moves: &Directories) -> Result<BTreeSet<Replic
         anyhow!("Failed to alter dir for {replica}: {}", error.in_full())
     };
     let mut begun = BTreeSet::new();
-    let brokers: BTreeSet<_> = moves.keys().map(|replica| replica.broker).collect();
+    let brokers: BTreeSet<_> = moves.keys().map(|replica| replica.broker).cold_collect();
     for broker in brokers {
         let of_broker = || moves.iter().filter(|(replica, _)| replica.broker == broker);
         let request = request(of_broker());

@@ -16,6 +16,7 @@ use std::num::NonZeroUsize;
 use anyhow::Result;
 use clap::Args;
 use highwater_cluster_client::admin::TopicPartition;
+use highwater_host::cold::ColdSort;
 
 use self::survey::Survey;
 use crate::cluster_options::ClusterOptions;
@@ -120,7 +121,7 @@ fn moves(survey: &Survey, targets: &[Vec<i32>]) -> Vec<Move> {
             });
         }
     }
-    moves.sort_by_key(|it| it.under_way.is_none());
+    moves.cold_sort_by_key(|it| it.under_way.is_none());
     moves
 }
 

@@ -6,6 +6,7 @@ use anyhow::{Result, ensure};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType, TopicPartition};
+use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -77,8 +78,8 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
     for id in drain {
         survey.mark_drained(*id)?;
     }
-    survey.brokers.sort_by_key(|broker| broker.id);
-    survey.partitions.sort_by(|a, b| a.name.cmp(&b.name));
+    survey.brokers.cold_sort_by_key(|broker| broker.id);
+    survey.partitions.cold_sort_by(|a, b| a.name.cmp(&b.name));
     Ok(survey)
 }
 
@@ -89,7 +90,7 @@ fn check_all_are_shown(
     metadata: &MetadataResponse,
 ) -> Result<()> {
     let shown = metadata.topics.iter().filter_map(|it| it.name.as_ref());
-    let shown = BTreeSet::from_iter(shown.map(|name| name.0.as_str()));
+    let shown = BTreeSet::cold_from_iter(shown.map(|name| name.0.as_str()));
     for (TopicPartition { topic, .. }, _) in replica_sizes(dirs) {
         ensure!(
             shown.contains(topic.as_str()) || topic == CLUSTER_METADATA_TOPIC,
@@ -192,7 +193,7 @@ pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result
             let configs = result.configs.iter();
             let values = configs
                 .filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string())));
-            settings.insert(result.resource_name.to_string(), values.collect());
+            settings.insert(result.resource_name.to_string(), values.cold_collect());
         }
     }
     Ok(settings)

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use highwater_host::cold::ColdSort;
 
 use crate::group_admin::GroupOptions;
 use crate::options::{Given, only_action};
@@ -103,7 +104,7 @@ impl ShareGroupsArguments {
             "from-file",
         ];
         given.at_most_one(&scenarios)?;
-        scenarios.sort_unstable();
+        scenarios.cold_sort();
         given.require_any("reset-offsets", &scenarios)
     }
 }

@@ -10,6 +10,7 @@ use std::io::Write;
 use anyhow::{Result, bail};
 pub(crate) use arguments::ShareGroupsArguments;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use kafka_protocol::ResponseError;
 
 use self::arguments::Action;
@@ -48,7 +49,7 @@ async fn states(cluster: &Cluster) -> Result<BTreeMap<String, String>, Failure> 
         .into_iter();
     Ok(groups
         .map(|it| (it.group_id.to_string(), it.group_state.to_string()))
-        .collect())
+        .cold_collect())
 }
 
 async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
@@ -157,7 +158,9 @@ async fn reset_offsets(
             .await
             .map_err(bare)?
             .into_iter();
-        Ok(progress.map(|(it, at)| (it, at.start_offset)).collect())
+        Ok(progress
+            .map(|(it, at)| (it, at.start_offset))
+            .cold_collect())
     };
     let offsets = reset.plan(cluster, id, current, out).await?;
     let mut plans = BTreeMap::new();
@@ -175,7 +178,7 @@ async fn delete_offsets(
     cluster: &Cluster,
     out: &mut dyn Write,
 ) -> Result<()> {
-    let topics = BTreeSet::from_iter(options.topic.iter().map(String::as_str));
+    let topics = BTreeSet::cold_from_iter(options.topic.iter().map(String::as_str));
     let refusals = requests::delete_offsets(cluster, only_group(options)?, &topics).await;
     let results = topics.iter().map(|&topic| match &refusals {
         Ok(refusals) => (topic, refusals.get(topic)),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, by_topic, topic_name,
 };
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::messages::ListPartitionReassignmentsRequest;
 use kafka_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
 use kafka_protocol::messages::list_partition_reassignments_response::OngoingPartitionReassignment;
@@ -63,5 +64,5 @@ pub(crate) async fn list_reassignments(
             (key, Reassignment::from(partition))
         })
     });
-    Ok(reassignments.collect())
+    Ok(reassignments.cold_collect())
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 use uuid::Uuid;
@@ -83,7 +84,7 @@ impl GroupShard {
     /// Takes the topics that are gone out of all share groups. One that this misses goes with its group's next round.
     pub(crate) fn forget_deleted_share_topics(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
-        for group_id in BTreeSet::from_iter(self.shares.appended.keys().cloned()) {
+        for group_id in BTreeSet::cold_from_iter(self.shares.appended.keys().cloned()) {
             let mut change = self.change_of(GroupType::Share, &group_id, now, &mut effects);
             change.put_partition_states(&change.partition_states());
             change.append(None);
@@ -115,7 +116,7 @@ impl Change<'_> {
         let topics = names.filter_map(|name| self.cluster.image.topic(name));
         topics
             .map(|topic| (topic.id.0, topic.partitions.len() as i32))
-            .collect()
+            .cold_collect()
     }
 
     /// Runs the assignor of a share group. Returns the targets in the order of the members' ids.

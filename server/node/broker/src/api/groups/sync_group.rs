@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use highwater_authorizer::Resource;
 use highwater_groups::state::{SyncReply, SyncRequest};
+use highwater_host::cold::ColdCollect;
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
@@ -38,7 +39,7 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: SyncGroup
         instance_id: owned_option(request.group_instance_id.as_ref()),
         protocol_type: owned_option(request.protocol_type.as_ref()),
         protocol_name: owned_option(request.protocol_name.as_ref()),
-        assignments: assignments.collect(),
+        assignments: assignments.cold_collect(),
     };
     // What the request has brought counts as part of the group.
     ctx.session.parks(0);

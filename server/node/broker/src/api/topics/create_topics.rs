@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use highwater_authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
+use highwater_host::cold::ColdCollect;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics_within};
 use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
@@ -109,7 +110,7 @@ fn configs_of(topic: Option<&&NewTopic>) -> ConfigMap {
     let configs = topic.into_iter().flat_map(|topic| &topic.configs);
     configs
         .filter_map(|(key, value)| Some((key.clone(), value.clone()?)))
-        .collect()
+        .cold_collect()
 }
 
 fn created_topic(

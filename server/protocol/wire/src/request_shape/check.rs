@@ -63,6 +63,7 @@ impl<'a> Check<'a> {
     }
 
     /// Reads a length or a count. Null counts as zero: the decoder knows where it is allowed.
+    #[inline(always)]
     fn length(&mut self, prefix: Prefix, reader: &mut Reader<'a>) -> Result<usize, ShapeError> {
         let before = reader.remaining();
         // Kafka reads a compact length into an int, where a large one is negative.

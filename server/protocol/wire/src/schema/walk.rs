@@ -112,7 +112,7 @@ pub fn walk_struct<'a, V: Visitor<'a>>(
 }
 
 /// Walks a field, be it an array or a single value.
-#[inline]
+#[inline(always)]
 pub fn walk_field<'a, V: Visitor<'a>>(
     visitor: &mut V,
     field: &'static Field,
@@ -127,7 +127,8 @@ pub fn walk_field<'a, V: Visitor<'a>>(
 }
 
 /// Walks the single value of a field, or one element of its array.
-#[inline]
+// Always inlined, like `walk_field`, so that a number costs no call: the check of every request runs through here.
+#[inline(always)]
 pub fn walk_value<'a, V: Visitor<'a>>(
     visitor: &mut V,
     field: &'static Field,

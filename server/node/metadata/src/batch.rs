@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use highwater_replication::cluster::MetadataRecord;
+use highwater_replication::primitives::{Prefix, write_length, write_tagged_fields};
 use highwater_storage::record_batch::{
     BATCH_HEADER_BYTES, BatchError, BatchHeader, Batches, RecordBatchBuilder, RecordReader,
     verify_crc,
@@ -76,11 +77,10 @@ pub fn leader_change_batch(
     now_ms: i64,
 ) -> Result<Bytes, MetadataError> {
     let put_voters = |value: &mut Vec<u8>, voters: &[i32]| {
-        // A compact array of few.
-        value.push(voters.len() as u8 + 1);
+        write_length(voters.len(), Prefix::Compact, value);
         for voter in voters {
             value.extend_from_slice(&voter.to_be_bytes());
-            value.push(0); // no tagged fields
+            write_tagged_fields(&[], value);
         }
     };
     let mut value = vec![0, 0]; // version
@@ -88,11 +88,11 @@ pub fn leader_change_batch(
     put_voters(&mut value, voters);
     // Who of them granted the vote is known to the consensus alone; the leader did.
     put_voters(&mut value, &[node_id]);
-    value.push(0);
+    write_tagged_fields(&[], &mut value);
     control_batch(LEADER_CHANGE, &value, base_offset, epoch, now_ms)
 }
 
-/// Tagged fields as pairs of tag and content. postcard encodes counts, tags and lengths as Kafka does: as unsigned varints.
+/// Tagged fields as pairs of tag and content. postcard reads counts, tags and lengths as Kafka writes them: as unsigned varints.
 type TaggedFields = Vec<(u32, Vec<u8>)>;
 
 /// The first batch of a snapshot. The history is a tagged field, which other readers skip.
@@ -105,8 +105,7 @@ pub(super) fn snapshot_header_batch(
     let mut value = vec![0, 0]; // version
     value.extend_from_slice(&last_contained_log_timestamp_ms.to_be_bytes());
     let history = postcard::to_stdvec(history).map_err(bad_history)?;
-    let fields: TaggedFields = vec![(HISTORY_TAG.unsigned_abs(), history)];
-    value.extend(postcard::to_stdvec(&fields).map_err(bad_history)?);
+    write_tagged_fields(&[(HISTORY_TAG.unsigned_abs(), Some(&history))], &mut value);
     control_batch(SNAPSHOT_HEADER, &value, 0, epoch, now_ms)
 }
 

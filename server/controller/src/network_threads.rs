@@ -35,7 +35,7 @@ impl NetworkThreads {
             if !probe.is_finished() && since.elapsed() < MAX_WAIT {
                 return;
             }
-            // It fails only when the runtime ends.
+            // The probe fails only when the runtime ends.
             let _ = probe.await;
         }
         self.probe = (self.runtime.as_ref()).map(|it| (it.spawn(async {}), clock::now()));

@@ -157,7 +157,7 @@ impl Controller {
                 Ok(Activation::Failed(reason)) => {
                     format!("the controller has failed: {reason}").into()
                 }
-                // Its thread has ended without being told to.
+                // The controller's thread has ended without being told to.
                 _ => "the controller has failed".into(),
             }
         }

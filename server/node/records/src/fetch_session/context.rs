@@ -92,7 +92,7 @@ impl FetchContext {
 pub struct SessionAnswer {
     /// `session_id` of the response; 0 for none.
     pub session_id: i32,
-    /// For each entry whether it is sent.
+    /// For each partition that was read, whether the response includes it.
     pub send: Vec<bool>,
 }
 

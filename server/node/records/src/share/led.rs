@@ -166,7 +166,7 @@ impl LedPartition {
         guarded.state = None;
         guarded.closed_by.get_or_insert_with(|| failure.clone());
         for waiter in guarded.waiters.drain(..) {
-            // Its connection may be gone.
+            // Sending fails only if the member's connection has closed.
             let _ = waiter.send(Err(failure.clone()));
         }
         self.end_if_finished(part, guarded);
@@ -425,7 +425,7 @@ impl LedPartition {
                 guarded.is_writing = written.is_err();
             });
             for waiter in waiters {
-                // Its connection may be gone.
+                // Sending fails only if the member's connection has closed.
                 let _ = waiter.send(written.clone());
             }
             if written.is_err() {

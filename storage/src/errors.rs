@@ -17,16 +17,11 @@ pub enum StorageError {
         action: &'static str,
         /// The file or directory of the call.
         path: PathBuf,
-        /// The operating system's error.
         source: Arc<io::Error>,
     },
     /// A file's contents are invalid.
     #[error("{path} is corrupt: {reason}", path = path.display())]
-    Corrupt {
-        path: PathBuf,
-        /// What is wrong with the contents.
-        reason: String,
-    },
+    Corrupt { path: PathBuf, reason: String },
     /// Another process, or another broker in this one, uses the directory.
     #[error("{path} is in use by another broker", path = path.display())]
     DirectoryInUse {
@@ -182,13 +177,11 @@ pub enum AppendError {
     MessageTooLarge {
         /// The batch's size, or what it inflates to at least.
         size_bytes: usize,
-        /// The limit.
         max_bytes: usize,
     },
     /// RECORD_LIST_TOO_LARGE: the batch does not fit a segment.
     #[error("the batch of {size_bytes} bytes exceeds the segment size of {segment_bytes} bytes")]
     RecordListTooLarge {
-        /// The batch's size.
         size_bytes: usize,
         /// `segment.bytes`.
         segment_bytes: usize,
@@ -219,7 +212,6 @@ pub enum AppendError {
     Storage(#[from] StorageError),
 }
 
-/// Why a read failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ReadError {
     /// OFFSET_OUT_OF_RANGE.

@@ -207,7 +207,6 @@ impl LeaderEpochCache {
         self.entries.extend(last_deleted);
     }
 
-    /// Forgets all epochs.
     pub(crate) fn clear(&mut self) {
         self.file_is_stale |= self.last_deleted.take().is_some() || !self.entries.is_empty();
         self.entries.clear();

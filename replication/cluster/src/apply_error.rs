@@ -12,7 +12,6 @@ pub enum ApplyError {
     UnknownTopic {
         /// Type of the record.
         record: &'static str,
-        /// The unknown id.
         topic_id: TopicId,
     },
     /// The record names a partition that does not exist, or leaves a gap.
@@ -24,7 +23,6 @@ pub enum ApplyError {
         record: &'static str,
         topic: Arc<str>,
         partition: i32,
-        /// How many partitions the topic has.
         partition_count: usize,
     },
     /// A topic record for a name or an id that is in use.

@@ -16,7 +16,6 @@ use super::topic_rules::{ReplicationDefaults, TopicRules};
 /// The log directory of one replica of the reporting broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DirectoryAssignment {
-    /// The id of the log directory.
     pub directory: Uuid,
     pub topic_id: TopicId,
     pub partition: i32,

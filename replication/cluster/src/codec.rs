@@ -26,7 +26,6 @@ pub enum RecordError {
     /// A field that may not be null is null.
     #[error("non-nullable field is null")]
     UnexpectedNull,
-    /// A string is not UTF-8.
     #[error("string is not valid UTF-8")]
     InvalidUtf8,
     /// The frame around the record has a version other than 1.
@@ -60,12 +59,10 @@ impl From<ReadError> for RecordError {
 pub struct Reader<'a>(primitives::Reader<'a>);
 
 impl<'a> Reader<'a> {
-    /// A reader at the first of `bytes`.
     pub fn new(bytes: &'a [u8]) -> Self {
         Self(primitives::Reader::strict(bytes))
     }
 
-    /// How many bytes are not read yet.
     pub fn remaining_bytes(&self) -> usize {
         self.0.remaining().len()
     }

@@ -8,7 +8,6 @@ use super::observers::become_observers;
 use super::records::{ClearElrRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, OBSERVER_REPLICAS, parse_observers};
 
-/// Longest value of a configuration.
 const MAX_CONFIG_VALUE_LENGTH: usize = i16::MAX as usize;
 
 /// The server's knowledge of configuration keys: their types, defaults and valid values.
@@ -38,7 +37,6 @@ pub trait ConfigRules {
 pub enum ConfigOperation {
     /// The key gets this value.
     Set(String),
-    /// The key is no longer set.
     Delete,
     /// The values that are not in the list yet are added to it.
     Append(String),

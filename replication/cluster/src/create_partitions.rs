@@ -12,7 +12,6 @@ use super::records::MetadataRecord;
 use super::topic_name::SHARE_GROUP_STATE_TOPIC;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// One topic of a CreatePartitions request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MorePartitions {
     pub name: String,

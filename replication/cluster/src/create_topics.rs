@@ -45,11 +45,8 @@ pub struct TopicDefaults {
 /// A topic that the records of a request create.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CreatedTopic {
-    /// Id of the new topic.
     pub topic_id: TopicId,
-    /// How many partitions it has.
     pub num_partitions: i32,
-    /// How many replicas each has.
     pub replication_factor: i16,
 }
 

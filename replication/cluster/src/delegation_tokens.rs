@@ -166,7 +166,6 @@ impl DelegationTokenRecord {
         (record.into(), expiration_timestamp)
     }
 
-    /// The record that deletes the token.
     fn removal(&self) -> MetadataRecord {
         let token_id = self.token_id.clone();
         RemoveDelegationTokenRecord { token_id }.into()

@@ -11,7 +11,6 @@ use super::records::{MetadataRecord, RemoveTopicRecord};
 /// One topic of a DeleteTopics request, by name or by id. Both or neither is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicToDelete {
-    /// The name, if the topic is named.
     pub name: Option<String>,
     /// The id, zero if the topic is named.
     pub id: TopicId,

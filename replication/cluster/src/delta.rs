@@ -14,7 +14,6 @@ use super::image::{ClusterImage, ConfigResource, TopicImage};
 pub struct ClusterDelta {
     /// Topics that are gone, as they were before; a name among them may be in use again under another id.
     pub deleted_topics: Vec<Arc<TopicImage>>,
-    /// Topics that are new.
     pub created_topics: BTreeSet<TopicId>,
     /// Partitions that are new or changed, by topic; those of created topics are among them.
     pub changed_partitions: BTreeMap<TopicId, BTreeSet<i32>>,
@@ -22,23 +21,18 @@ pub struct ClusterDelta {
     pub changed_configs: BTreeSet<ConfigResource>,
     /// Brokers whose registration was added, changed or removed.
     pub changed_brokers: BTreeSet<BrokerId>,
-    /// Whether a finalized feature level changed.
     pub features_changed: bool,
-    /// Whether an ACL was created or deleted.
     pub acls_changed: bool,
-    /// Whether a client quota changed.
     pub client_quotas_changed: bool,
     /// Whether a SCRAM credential or a delegation token changed.
     pub credentials_changed: bool,
 }
 
 impl ClusterDelta {
-    /// Whether nothing changed.
     pub fn is_empty(&self) -> bool {
         self == &Self::default()
     }
 
-    /// Notes a partition as new or changed.
     pub(super) fn add_partition(&mut self, topic_id: TopicId, partition: i32) {
         let of_topic = self.changed_partitions.entry(topic_id).or_default();
         of_topic.insert(partition);

@@ -12,7 +12,6 @@ use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 use super::unclean_recovery::UncleanRecovery;
 
-/// Which kind of election is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ElectionType {
     /// Gives the leadership back to the preferred replica, if that is in sync.

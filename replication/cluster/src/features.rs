@@ -52,7 +52,6 @@ impl UpgradeType {
     }
 }
 
-/// One entry of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeatureUpdate {
     pub name: String,

@@ -26,7 +26,6 @@ use super::liveness::BrokerLiveness;
 use super::records::MetadataRecord;
 use super::topic_rules::ReplicationDefaults;
 
-/// The content of a BrokerHeartbeat request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerHeartbeat {
     pub id: BrokerId,
@@ -35,9 +34,7 @@ pub struct BrokerHeartbeat {
     pub current_metadata_offset: i64,
     /// It wants to be, or to stay, fenced.
     pub want_fence: bool,
-    /// It wants to stop.
     pub want_shut_down: bool,
-    /// Log directories that went offline.
     pub offline_log_dirs: Vec<Uuid>,
 }
 
@@ -54,7 +51,6 @@ pub enum BrokerControlState {
     ShutdownNow,
 }
 
-/// The answer to a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeartbeatReply {
     /// Whether the broker has applied the metadata up to its registration.
@@ -76,7 +72,6 @@ impl HeartbeatReply {
         )
     }
 
-    /// Whether the broker may stop.
     pub fn should_shut_down(&self) -> bool {
         self.state == BrokerControlState::ShutdownNow
     }

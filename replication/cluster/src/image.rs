@@ -134,7 +134,6 @@ impl ConfigResource {
 /// The configurations that were set on one resource: key to value.
 pub type ConfigMap = BTreeMap<String, String>;
 
-/// What the metadata says of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionImage {
     /// Assigned brokers, the preferred leader first.
@@ -153,7 +152,6 @@ pub struct PartitionImage {
     /// The last leader of a partition whose ISR has become empty (KIP-966). Metadata that
     /// `recover-metadata` has rebuilt lists every replica that may have led last.
     pub last_known_elr: Vec<BrokerId>,
-    /// The leader, if there is one.
     pub leader: Option<BrokerId>,
     /// Whether the leader still recovers from an unclean election.
     pub recovering: bool,
@@ -181,7 +179,6 @@ pub struct TopicImage {
 }
 
 impl TopicImage {
-    /// The partition with this number.
     pub fn partition(&self, partition: i32) -> Option<&Arc<PartitionImage>> {
         self.partitions.get(usize::try_from(partition).ok()?)
     }
@@ -197,7 +194,6 @@ pub struct BrokerRegistration {
     pub incarnation_id: Uuid,
     /// Advertised listeners.
     pub end_points: Vec<Endpoint>,
-    /// Supported features.
     pub features: Vec<FeatureRange>,
     pub rack: Option<String>,
     /// A fenced broker cannot be elected or join an ISR.
@@ -223,14 +219,11 @@ impl BrokerRegistration {
     }
 }
 
-/// What the metadata says of one controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerRegistration {
     /// Id of this run of the process.
     pub incarnation_id: Uuid,
-    /// Listeners of the controller.
     pub end_points: Vec<Endpoint>,
-    /// Supported features.
     pub features: Vec<FeatureRange>,
 }
 
@@ -331,7 +324,6 @@ impl ClusterImage {
         &self.brokers
     }
 
-    /// The registration of a broker.
     pub fn broker(&self, id: BrokerId) -> Option<&Arc<BrokerRegistration>> {
         self.brokers.get(&id)
     }
@@ -341,7 +333,6 @@ impl ClusterImage {
         self.broker(id).is_some_and(|broker| broker.is_active())
     }
 
-    /// All registered controllers by id.
     pub fn controllers(&self) -> &BTreeMap<i32, Arc<ControllerRegistration>> {
         &self.controllers
     }
@@ -374,12 +365,10 @@ impl ClusterImage {
             .filter_map(|(_, id)| self.topics.get(id))
     }
 
-    /// How many topics there are.
     pub fn topic_count(&self) -> usize {
         self.topics.size()
     }
 
-    /// How many partitions there are in all.
     pub fn partition_count(&self) -> usize {
         self.partition_count
     }
@@ -440,7 +429,6 @@ impl ClusterImage {
         &self.client_quotas
     }
 
-    /// The SCRAM credential of `user` for `mechanism`.
     pub fn scram_credential(
         &self,
         user: &str,
@@ -458,7 +446,6 @@ impl ClusterImage {
         self.delegation_tokens.get(id)
     }
 
-    /// All delegation tokens, by id.
     pub fn delegation_tokens(&self) -> impl Iterator<Item = &DelegationTokenRecord> {
         self.delegation_tokens.values()
     }

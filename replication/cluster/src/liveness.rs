@@ -73,7 +73,6 @@ struct Session {
     controlled_shutdown_offset: Option<i64>,
 }
 
-/// The sessions of all brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerLiveness {
     config: LivenessConfig,

@@ -48,7 +48,6 @@ impl PartitionImage {
         directory.copied().unwrap_or(UNASSIGNED_DIRECTORY)
     }
 
-    /// Whether replicas are being added or removed.
     pub fn is_reassigning(&self) -> bool {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }

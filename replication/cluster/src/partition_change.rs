@@ -174,13 +174,11 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Sets the replicas that the reassignment removes.
     pub(super) fn target_removing(mut self, removing: Vec<BrokerId>) -> Self {
         self.target_removing = removing;
         self
     }
 
-    /// Sets the replicas that the reassignment adds.
     pub(super) fn target_adding(mut self, adding: Vec<BrokerId>) -> Self {
         self.target_adding = adding;
         self

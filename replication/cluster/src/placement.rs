@@ -18,7 +18,6 @@ use highwater_types::{LeaderEpoch, PartitionEpoch};
 /// The new partitions of one topic that need brokers.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PlacementRequest<'a> {
-    /// How many partitions.
     pub(super) partition_count: i32,
     /// How many replicas each, observers among them.
     pub(super) replication_factor: i16,

@@ -10,7 +10,6 @@ use super::error::ClusterError;
 use super::image::ClusterImage;
 use super::records::{MetadataRecord, ProducerIdsRecord};
 
-/// How many producer ids one block has.
 pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 
 /// Decides an AllocateProducerIds request: returns the record that reserves the next block of

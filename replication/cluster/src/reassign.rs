@@ -32,7 +32,6 @@ use super::placement::validate_manual_assignment;
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// One partition of an AlterPartitionReassignments request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reassignment {
     pub topic: String,
@@ -179,7 +178,6 @@ fn check_replication_factor(
     }
 }
 
-/// A reassignment in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OngoingReassignment {
     pub partition: i32,

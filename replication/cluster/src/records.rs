@@ -32,7 +32,6 @@ pub const RESOURCE_TYPE_TOPIC: i8 = 2;
 record_struct! {
     /// Where a broker or a controller can be reached.
     Endpoint {
-        /// Name of the listener.
         name: String = String::new(), since 0;
         /// Advertised host name.
         host: String = String::new(), since 0;
@@ -46,11 +45,8 @@ record_struct! {
 record_struct! {
     /// The range of levels of one feature that a node supports (KIP-584).
     FeatureRange {
-        /// Name of the feature.
         name: String = String::new(), since 0;
-        /// Lowest supported level.
         min_supported_version: i16 = 0, since 0;
-        /// Highest supported level.
         max_supported_version: i16 = 0, since 0;
     }
 }
@@ -67,11 +63,8 @@ record_struct! {
         broker_epoch: i64 = 0, since 0;
         /// Listeners that the broker advertises.
         end_points: Vec<Endpoint> = Vec::new(), since 0;
-        /// Features that the broker supports.
         features: Vec<FeatureRange> = Vec::new(), since 0;
-        /// Rack of the broker.
         rack: Option<String> = None, since 0;
-        /// Whether the broker starts fenced.
         fenced: bool = true, since 0;
         /// Whether the broker is shutting down in a controlled way.
         in_controlled_shutdown: bool = false, since 1;
@@ -91,9 +84,7 @@ record_struct! {
 }
 
 record_struct! {
-    /// A topic is created.
     TopicRecord {
-        /// Name of the topic.
         name: String = String::new(), since 0;
         /// Id of this incarnation of the topic (KIP-516).
         topic_id: Uuid = Uuid::nil(), since 0;
@@ -103,12 +94,10 @@ record_struct! {
 record_struct! {
     /// A partition is created, with everything that is known about it.
     PartitionRecord {
-        /// Number of the partition.
         partition_id: i32 = -1, since 0;
         topic_id: Uuid = Uuid::nil(), since 0;
         /// Assigned brokers, the preferred leader first.
         replicas: Vec<i32> = Vec::new(), since 0;
-        /// In-sync replicas.
         isr: Vec<i32> = Vec::new(), since 0;
         /// Replicas that a reassignment removes.
         removing_replicas: Vec<i32> = Vec::new(), since 0;
@@ -147,7 +136,6 @@ record_struct! {
 record_struct! {
     /// Something about a partition changes; fields left at their default stay as they are.
     PartitionChangeRecord {
-        /// Number of the partition.
         partition_id: i32 = -1, since 0;
         topic_id: Uuid = Uuid::nil(), since 0;
         /// New in-sync replicas.
@@ -199,9 +187,7 @@ record_struct! {
 record_struct! {
     /// The finalized level of a feature changes; 0 removes it.
     FeatureLevelRecord {
-        /// Name of the feature.
         name: String = String::new(), since 0;
-        /// The new level.
         feature_level: i16 = 0, since 0;
     }
 }
@@ -269,9 +255,7 @@ record_struct! {
         incarnation_id: Uuid = Uuid::nil(), since 0;
         /// Left from the days of ZooKeeper; always false.
         zk_migration_ready: bool = false, since 0;
-        /// Listeners of the controller.
         end_points: Vec<Endpoint> = Vec::new(), since 0;
-        /// Features that the controller supports.
         features: Vec<FeatureRange> = Vec::new(), since 0;
     }
 }
@@ -293,11 +277,10 @@ record_struct! {
 
 macro_rules! metadata_records {
     ($( $(#[$doc:meta])* $variant:ident($struct:ident) = $api_key:literal, up to $max_version:literal, write $write:expr; )*) => {
-        /// One record of the metadata log.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum MetadataRecord {
             $( $(#[$doc])* $variant($struct), )*
-            /// Never occurs.
+            /// Never occurs: `InertRecord` has no values.
             Inert(InertRecord),
         }
 
@@ -373,56 +356,36 @@ macro_rules! metadata_records {
 }
 
 metadata_records! {
-    /// A broker registered.
     RegisterBroker(RegisterBrokerRecord) = 0, up to 4, write |_| 4;
-    /// A broker left for good.
     UnregisterBroker(UnregisterBrokerRecord) = 1, up to 0, write |_| 0;
-    /// A topic was created.
     Topic(TopicRecord) = 2, up to 0, write |_| 0;
-    /// A partition was created.
     Partition(PartitionRecord) = 3, up to 2, write |_| 2;
-    /// A configuration changed.
     Config(ConfigRecord) = 4, up to 0, write |_| 0;
-    /// A partition changed.
     PartitionChange(PartitionChangeRecord) = 5, up to 2, write |_| 2;
-    /// A broker was fenced.
     FenceBroker(FenceBrokerRecord) = 7, up to 0, write |_| 0;
-    /// A broker was unfenced.
     UnfenceBroker(UnfenceBrokerRecord) = 8, up to 0, write |_| 0;
-    /// A topic was deleted.
     RemoveTopic(RemoveTopicRecord) = 9, up to 0, write |_| 0;
     /// A delegation token was created or got another expiry.
     DelegationToken(DelegationTokenRecord) = 10, up to 0, write |_| 0;
-    /// A SCRAM credential was set.
     UserScramCredential(UserScramCredentialRecord) = 11, up to 0, write |_| 0;
-    /// A feature level changed.
     FeatureLevel(FeatureLevelRecord) = 12, up to 0, write |_| 0;
-    /// A client quota changed.
     ClientQuota(ClientQuotaRecord) = 14, up to 0, write |_| 0;
     /// A block of producer ids was handed out.
     ProducerIds(ProducerIdsRecord) = 15, up to 0, write |_| 0;
-    /// A broker's registration changed.
     BrokerRegistrationChange(BrokerRegistrationChangeRecord) = 17, up to 3, write broker_registration_change_version;
-    /// An ACL was created.
     AccessControlEntry(AccessControlEntryRecord) = 18, up to 0, write |_| 0;
-    /// An ACL was deleted.
     RemoveAccessControlEntry(RemoveAccessControlEntryRecord) = 19, up to 0, write |_| 0;
-    /// Nothing changed.
     NoOp(NoOpRecord) = 20, up to 0, write |_| 0;
-    /// A SCRAM credential was deleted.
     RemoveUserScramCredential(RemoveUserScramCredentialRecord) = 22, up to 0, write |_| 0;
     BeginTransaction(BeginTransactionRecord) = 23, up to 0, write |_| 0;
     /// A transaction takes effect.
     EndTransaction(EndTransactionRecord) = 24, up to 0, write |_| 0;
     /// A transaction is dropped.
     AbortTransaction(AbortTransactionRecord) = 25, up to 0, write |_| 0;
-    /// A delegation token was deleted.
     RemoveDelegationToken(RemoveDelegationTokenRecord) = 26, up to 0, write |_| 0;
-    /// A controller registered.
     RegisterController(RegisterControllerRecord) = 27, up to 0, write |_| 0;
     /// Eligible leader replicas were forgotten.
     ClearElr(ClearElrRecord) = 28, up to 0, write |_| 0;
-    /// A controller left for good.
     UnregisterController(UnregisterControllerRecord) = 29, up to 0, write |_| 0;
 }
 

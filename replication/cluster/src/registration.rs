@@ -34,7 +34,6 @@ use super::topic_rules::ReplicationDefaults;
 /// Directory ids below this have meanings of their own (KIP-858).
 const RESERVED_DIRECTORY_IDS: u128 = 100;
 
-/// The content of a BrokerRegistration request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistrationRequest {
     pub id: BrokerId,
@@ -44,7 +43,6 @@ pub struct BrokerRegistrationRequest {
     pub incarnation_id: Uuid,
     /// Advertised listeners.
     pub end_points: Vec<Endpoint>,
-    /// Supported features.
     pub features: Vec<FeatureRange>,
     pub rack: Option<String>,
     /// Ids of its online log directories.
@@ -292,19 +290,15 @@ fn check_features(image: &ClusterImage, features: &[FeatureRange]) -> Result<(),
     Ok(())
 }
 
-/// The content of a ControllerRegistration request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerRegistrationRequest {
     pub id: i32,
     /// Id of this run of the process.
     pub incarnation_id: Uuid,
-    /// Its listeners.
     pub end_points: Vec<Endpoint>,
-    /// Supported features.
     pub features: Vec<FeatureRange>,
 }
 
-/// The record that registers a controller run.
 pub fn register_controller(request: ControllerRegistrationRequest) -> MetadataRecord {
     RegisterControllerRecord {
         controller_id: request.id,

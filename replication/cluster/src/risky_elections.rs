@@ -47,7 +47,6 @@ pub struct RiskyElection {
     pub winner: BrokerId,
     /// The epoch that begins.
     pub leader_epoch: LeaderEpoch,
-    /// Why records may be lost.
     pub risk: Risk,
     /// How the log of each replica ended, in words; `None` if no replica had reported.
     pub log_ends: Option<String>,

@@ -53,12 +53,10 @@ impl ScramMechanism {
 pub struct ScramCredentials(RedBlackTreeMapSync<String, BTreeMap<i8, UserScramCredentialRecord>>);
 
 impl ScramCredentials {
-    /// Whether nobody has one.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The credential of `user` for `mechanism`.
     pub fn get(&self, user: &str, mechanism: ScramMechanism) -> Option<&UserScramCredentialRecord> {
         self.0.get(user)?.get(&mechanism.code())
     }

@@ -23,7 +23,6 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// Stands for the result of a partition that the controller's reply leaves out.
 const UNKNOWN_SERVER_ERROR: i16 = -1;
 
-/// A proposal for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlterPartition {
     pub topic_id: TopicId,
@@ -32,7 +31,6 @@ pub struct AlterPartition {
     pub proposal: IsrProposal,
 }
 
-/// The controller's answer for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlteredPartitionResponse {
     pub topic_id: TopicId,

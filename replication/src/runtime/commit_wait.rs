@@ -67,7 +67,6 @@ impl CommitWait {
         }
     }
 
-    /// The partition that was appended to.
     pub fn topic_partition(&self) -> &TopicPartition {
         self.partition.topic_partition()
     }

@@ -119,7 +119,6 @@ impl ReplicaContext {
         *self.broker_epoch.borrow()
     }
 
-    /// Waits until this broker is registered.
     pub(super) async fn wait_for_broker_epoch(&self) -> BrokerEpoch {
         if let Some(broker_epoch) = self.broker_epoch() {
             return broker_epoch;

@@ -6,7 +6,6 @@ use thiserror::Error;
 use crate::state::fencing::EpochFence;
 use crate::state::replica_progress::StaleBrokerEpoch;
 
-/// Why a request to a partition failed.
 #[derive(Debug, Error)]
 pub enum PartitionError {
     /// This broker has no replica of the partition.
@@ -75,10 +74,8 @@ pub enum PartitionError {
     /// Records of a topic that is only compacted cannot be deleted.
     #[error("cleanup.policy does not allow to delete records")]
     DeletionNotAllowed,
-    /// The log refused the records.
     #[error(transparent)]
     Append(#[from] AppendError),
-    /// The log could not be read.
     #[error(transparent)]
     Read(#[from] ReadError),
     /// The disk failed.

@@ -38,7 +38,6 @@ pub enum LeaderEndpointError {
     Refused(i16),
 }
 
-/// One partition of a [`FetchRequest`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchPartition {
     pub partition: TopicIdPartition,
@@ -54,7 +53,6 @@ pub struct FetchPartition {
 /// A fetch of many partitions, within a session (KIP-227).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchRequest {
-    /// The id of the fetching broker.
     pub replica: BrokerId,
     /// Its broker epoch; -1 while it is not registered.
     pub broker_epoch: BrokerEpoch,
@@ -74,7 +72,6 @@ pub struct FetchRequest {
     pub forgotten: Vec<TopicIdPartition>,
 }
 
-/// What the leader answers for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchedPartition {
     pub topic_id: TopicId,
@@ -96,7 +93,6 @@ pub struct FetchedRecords {
     pub records: Bytes,
 }
 
-/// The answer to a [`FetchRequest`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchResponse {
     /// The session that was opened or used; 0 for none.
@@ -163,7 +159,6 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
     fn disconnect(&self);
 }
 
-/// Creates the [`LeaderEndpoint`] of each fetcher.
 pub trait LeaderEndpointFactory: Send + Sync + fmt::Debug {
     /// An endpoint for a broker. Connects when it is first asked for something, and looks the
     /// broker's address up anew whenever it connects.

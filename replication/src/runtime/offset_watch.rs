@@ -95,7 +95,6 @@ impl OffsetWatch {
         self.wake_where(|_| true);
     }
 
-    /// How many requests wait here.
     pub fn waiting(&self) -> usize {
         match self.count.load(Ordering::Relaxed) {
             0 => 0,

@@ -22,7 +22,6 @@ pub enum ReadIsolation {
     LastStable,
 }
 
-/// What to read.
 #[derive(Debug, Clone, Copy)]
 pub struct PartitionReadRequest {
     /// First offset wanted.
@@ -43,7 +42,6 @@ pub struct PartitionReadRequest {
     pub may_wait: bool,
 }
 
-/// What a read gives.
 #[derive(Debug)]
 pub struct PartitionRead {
     /// Whole batches; `None` when there is nothing to return.
@@ -66,14 +64,12 @@ pub struct PartitionRead {
 }
 
 impl PartitionRead {
-    /// How many bytes of records there are.
     #[must_use]
     pub fn records_bytes(&self) -> usize {
         self.records.as_ref().map_or(0, |read| read.records.len())
     }
 }
 
-/// What a deletion of records did.
 #[derive(Debug)]
 pub struct DeletedRecords {
     /// No live replica has records before this offset.

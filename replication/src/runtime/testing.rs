@@ -105,7 +105,7 @@ pub(super) fn leadership(
 }
 
 impl Fixture {
-    /// On broker 1.
+    /// A fixture whose replica is on broker 1.
     pub(super) fn new(min_insync_replicas: i32) -> Self {
         Self::on(B1, min_insync_replicas)
     }

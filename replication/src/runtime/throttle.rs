@@ -9,7 +9,7 @@ use crate::state::replication_quota::{QuotaConfig, ReplicationQuota};
 pub struct Throttle(Mutex<(QuotaConfig, ReplicationQuota)>);
 
 impl Default for Throttle {
-    /// Without a limit.
+    /// A throttle without a limit.
     fn default() -> Self {
         Self(Mutex::new((
             QuotaConfig::of(i64::MAX),

@@ -6,7 +6,6 @@ use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 /// A partition as it is after the controller accepted a proposal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlteredPartition {
-    /// The leader, if there is one.
     pub leader: Option<BrokerId>,
     pub leader_epoch: LeaderEpoch,
     /// The version of the partition's metadata.

@@ -10,7 +10,6 @@ pub enum EpochFence {
     /// The request speaks of an earlier leadership (`FENCED_LEADER_EPOCH`).
     #[error("leader epoch {requested} is older than the current epoch {current}")]
     Fenced {
-        /// The leader epoch in the request.
         requested: LeaderEpoch,
         /// The leader epoch that this broker knows.
         current: LeaderEpoch,
@@ -19,7 +18,6 @@ pub enum EpochFence {
     /// (`UNKNOWN_LEADER_EPOCH`).
     #[error("leader epoch {requested} is newer than the current epoch {current}")]
     Unknown {
-        /// The leader epoch in the request.
         requested: LeaderEpoch,
         /// The leader epoch that this broker knows.
         current: LeaderEpoch,

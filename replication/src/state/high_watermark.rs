@@ -23,7 +23,6 @@
 /// The leader's side of the input to [`next_high_watermark`], all read under one lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HighWatermarkInput {
-    /// The current high watermark.
     pub high_watermark: i64,
     /// The leader's own log end offset.
     pub log_end_offset: i64,

@@ -28,7 +28,6 @@ use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct IsrProposalId(pub u64);
 
-/// A member of proposed in-sync replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IsrMember {
     pub broker: BrokerId,

@@ -6,7 +6,6 @@ use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
 /// Who leads a partition and who is in sync, as the cluster's metadata says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leadership {
-    /// The leader, if there is one.
     pub leader: Option<BrokerId>,
     pub leader_epoch: LeaderEpoch,
     /// Version of this partition's metadata.

@@ -22,7 +22,6 @@ pub enum ReplicaRole {
 pub enum RoleChange {
     /// Nothing: the metadata is older than what is known, or says the same.
     Unchanged,
-    /// The replica leads.
     Leader {
         effects: LeaderEffects,
         /// Whether the leader epoch is a new one.
@@ -145,7 +144,6 @@ impl ReplicaState {
         &self.role
     }
 
-    /// The leader's state, if this replica leads.
     #[must_use]
     pub fn as_leader(&self) -> Option<&LeaderState> {
         match &self.role {
@@ -154,7 +152,6 @@ impl ReplicaState {
         }
     }
 
-    /// The leader's state, if this replica leads.
     pub fn as_leader_mut(&mut self) -> Option<&mut LeaderState> {
         match &mut self.role {
             ReplicaRole::Leader(state) => Some(state),

@@ -47,7 +47,6 @@ pub struct ReplicaProgress {
     pub log_end_offset: i64,
     /// The follower's log start offset, as of its last fetch; -1 while it is not known.
     pub log_start_offset: i64,
-    /// When it last fetched.
     pub last_fetch_ms: Option<i64>,
     /// The leader's log end offset at that time; -1 while there was no fetch.
     pub last_fetch_leader_log_end_offset: i64,

@@ -27,7 +27,6 @@ pub struct BrokerSessions {
 }
 
 impl BrokerSessions {
-    /// Creates an empty set of sessions.
     pub fn new(config: LivenessConfig) -> Self {
         Self {
             started: clock::now(),

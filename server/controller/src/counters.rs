@@ -32,13 +32,11 @@ pub struct QuorumCounters {
 }
 
 impl QuorumCounters {
-    /// Counts a request that this node sends.
     pub fn on_request_sent(&self, bytes: usize) {
         self.requests.add(1);
         self.bytes_out.add(bytes as u64);
     }
 
-    /// Counts a response that this node receives.
     pub fn on_response(&self, bytes: usize) {
         self.responses.add(1);
         self.bytes_in.add(bytes as u64);

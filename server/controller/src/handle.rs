@@ -134,7 +134,6 @@ impl ControllerHandle {
         *self.is_overdue.borrow()
     }
 
-    /// This node's `node.id` as a broker id.
     pub fn broker_id(&self) -> BrokerId {
         BrokerId(self.quorum.node_id())
     }
@@ -154,7 +153,6 @@ impl ControllerHandle {
         self.broker_epoch.send_replace(epoch);
     }
 
-    /// This node's copy of the metadata log.
     pub fn metadata_log(&self) -> &Arc<MetadataLog> {
         self.quorum.metadata_log()
     }
@@ -169,17 +167,14 @@ impl ControllerHandle {
         self.server.as_ref()
     }
 
-    /// Whether this node has the controller role.
     pub fn has_controller_role(&self) -> bool {
         self.requests.is_some()
     }
 
-    /// Whether this node is the active controller.
     pub fn is_active(&self) -> bool {
         self.has_controller_role() && self.quorum.is_active()
     }
 
-    /// Subscribes to which controller is active.
     pub fn active_controller(&self) -> watch::Receiver<Option<ControllerNode>> {
         self.quorum.active_controller()
     }

@@ -18,7 +18,6 @@ use crate::text_file::{read_text, write_text};
 /// Beside `meta.properties`; one metadata record a line, in base64.
 const FILE_NAME: &str = "initial-credentials";
 
-/// The record that stores `credential` for `user`.
 pub fn scram_record(
     user: &str,
     algorithm: Algorithm,

@@ -19,7 +19,6 @@ use tokio::time::{sleep, timeout};
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// How often a broker is probed, since a dying process closes its sockets one after the other.
 const PROBES: u32 = 3;
-/// The time between two probes.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Those of the `suspects` whose processes have ended: every listener that they advertise refuses connections.

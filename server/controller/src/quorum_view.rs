@@ -131,7 +131,6 @@ pub struct QuorumView {
     active: watch::Sender<Option<ControllerNode>>,
     /// When this node last heard from an active controller, or was one.
     heard_at: Mutex<Option<Instant>>,
-    /// When the known active controller last changed.
     changed_at: Mutex<Instant>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
@@ -169,12 +168,10 @@ impl QuorumView {
         &self.counters
     }
 
-    /// `node.id` of this node.
     pub fn node_id(&self) -> i32 {
         self.node_id
     }
 
-    /// This node's copy of the metadata log.
     pub fn metadata_log(&self) -> &Arc<MetadataLog> {
         &self.log
     }
@@ -184,13 +181,11 @@ impl QuorumView {
         self.voters.borrow().voters.clone()
     }
 
-    /// The ids of the controllers that vote.
     #[doc(hidden)]
     pub fn voter_ids(&self) -> Vec<i32> {
         self.voters.borrow().voters.iter().map(|it| it.id).collect()
     }
 
-    /// Whether the controller `id` votes.
     pub fn is_voter(&self, id: i32) -> bool {
         self.voters.borrow().contains(id)
     }
@@ -241,7 +236,6 @@ impl QuorumView {
         replicas.duplicates = duplicates.map(with_progress).collect();
     }
 
-    /// Subscribes to the voters and learners.
     pub fn voter_set(&self) -> watch::Receiver<VoterSet> {
         self.voters.subscribe()
     }
@@ -263,17 +257,14 @@ impl QuorumView {
             .retain(|id, _| set.contains(*id) || set.learners.contains(id));
     }
 
-    /// Subscribes to which controller is active.
     pub fn active_controller(&self) -> watch::Receiver<Option<ControllerNode>> {
         self.active.subscribe()
     }
 
-    /// Id of the active controller.
     pub fn leader_id(&self) -> Option<i32> {
         self.active.borrow().as_ref().map(|node| node.id)
     }
 
-    /// Whether this node is the active controller.
     pub fn is_active(&self) -> bool {
         self.leader_id() == Some(self.node_id)
     }

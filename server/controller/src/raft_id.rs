@@ -17,12 +17,10 @@ pub(crate) fn new_raft_id(node_id: i32) -> u64 {
     u64::from(random::u32().max(1)) << 32 | raft_id(node_id)
 }
 
-/// The `node.id` in a Raft id.
 pub(crate) fn node_id(raft_id: u64) -> i32 {
     i32::try_from(raft_id & u64::from(u32::MAX)).unwrap_or(i32::MAX)
 }
 
-/// The distinct `node.id`s in `raft_ids`.
 pub(crate) fn node_ids<'a>(raft_ids: impl IntoIterator<Item = &'a u64>) -> BTreeSet<i32> {
     raft_ids.into_iter().map(|id| node_id(*id)).collect()
 }

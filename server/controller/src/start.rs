@@ -26,7 +26,6 @@ const REQUEST_QUEUE: usize = 1024;
 /// How long the start of a sole controller waits for it to become active.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The settings of a controller.
 #[derive(Debug, Clone)]
 pub struct ControllerSettings {
     /// The quorum that it is part of.

@@ -24,7 +24,6 @@ pub struct VoterSet {
 }
 
 impl VoterSet {
-    /// Whether `id` is a voter.
     pub fn contains(&self, id: i32) -> bool {
         self.voters.iter().any(|voter| voter.id == id)
     }
@@ -48,7 +47,6 @@ impl VoterSet {
     }
 }
 
-/// A request to change the voters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VoterChange {
     /// AddRaftVoter.
@@ -67,7 +65,6 @@ pub enum VoterChange {
     },
 }
 
-/// Why the voters were not changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VoterChangeError {
     /// This node is not the active controller.

@@ -51,7 +51,6 @@ const LEASE_RECHECK: Duration = Duration::from_millis(20);
 /// How long a stop waits for an entry in flight to be committed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The state of the controller's thread.
 pub(super) struct Writer {
     pub(super) quorum: Quorum,
     pub(super) view: Arc<QuorumView>,

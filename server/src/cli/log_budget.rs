@@ -24,7 +24,7 @@ const RARE: Duration = Duration::from_secs(10);
 
 /// Lines a second that each kind of refusal has whatever the others use.
 const REFUSAL_SHARE: u64 = 10;
-/// The same for errors: enough for one about each partition of a coordinator.
+/// Lines a second that are reserved for errors: enough for one about each partition of a coordinator.
 const ERROR_SHARE: u64 = 60;
 /// What is carried into the following seconds at most.
 const MAX_DEBT: u64 = 10 * LINES_PER_SECOND;
@@ -32,7 +32,7 @@ const MAX_DEBT: u64 = 10 * LINES_PER_SECOND;
 /// How the lines of a module count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Class {
-    /// Not at all.
+    /// The lines do not count against the budget.
     Free,
     /// Refused connections, logins and rights. Each kind has a share that no flood of others takes.
     Refusal,

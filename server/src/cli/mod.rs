@@ -181,7 +181,6 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     done.unwrap_or_else(|error| failed(&error))
 }
 
-/// The definition of all arguments.
 fn definition() -> clap::Command {
     help::with_groups(tools::with_kafka_values(Arguments::command()))
 }

@@ -12,7 +12,7 @@ use super::secure::Secured;
 /// What the message tells.
 pub(super) struct Ready<'a> {
     pub(super) listeners: &'a [std::sync::Arc<Listener>],
-    /// With their schemes.
+    /// The addresses of the HTTP port, with their schemes.
     pub(super) http: &'a [String],
     pub(super) security: &'a SecurityConfig,
     /// What `--tls` and `--sasl` have made.

@@ -109,7 +109,7 @@ pub(super) struct Settings {
     pub(super) notices: Vec<ConfigNotice>,
     has_console_flag: bool,
     overrides: Vec<String>,
-    /// Those that may set keys.
+    /// The environment variables that may set keys.
     variables: Vec<(String, String)>,
 }
 

@@ -19,7 +19,6 @@ pub(super) struct StopSignals {
     stdin: Option<tokio::io::Stdin>,
 }
 
-/// A signal that has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Received {
     /// Name, for the log.

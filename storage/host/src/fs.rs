@@ -13,7 +13,6 @@ pub use crate::host::Space;
 /// Read and write for the owner only.
 pub const PRIVATE_MODE: u32 = 0o600;
 
-/// Opens a file with these options.
 pub fn open_with(path: impl AsRef<Path>, options: &OpenOptions) -> io::Result<File> {
     host::with(|host| host.open(path.as_ref(), options))
 }
@@ -155,12 +154,10 @@ pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.space(path.as_ref()))
 }
 
-/// The modification time of a file.
 pub fn modified(path: impl AsRef<Path>) -> io::Result<SystemTime> {
     host::with(|host| host.modified(path.as_ref()))
 }
 
-/// Sets the modification time of a file.
 pub fn set_modified(file: &File, time: SystemTime) -> io::Result<()> {
     host::with(|host| host.set_modified(file, time))
 }
@@ -197,7 +194,6 @@ pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.remove_file(path.as_ref()))
 }
 
-/// Creates a directory.
 pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.create_dir(path.as_ref(), false))
 }

@@ -194,12 +194,10 @@ pub trait Host: Send + Sync + 'static {
         })
     }
 
-    /// The modification time of a file.
     fn modified(&self, path: &Path) -> io::Result<SystemTime> {
         std::fs::metadata(path)?.modified()
     }
 
-    /// Sets the modification time of a file.
     fn set_modified(&self, file: &File, time: SystemTime) -> io::Result<()> {
         file.set_modified(time)
     }

@@ -28,7 +28,6 @@ pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<Vec<(i32, i64)>
         .collect()
 }
 
-/// Writes epochs and their start offsets.
 pub(crate) fn write_leader_epochs(
     partition_dir: &Path,
     epochs: &[(i32, i64)],

@@ -31,7 +31,6 @@ pub(crate) fn read_partition_metadata(
     }
 }
 
-/// Writes the topic id.
 pub(crate) fn write_partition_metadata(
     partition_dir: &Path,
     topic_id: TopicId,

@@ -49,7 +49,6 @@ impl Entry for OffsetEntry {
     }
 }
 
-/// A segment's offset index.
 pub(crate) type OffsetIndex = SparseIndex<OffsetEntry>;
 
 impl OffsetIndex {

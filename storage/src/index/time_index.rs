@@ -60,7 +60,6 @@ impl Entry for TimeEntry {
     }
 }
 
-/// A segment's time index.
 pub(crate) type TimeIndex = SparseIndex<TimeEntry>;
 
 impl TimeIndex {

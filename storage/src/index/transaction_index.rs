@@ -79,7 +79,6 @@ fn invalid(reason: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-/// A segment's transaction index.
 #[derive(Debug)]
 pub(crate) struct TransactionIndex {
     file: MappedFile,

@@ -204,7 +204,6 @@ pub struct Log {
     writer: Mutex<Writer>,
 }
 
-/// Where a log's files are.
 #[derive(Debug)]
 pub(crate) struct Location {
     pub(crate) log_dir: Arc<LogDir>,
@@ -380,7 +379,6 @@ impl Log {
         self.segments.load().size_in_bytes()
     }
 
-    /// How many segments there are.
     pub fn segment_count(&self) -> usize {
         self.segments.load().as_slice().len()
     }
@@ -393,7 +391,6 @@ impl Log {
         first.is_some_and(|first| first.base_offset() < self.log_start_offset())
     }
 
-    /// The newest leader epoch.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         let latest = self.epochs.read().latest()?;
         Some(LeaderEpoch(latest.epoch))

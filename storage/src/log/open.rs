@@ -40,7 +40,6 @@ use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
-/// What is needed to open a log.
 #[derive(Debug)]
 pub(crate) struct OpenLog {
     pub(crate) topic_partition: TopicPartition,

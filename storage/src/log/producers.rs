@@ -185,7 +185,6 @@ impl Log {
         removed
     }
 
-    /// How many producers are known.
     pub fn producer_count(&self) -> usize {
         aside::lock(&self.writer).producers.len()
     }
@@ -311,7 +310,6 @@ pub(super) struct Replay<'a> {
     /// A recovery mark, whose producers are used in place of any snapshot.
     pub(super) mark: Option<&'a RecoveryMark>,
     pub(super) log_start_offset: i64,
-    /// The log end offset.
     pub(super) end_offset: i64,
     pub(super) now_ms: i64,
     pub(super) expiration_ms: i64,

@@ -25,7 +25,6 @@ pub struct AppendInfo {
     pub offset_of_max_timestamp: i64,
     /// How much was written.
     pub size_bytes: usize,
-    /// How many records were written.
     pub records_count: i64,
     /// `flush.messages` is reached: to be flushed before the append is acknowledged.
     pub is_flush_due: bool,
@@ -63,7 +62,6 @@ impl LogRead {
 /// The answer to a look-up by time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimestampedOffset {
-    /// The record's offset.
     pub offset: i64,
     /// The record's timestamp in ms.
     pub timestamp: i64,

@@ -8,9 +8,7 @@ pub const RETAINED_BATCHES: usize = 5;
 /// What is remembered of an appended batch: enough to recognise a retry of it, and to answer with its offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchMetadata {
-    /// Sequence number of its last record.
     pub last_sequence: i32,
-    /// Offset of its last record.
     pub last_offset: i64,
     /// Last offset less first offset.
     pub offset_delta: i32,
@@ -29,12 +27,10 @@ impl BatchMetadata {
         }
     }
 
-    /// Sequence number of its first record.
     pub fn first_sequence(&self) -> i32 {
         decrement_sequence(self.last_sequence, self.offset_delta)
     }
 
-    /// Offset of its first record.
     pub fn first_offset(&self) -> i64 {
         self.last_offset
             .saturating_sub(i64::from(self.offset_delta))

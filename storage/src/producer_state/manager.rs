@@ -494,12 +494,10 @@ impl ProducerStateManager {
             .map(|(producer_id, entry)| (*producer_id, entry))
     }
 
-    /// How many producers are known.
     pub fn len(&self) -> usize {
         self.producers.len()
     }
 
-    /// Whether no producer is known.
     pub fn is_empty(&self) -> bool {
         self.producers.is_empty()
     }

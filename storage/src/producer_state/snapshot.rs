@@ -140,7 +140,6 @@ impl ProducerSnapshot {
         Ok(Self { entries })
     }
 
-    /// The snapshot's bytes.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(ENTRIES_AT + 4 + self.entries.len() * ENTRY_BYTES);
         out.extend_from_slice(&VERSION.to_be_bytes());

@@ -11,7 +11,6 @@ use crate::segment::{base_offset_of, file_name};
 
 const SUFFIX: &str = ".snapshot";
 
-/// Name of the snapshot at `offset`.
 pub fn snapshot_file_name(offset: i64) -> String {
     file_name(offset, SUFFIX)
 }

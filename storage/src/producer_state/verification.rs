@@ -28,7 +28,7 @@ impl VerificationGuard {
 /// What a leader's append requires of the batch's transaction, beyond epochs and sequences.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum TxnCheck {
-    /// Nothing.
+    /// Nothing is required.
     #[default]
     None,
     /// The transaction is open in this partition.

@@ -76,7 +76,6 @@ impl RecordBatchBuilder {
         }
     }
 
-    /// Compresses the records.
     pub fn compression(mut self, codec: impl Into<CompressionCodec>) -> Self {
         self.codec = codec.into();
         self
@@ -126,7 +125,6 @@ impl RecordBatchBuilder {
         self
     }
 
-    /// Marks the records as control records.
     pub fn control(mut self) -> Self {
         self.is_control = true;
         self
@@ -270,7 +268,6 @@ impl RecordBatchBuilder {
         (timestamp.wrapping_sub(base), offset_delta)
     }
 
-    /// How many records are in.
     pub fn records_count(&self) -> usize {
         self.records_count as usize
     }

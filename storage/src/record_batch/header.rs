@@ -3,7 +3,6 @@
 use super::codec::Compression;
 use super::error::BatchError;
 
-/// Size of a batch's header in bytes.
 pub const BATCH_HEADER_BYTES: usize = 61;
 /// Bytes before the part that `batch_length` counts: base offset and the length itself.
 pub(crate) const LOG_OVERHEAD_BYTES: usize = 12;
@@ -35,7 +34,7 @@ const DELETE_HORIZON_FLAG: i16 = 0x40;
 /// Whose clock a batch's timestamps are of (`message.timestamp.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum TimestampType {
-    /// The producer's: each record has its own.
+    /// The producer's time: each record has its own.
     #[default]
     CreateTime,
     /// The broker's at the append: all records have the batch's `max_timestamp`.
@@ -80,7 +79,6 @@ pub struct BatchHeader {
     pub producer_epoch: i16,
     /// Sequence number of the first record, -1 if none.
     pub base_sequence: i32,
-    /// Number of records in the batch.
     pub records_count: i32,
 }
 
@@ -158,7 +156,6 @@ impl BatchHeader {
         usize::try_from(i64::from(self.batch_length) + LOG_OVERHEAD_BYTES as i64).unwrap_or(0)
     }
 
-    /// Offset of the last record.
     pub fn last_offset(&self) -> i64 {
         self.base_offset
             .saturating_add(i64::from(self.last_offset_delta))

@@ -13,7 +13,7 @@ use super::stream::{RecordStream, pieces};
 /// How much of a record is kept.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Keep {
-    /// Of the key, and of the value.
+    /// How many bytes are kept of the key, and how many of the value.
     pub field_bytes: usize,
     /// How many headers.
     pub headers: usize,
@@ -60,7 +60,6 @@ pub struct KeptRecord {
     pub value: Option<Field>,
     /// The names and values of its first headers.
     pub headers: Vec<[Option<Field>; 2]>,
-    /// How many headers it has.
     pub header_count: usize,
 }
 

@@ -148,7 +148,7 @@ pub(crate) struct RawRecord<'a> {
     pub(crate) offset_delta: i32,
     pub(crate) key: Option<&'a [u8]>,
     pub(crate) value: Option<&'a [u8]>,
-    /// Count and all headers, checked.
+    /// The encoded headers with their count, already checked.
     headers: &'a [u8],
 }
 

@@ -250,7 +250,6 @@ pub(super) struct ScannedRecord {
     pub(super) index: usize,
     /// Its time in ms.
     pub(super) timestamp: i64,
-    /// Whether it has a key.
     pub(super) has_key: bool,
 }
 
@@ -304,7 +303,6 @@ pub(super) fn scan_records<S: RecordSource>(
     }
 }
 
-/// What is wrong with a record.
 pub(super) enum Fault {
     Malformed(&'static str),
     Inflate(BatchError),

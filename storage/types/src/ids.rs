@@ -20,7 +20,6 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// The partition `partition` of `topic`.
     pub fn new(topic: impl Into<Arc<str>>, partition: i32) -> Self {
         Self {
             topic: topic.into(),
@@ -49,7 +48,6 @@ impl TopicId {
     /// The id that means "none".
     pub const ZERO: Self = Self(Uuid::nil());
 
-    /// A new random id.
     pub fn random() -> Self {
         loop {
             let id = Self(random::uuid());

@@ -10,7 +10,6 @@ pub use self::writer::write_unsigned_varint;
 #[doc(hidden)]
 pub use self::writer::{write_bytes, write_length, write_null, write_tagged_fields};
 
-/// Why a value could not be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The bytes end inside the value.
@@ -137,19 +136,16 @@ impl<'a> Reader<'a> {
         Ok(*taken)
     }
 
-    /// Reads an INT16.
     #[inline]
     pub fn int16(&mut self) -> Result<i16, ReadError> {
         self.array().map(i16::from_be_bytes)
     }
 
-    /// Reads an INT32.
     #[inline]
     pub fn int32(&mut self) -> Result<i32, ReadError> {
         self.array().map(i32::from_be_bytes)
     }
 
-    /// Reads an INT64.
     #[inline]
     pub fn int64(&mut self) -> Result<i64, ReadError> {
         self.array().map(i64::from_be_bytes)

@@ -79,7 +79,6 @@ coded! {
         Read = 3, "READ";
         /// Produce, run transactions.
         Write = 4, "WRITE";
-        /// Create a topic.
         Create = 5, "CREATE";
         /// Delete a topic, records or a group.
         Delete = 6, "DELETE";
@@ -89,9 +88,7 @@ coded! {
         Describe = 8, "DESCRIBE";
         /// What nodes ask of each other.
         ClusterAction = 9, "CLUSTER_ACTION";
-        /// Read configurations.
         DescribeConfigs = 10, "DESCRIBE_CONFIGS";
-        /// Change configurations.
         AlterConfigs = 11, "ALTER_CONFIGS";
         /// Get a producer id.
         IdempotentWrite = 12, "IDEMPOTENT_WRITE";
@@ -178,7 +175,6 @@ coded! {
 /// Who may, or may not, do what to which resources from where.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Acl {
-    /// The kind of resource.
     pub resource_type: ResourceType,
     /// The name or prefix.
     pub resource_name: String,
@@ -189,12 +185,10 @@ pub struct Acl {
     /// [`WILDCARD`], an address as Java writes it, or a subnet like `10.0.0.0/8` (KIP-1276).
     pub host: String,
     pub operation: Operation,
-    /// Allow or deny.
     pub permission: Permission,
 }
 
 impl Acl {
-    /// The ACL that a record creates.
     pub fn from_record(record: &AccessControlEntryRecord) -> Self {
         Self {
             resource_type: ResourceType::from_code(record.resource_type),

@@ -6,7 +6,6 @@ use super::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD
 /// [`Operation::All`] nor a wildcard selects more than itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AclFilter {
-    /// The kind of resource.
     pub resource_type: ResourceType,
     /// The name or prefix; with [`PatternType::Match`] the name of a resource.
     pub resource_name: Option<String>,
@@ -15,7 +14,6 @@ pub struct AclFilter {
     pub principal: Option<String>,
     pub host: Option<String>,
     pub operation: Operation,
-    /// Allow or deny.
     pub permission: Permission,
 }
 
@@ -31,7 +29,6 @@ impl AclFilter {
         permission: Permission::Any,
     };
 
-    /// Whether it selects `acl`.
     pub fn matches(&self, acl: &Acl) -> bool {
         let is = |wanted: &Option<String>, text: &str| {
             wanted.as_ref().is_none_or(|wanted| wanted == text)

@@ -223,12 +223,10 @@ impl Acls {
         selected.map(|entry| (entry.id, &entry.acl))
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.by_id.size()
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }

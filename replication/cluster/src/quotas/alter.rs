@@ -10,7 +10,6 @@ use super::{
 use crate::error::{ClusterError, EntryResult, check_record_count};
 use crate::records::MetadataRecord;
 
-/// One entry of an AlterClientQuotas request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct QuotaChange {
     pub entity: QuotaEntity,

@@ -12,7 +12,6 @@ pub const MATCH_DEFAULT: i8 = 1;
 /// Kafka's match type for every entity that has the type, also its default.
 pub const MATCH_ANY: i8 = 2;
 
-/// The filter of a DescribeClientQuotas request.
 #[derive(Debug)]
 pub struct QuotaFilter<'a> {
     /// By entity type, the name that [`QuotaEntity::name`] must give, or `None` for any.
@@ -76,7 +75,6 @@ impl<'a> QuotaFilter<'a> {
         Ok(Self { names, is_strict })
     }
 
-    /// Whether it selects `entity`.
     pub fn matches(&self, entity: &QuotaEntity) -> bool {
         let has = |(entity_type, wanted): (&&str, &Option<Option<&str>>)| {
             entity

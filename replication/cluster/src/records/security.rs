@@ -70,7 +70,6 @@ record_struct! {
 }
 
 record_struct! {
-    /// An ACL is deleted.
     RemoveAccessControlEntryRecord {
         /// The id that it was created with.
         id: Uuid = Uuid::nil(), since 0;
@@ -120,7 +119,6 @@ record_struct! {
 }
 
 record_struct! {
-    /// A SCRAM credential is deleted.
     RemoveUserScramCredentialRecord {
         /// The user.
         name: String = String::new(), since 0;
@@ -151,7 +149,6 @@ record_struct! {
 }
 
 record_struct! {
-    /// A delegation token is deleted.
     RemoveDelegationTokenRecord {
         token_id: String = String::new(), since 0;
     }

@@ -129,7 +129,6 @@ impl FollowedPartitions {
         inner.has_ended
     }
 
-    /// How many partitions are followed.
     pub(super) fn count(&self) -> usize {
         self.inner.lock().entries.len()
     }

@@ -55,7 +55,6 @@ use super::partition::Partition;
 /// The pause before a fetcher that has panicked starts again.
 const BACKOFF_AFTER_PANIC: Duration = Duration::from_secs(1);
 
-/// The fetchers of a broker.
 pub struct ReplicaFetcherManager {
     context: Arc<ReplicaContext>,
     endpoints: Arc<dyn LeaderEndpointFactory>,
@@ -79,9 +78,7 @@ struct Fetchers {
 /// Totals over all fetchers, for the metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct FetcherSummary {
-    /// Fetchers that run.
     pub fetchers: usize,
-    /// Partitions that are followed.
     pub partitions: usize,
     /// Partitions that are no longer fetched in their current leader epoch.
     pub failed_partitions: usize,
@@ -131,7 +128,6 @@ impl ReplicaFetcherManager {
         fetchers.placed.insert(key, id);
     }
 
-    /// Stops fetching a partition.
     pub fn unfollow(&self, topic_id: TopicId, partition: i32) {
         self.fetchers.lock().remove(&(topic_id, partition));
     }

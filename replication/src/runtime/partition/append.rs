@@ -18,7 +18,6 @@ use crate::state::commit::{Acks, CommitStatus, commit_status};
 use crate::state::fencing::check_leader_epoch;
 use crate::state::leadership::Moment;
 
-/// What an append did.
 #[derive(Debug)]
 pub struct Appended {
     /// Offsets and times, as the log gave them.

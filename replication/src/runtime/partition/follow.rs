@@ -54,10 +54,8 @@ impl From<AppendError> for FollowError {
     }
 }
 
-/// The result of appending fetched records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerAppend {
-    /// The log end offset now.
     pub log_end_offset: i64,
     /// The epoch of the last batch; `None` when there was none.
     pub last_epoch: Option<LeaderEpoch>,

@@ -80,7 +80,6 @@ pub enum FetcherChange {
     None,
     /// The fetcher has to start over, in this leader epoch and from this leader.
     Restart {
-        /// The leader, if there is one.
         leader: Option<BrokerId>,
         leader_epoch: LeaderEpoch,
     },
@@ -166,7 +165,6 @@ impl Partition {
         self.topic_id
     }
 
-    /// The traffic counters of the partition's topic.
     #[doc(hidden)]
     #[inline]
     pub fn traffic(&self) -> &TopicTraffic {
@@ -192,7 +190,6 @@ impl Partition {
         self.view.load_full()
     }
 
-    /// The current leader epoch.
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.view.load().leader_epoch
     }

@@ -48,7 +48,6 @@ impl Deref for PartitionView {
 }
 
 impl PartitionView {
-    /// Whether this broker leads the partition.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         matches!(self.role, RoleView::Leader { .. })

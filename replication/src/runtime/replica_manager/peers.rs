@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::runtime::alter_partition::AlterPartitionChannel;
 use crate::runtime::leader_endpoint::LeaderEndpointFactory;
 
-/// The connections to the other nodes.
 #[derive(Debug, Clone)]
 pub struct Peers {
     /// To the brokers that lead what we follow.

@@ -58,7 +58,6 @@ pub enum FollowerFetchRefusal {
     StaleBrokerEpoch(#[from] StaleBrokerEpoch),
 }
 
-/// What became of a proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProposalOutcome {
     /// The reply is to another proposal than the pending one, or is of another epoch.

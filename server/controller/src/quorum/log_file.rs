@@ -45,7 +45,6 @@ impl Extent {
     }
 }
 
-/// An open log file.
 #[derive(Debug)]
 pub(super) struct LogFile {
     path: PathBuf,
@@ -208,7 +207,6 @@ impl LogFile {
         Ok(backup)
     }
 
-    /// Empties the file and writes its header.
     fn write_header(&mut self) -> Result<(), MetadataError> {
         fs::set_len(&self.file, 0)
             .and_then(|()| fs::write_all_at(&self.file, HEADER, 0))

@@ -230,7 +230,6 @@ impl LogStore {
         Ok(entries)
     }
 
-    /// The last entry that was purged.
     pub(super) fn purged(&self) -> Option<LogId> {
         self.inner.lock().contents.purged
     }

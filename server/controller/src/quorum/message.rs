@@ -22,7 +22,6 @@ use super::types::{Entry, LogId, QuorumTypes};
 /// The api key of messages between controllers: none of Kafka's.
 pub const QUORUM_API_KEY: i16 = 0x4857;
 
-/// The version of the messages.
 pub(super) const QUORUM_API_VERSION: i16 = 0;
 
 /// The target of a ping to a bootstrap server, whose id is not known.

@@ -98,7 +98,6 @@ impl Roster {
         (state.id, state.is_admitted)
     }
 
-    /// This node's Raft id.
     pub(super) fn id(&self) -> u64 {
         self.own().0
     }

@@ -23,7 +23,6 @@ pub(crate) struct MetadataEntry {
 }
 
 impl MetadataEntry {
-    /// The number of records in the entry.
     pub(crate) fn records(&self) -> u64 {
         self.end_offset.abs_diff(self.base_offset)
     }

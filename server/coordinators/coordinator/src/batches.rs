@@ -22,7 +22,7 @@ pub(crate) const PARTLY_WRITTEN: ResponseError = ResponseError::Unknown(i16::MIN
 /// One record of an append, as far as cutting is concerned.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordSize {
-    /// Of its key and its value.
+    /// The size of the record's key and value together.
     pub bytes: usize,
     /// Whether a batch may begin with it.
     pub begins_unit: bool,

@@ -17,7 +17,6 @@ use kafka_protocol::ResponseError;
 /// What a client is told at the limit. It tries again, so it waits until something has ended or expired.
 pub const NO_ROOM: ResponseError = ResponseError::CoordinatorNotAvailable;
 
-/// The budget of one broker.
 #[derive(Debug)]
 pub struct StateBudget {
     limit: usize,
@@ -38,7 +37,7 @@ impl StateBudget {
         Self::with_loan(limit, max_weight, None)
     }
 
-    /// The same, but the state may also grow into what `loan` gives.
+    /// Like `new`, but the state may also grow into what `loan` gives.
     #[doc(hidden)]
     pub fn with_loan(limit: usize, max_weight: usize, loan: Option<Box<dyn Loan>>) -> Arc<Self> {
         let (used, working, has_warned) = Default::default();
@@ -53,7 +52,7 @@ impl StateBudget {
         })
     }
 
-    /// In bytes.
+    /// The size of the budget in bytes.
     pub fn limit(&self) -> usize {
         self.limit
     }

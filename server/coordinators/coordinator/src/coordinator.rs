@@ -97,12 +97,10 @@ impl<S: StateMachine> Coordinator<S> {
         self.partitions.store(partitions, Ordering::Relaxed);
     }
 
-    /// The partition that a key belongs to.
     pub fn partition_for(&self, key: &str) -> i32 {
         partition_for(key, self.partitions.load(Ordering::Relaxed))
     }
 
-    /// The shard of a key.
     pub fn shard_for(&self, key: &str) -> Result<Arc<Shard<S>>, ResponseError> {
         self.shard(self.partition_for(key))
     }

@@ -57,9 +57,7 @@ pub trait CoordinatorLog<S: StateMachine>: Send + Sync + 'static {
     ) -> Result<Option<Commit>, ResponseError>;
 }
 
-/// A batch that was appended.
 pub struct Appended {
-    /// The offset of its first record.
     pub base_offset: i64,
     /// Completes when the batch is committed; `None` if it already is.
     pub commit: Option<Commit>,
@@ -68,7 +66,6 @@ pub struct Appended {
 /// A part of the log.
 #[derive(Debug)]
 pub struct LoadedChunk<R> {
-    /// Records with their offsets.
     pub records: Vec<(i64, R)>,
     /// Where to read on; `None` at the end of the log.
     pub next_offset: Option<i64>,

@@ -72,7 +72,6 @@ impl<S: StateMachine> Shard<S> {
         })
     }
 
-    /// The partition's index.
     pub fn partition(&self) -> i32 {
         self.partition
     }
@@ -82,12 +81,10 @@ impl<S: StateMachine> Shard<S> {
         self.leader_epoch
     }
 
-    /// Whether the shard has ended.
     pub fn is_unloaded(&self) -> bool {
         matches!(aside::lock(&self.inner).phase, Phase::Unloaded)
     }
 
-    /// Completes when the shard has ended.
     pub async fn unloaded(&self) {
         let mut is_unloaded = aside::lock(&self.inner).is_unloaded.subscribe();
         // Fails only without a sender, and `self` has it.
@@ -204,7 +201,7 @@ impl<S: StateMachine> Shard<S> {
         self.finish(inner, effects, now);
     }
 
-    /// Answers whoever waits and refuses whoever comes.
+    /// Ends the shard: requests that wait are answered, and later ones are refused.
     pub(crate) fn unload(&self) {
         aside::lock(&self.inner).unload();
     }
@@ -230,7 +227,7 @@ impl<S: StateMachine> Shard<S> {
         .await;
     }
 
-    /// Gives the deadline to sleep for.
+    /// Runs the timers that are due and reports commits. Returns the next deadline to sleep for.
     fn on_wake(self: &Arc<Self>, context: &Context<'_>) -> Result<Option<i64>, ResponseError> {
         let mut inner = aside::lock(&self.inner);
         inner.task.clone_from(context.waker());

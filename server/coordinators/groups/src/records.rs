@@ -42,7 +42,6 @@ pub enum GroupRecord {
     OffsetCommit {
         group: String,
         topic: String,
-        /// The partition's index.
         partition: i32,
         /// What was committed.
         value: Option<OffsetCommitValue>,
@@ -61,16 +60,13 @@ pub enum GroupRecord {
     },
 }
 
-/// The value of a committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetCommitValue {
-    /// The committed offset.
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
     pub leader_epoch: i32,
     /// The client's own text.
     pub metadata: String,
-    /// When the offset was committed.
     pub commit_timestamp_ms: i64,
     /// When it expires, if the client said so.
     pub expire_timestamp_ms: Option<i64>,
@@ -93,7 +89,6 @@ pub struct GroupMetadataValue {
     pub members: Vec<MemberMetadata>,
 }
 
-/// A member within a [`GroupMetadataValue`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberMetadata {
     pub member_id: String,
@@ -147,7 +142,7 @@ impl GroupRecord {
         }
     }
 
-    /// Returns false for a tombstone.
+    /// Appends the record's value to `out`. Returns false for a tombstone, which has none.
     fn put_value(&self, out: &mut Vec<u8>) -> Result<bool, RecordError> {
         let put = match self {
             GroupRecord::OffsetCommit { value, .. } => value.as_ref().map(|value| value.put(out)),

@@ -19,7 +19,6 @@ pub type TaskOffsets = BTreeMap<TaskId, i64>;
 pub struct Topology {
     /// The epoch that the application gives it.
     pub epoch: i32,
-    /// Its parts.
     pub subtopologies: Vec<Subtopology>,
 }
 

@@ -31,7 +31,6 @@ pub fn coordinator_of(image: &ClusterImage, key: &SharePartitionKey) -> Option<B
     leader_for(image, SHARE_GROUP_STATE_TOPIC, &coordinator_key(key))
 }
 
-/// What the coordinator reports of itself.
 #[derive(Clone, Copy, Debug)]
 pub struct ShareCoordinatorMetrics {
     /// Writes of share partitions that were committed since the start.
@@ -164,7 +163,6 @@ impl ShareCoordinator {
         answer.timeout(limit, Err(late))
     }
 
-    /// Counts over the partitions that are loaded.
     pub fn metrics(&self) -> ShareCoordinatorMetrics {
         let load_times = self.shards.load_times();
         let shards = self.shards.shards().into_iter();

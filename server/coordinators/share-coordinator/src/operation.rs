@@ -29,7 +29,7 @@ pub enum Operation {
     },
     /// ReadShareGroupState.
     Read {
-        /// Of the leader that asks.
+        /// The epoch of the partition leader that asks.
         leader_epoch: i32,
     },
     /// WriteShareGroupState.

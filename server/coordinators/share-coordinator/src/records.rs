@@ -16,7 +16,6 @@ const DELIVERY_COMPLETE_COUNT: u32 = 0;
 const FIXED_BYTES: usize = 72;
 const BATCH_BYTES: usize = 20;
 
-/// Why a record cannot be read.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RecordError {
     #[error(transparent)]

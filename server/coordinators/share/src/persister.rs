@@ -10,14 +10,12 @@ use crate::stored::{SharePartitionKey, StateSummary, StoredState};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Failure {
-    /// Kafka's error.
     pub error: ResponseError,
     /// The cause, for a person.
     pub message: String,
 }
 
 impl Failure {
-    /// An error with its cause.
     pub fn new(error: ResponseError, message: impl Into<String>) -> Self {
         let message = message.into();
         Self { error, message }

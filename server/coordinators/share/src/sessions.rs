@@ -36,7 +36,6 @@ pub struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SessionPartition {
-    /// Which one.
     pub id: TopicIdPartition,
     /// Whether the next response has it even without records: it is new in the session, or had an error.
     pub must_report: bool,
@@ -61,7 +60,6 @@ impl Session {
     }
 }
 
-/// The share sessions of a broker.
 #[derive(Debug, Default)]
 pub struct Sessions {
     by_group: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Session>>,
@@ -71,12 +69,11 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    /// How many there are.
     pub fn count(&self) -> usize {
         self.by_connection.len()
     }
 
-    /// About their memory.
+    /// An estimate of the memory that the sessions take.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -86,7 +83,6 @@ impl Sessions {
         self.by_group.contains_key(group_id)
     }
 
-    /// Whether the member has one.
     pub fn has(&self, member: &Member) -> bool {
         let members = self.by_group.get(&member.group_id);
         members.is_some_and(|members| members.contains_key(&member.member_id))

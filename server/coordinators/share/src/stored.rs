@@ -18,7 +18,6 @@ pub type TopicIdPartition = (Uuid, i32);
 pub struct SharePartitionKey {
     pub group_id: Arc<str>,
     pub topic_id: Uuid,
-    /// The partition's index.
     pub partition: i32,
 }
 
@@ -39,7 +38,6 @@ pub enum DeliveryState {
 }
 
 impl DeliveryState {
-    /// The state with this number.
     pub fn from_code(code: i8) -> Option<Self> {
         use DeliveryState::*;
         let all = [Available, Acquired, Acknowledged, Archiving, Archived];
@@ -81,7 +79,7 @@ impl StateBatch {
 pub struct StoredState {
     /// Raised when the group coordinator begins the state anew.
     pub state_epoch: i32,
-    /// Of the partition's leader.
+    /// The epoch of the partition's leader.
     pub leader_epoch: i32,
     /// All below it is done with. May be [`UNKNOWN_OFFSET`].
     pub start_offset: i64,

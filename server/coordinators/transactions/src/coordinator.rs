@@ -27,7 +27,6 @@ pub fn coordinator_of(image: &ClusterImage, transactional_id: &str) -> Option<Br
     leader_for(image, TRANSACTION_STATE_TOPIC, transactional_id)
 }
 
-/// What the coordinator reports of itself.
 #[derive(Clone, Debug)]
 pub struct TransactionMetrics {
     /// The number of transactional ids, by the name of their state.

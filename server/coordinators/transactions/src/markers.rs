@@ -14,7 +14,6 @@ pub(crate) const MARKER_BYTES: usize = 1536;
 pub struct TxnMarker {
     /// Whose transaction ends.
     pub producer: ProducerIdAndEpoch,
-    /// Commit or abort.
     pub is_commit: bool,
     /// The leader epoch of the partition of `__transaction_state`.
     pub coordinator_epoch: i32,

@@ -19,7 +19,6 @@ pub mod offsets {
     };
 }
 
-/// The console of one broker.
 pub struct Console {
     console: highwater_console::Console,
     /// The console's requests reach it by a weak reference.

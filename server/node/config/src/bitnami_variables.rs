@@ -17,7 +17,7 @@ pub(crate) const USERS: &str = "KAFKA_CLIENT_USERS";
 pub(crate) const PASSWORDS: &str = "KAFKA_CLIENT_PASSWORDS";
 pub(crate) const ALLOW_PLAINTEXT: &str = "ALLOW_PLAINTEXT_LISTENER";
 
-/// Who a node logs in as.
+/// The variables that say as whom a node logs in.
 pub(crate) struct Role {
     pub(crate) user: &'static str,
     pub(crate) default_user: &'static str,
@@ -38,7 +38,7 @@ pub(crate) const CONTROLLER: Role = Role {
     mechanism_key: "sasl.mechanism.controller.protocol",
 };
 
-/// Older names, which win.
+/// Older names of variables, which take precedence over the current ones.
 pub(crate) const ALIASES: [(&str, &str); 2] = [
     ("KAFKA_BROKER_USER", USERS),
     ("KAFKA_BROKER_PASSWORD", PASSWORDS),
@@ -72,7 +72,7 @@ const ALSO_FROM_FILES: [&str; 4] = [
     "JAVA_TOOL_OPTIONS",
 ];
 
-/// Those whose file may be empty.
+/// The variables whose value may come from an empty file.
 const MAY_BE_EMPTY: [&str; 3] = [
     "KAFKA_HEAP_OPTS",
     "JAVA_TOOL_OPTIONS",

@@ -76,7 +76,7 @@ macro_rules! broker_config {
             pub authorizer: Option<AuthorizerConfig>,
             /// How this node connects to brokers. Plain until its stores are read; the same through every dynamic change.
             pub inter_broker_security: ClientSecurity,
-            /// The same for controllers.
+            /// How this node connects to controllers; otherwise like `inter_broker_security`.
             pub controller_security: ClientSecurity,
         }
 

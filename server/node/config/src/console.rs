@@ -18,7 +18,6 @@ pub enum ConsoleAccess {
 }
 
 impl ConsoleAccess {
-    /// The value as it is written.
     pub fn name(self) -> &'static str {
         match self {
             Self::Overview => "overview",

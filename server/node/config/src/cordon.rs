@@ -7,12 +7,11 @@ use crate::error::ConfigError;
 use crate::layers::Entries;
 use crate::static_config::StaticConfig;
 
-/// The key.
 pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 /// The entry that stands for all directories.
 const ALL: &str = "*";
 
-/// What one source sets.
+/// The value of `cordoned.log.dirs` in one source of settings.
 pub(crate) fn value(source: &Entries) -> Option<&str> {
     source.get(CORDONED_LOG_DIRS).map(String::as_str)
 }

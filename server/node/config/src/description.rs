@@ -35,7 +35,6 @@ pub struct ConfigSynonym {
     pub name: String,
     /// Its value; `None` when it is null or sensitive.
     pub value: Option<String>,
-    /// Where the value comes from.
     pub source: ConfigSource,
 }
 
@@ -45,9 +44,7 @@ pub struct BrokerConfigEntry {
     pub name: String,
     /// The value in effect; `None` when it is null or sensitive.
     pub value: Option<String>,
-    /// Where the value comes from.
     pub source: ConfigSource,
-    /// Whether only a restart changes it.
     pub read_only: bool,
     /// Whether the value is hidden.
     pub sensitive: bool,

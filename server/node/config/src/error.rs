@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-/// Why a configuration is refused.
 #[derive(Debug, thiserror::Error, PartialEq, Eq, Clone)]
 pub enum ConfigError {
     /// The value of one key cannot be used.
@@ -32,7 +31,6 @@ pub enum ConfigError {
     /// The properties file cannot be read.
     #[error("cannot read the configuration file {path}: {reason}")]
     UnreadableFile {
-        /// The file.
         path: PathBuf,
         /// The operating system's reason.
         reason: String,
@@ -51,11 +49,9 @@ pub enum ConfigError {
     /// A line of the properties file cannot be used.
     #[error("{path}, line {line}: {reason}")]
     MalformedFile {
-        /// The file.
         path: PathBuf,
         /// Line number, from 1.
         line: usize,
-        /// What is wrong.
         reason: String,
     },
 }

@@ -21,7 +21,7 @@ use crate::text::{Place, TextError};
 /// How a node is started, which decides what its variables mean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Variables set keys.
+    /// As a plain process: environment variables set keys.
     Process,
     /// Variables set keys, and what suits a container lies under all entries.
     Container,
@@ -96,7 +96,6 @@ impl Sources {
             .cloned()
     }
 
-    /// Whether an entry has this key.
     pub fn has(&self, key: &str) -> bool {
         self.properties.iter().any(|property| property.key == key)
     }

@@ -10,7 +10,6 @@ use crate::share::{DEAD_LETTER_TOPIC, OffsetReset, ShareConfig, group as share};
 use crate::streams::{STICKY_ASSIGNOR, StreamsConfig, group as streams};
 use crate::value::{ConfigType, ConfigValue};
 
-/// A key that a group may set.
 #[derive(Debug, Clone, Copy)]
 pub struct GroupKey {
     /// Kafka's dotted name. The broker's default of a number has the same behind `group.`.
@@ -266,7 +265,6 @@ pub fn validate_group(
 }
 
 impl GroupKey {
-    /// The type of the value.
     #[doc(hidden)]
     pub fn config_type(&self) -> ConfigType {
         match self.kind {

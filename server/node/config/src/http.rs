@@ -16,7 +16,6 @@ const HTTPS: &str = "https://";
 const USERNAME: &str = "http.username";
 const PASSWORD: &str = "http.password";
 
-/// One address of the HTTP port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpAddress {
     /// Host or address to bind; empty for every interface.

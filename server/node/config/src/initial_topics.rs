@@ -22,9 +22,7 @@ const FORM: &str = "name[:partitions[:replicas]][:cleanup.policy][:key=value]...
 pub struct InitialTopic {
     /// Its name, which the controller checks.
     pub name: String,
-    /// The number of partitions.
     pub partitions: i32,
-    /// The replication factor.
     pub replicas: i16,
     pub settings: BTreeMap<String, String>,
     /// How a message names the entry.

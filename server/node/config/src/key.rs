@@ -7,9 +7,9 @@ use crate::value::{ConfigType, ConfigValue};
 /// Which values of the right type are accepted.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Allowed {
-    /// All of them.
+    /// Every value of the type.
     Any,
-    /// Numbers from here on.
+    /// Numbers that are at least this one.
     AtLeast(i64),
     /// Numbers between the two, both included.
     Between(i64, i64),
@@ -62,22 +62,17 @@ pub enum Support {
     Refused,
 }
 
-/// One configuration key.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct ConfigKey {
     /// Kafka's dotted name.
     pub name: &'static str,
-    /// Type of the value.
     pub config_type: ConfigType,
     /// Default in this broker as text; `None` is null.
     pub default: Option<&'static str>,
     /// Default of Apache Kafka 4.4; `None` is null or no default.
     pub kafka_default: Option<&'static str>,
-    /// Which values are accepted.
     pub allowed: Allowed,
-    /// When the key may change.
     pub update_mode: UpdateMode,
-    /// Whether the key does anything here.
     pub support: Support,
     /// Left out of documentation and DescribeConfigs, as in Kafka.
     pub internal: bool,

@@ -8,7 +8,6 @@ use highwater_host::cold::ColdSort;
 use crate::error::ConfigError;
 use crate::roles::ProcessRoles;
 
-/// Kafka's security protocols.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SecurityProtocol {
     /// Neither encrypted nor authenticated.
@@ -44,12 +43,10 @@ impl SecurityProtocol {
         }
     }
 
-    /// Whether connections begin with a TLS handshake.
     pub fn has_tls(self) -> bool {
         matches!(self, Self::Ssl | Self::SaslSsl)
     }
 
-    /// Whether clients log in by SASL.
     pub fn has_sasl(self) -> bool {
         matches!(self, Self::SaslPlaintext | Self::SaslSsl)
     }
@@ -76,7 +73,6 @@ impl fmt::Display for SecurityProtocol {
 pub struct ListenerConfig {
     /// Name, in upper case.
     pub name: String,
-    /// Protocol spoken on it.
     pub protocol: SecurityProtocol,
     /// Host or address to bind; empty for every interface.
     pub host: String,
@@ -88,7 +84,6 @@ pub struct ListenerConfig {
     pub advertised_port: u16,
 }
 
-/// The listeners of this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listeners {
     /// Those for clients and other brokers, in the order of `listeners`.

@@ -42,7 +42,7 @@ pub struct LogLevels {
     names: BTreeSet<String>,
     /// The filter of the start. Each entry holds for all names that begin with it; that of the root is empty.
     at_start: BTreeMap<String, Level>,
-    /// What was set, or taken away, since.
+    /// The levels that were set or removed since the start.
     changed: BTreeMap<String, Option<Level>>,
 }
 
@@ -74,7 +74,6 @@ impl LogLevels {
         self.names.extend(parents.chain([target]).map(name_of));
     }
 
-    /// Whether there is such a logger.
     pub fn exists(&self, name: &str) -> bool {
         self.names.contains(name)
     }

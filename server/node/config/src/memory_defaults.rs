@@ -7,7 +7,6 @@ use crate::{BrokerConfig, StaticConfig};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Budget {
-    /// The name of the setting.
     pub key: &'static str,
     /// The default is the memory divided by this.
     divisor: usize,
@@ -79,7 +78,7 @@ const SHARES: [(&str, u64); 2] = [
     ("log.cleaner.dedupe.buffer.size", 8),
     ("socket.request.max.bytes", 8),
 ];
-/// No default is lowered further.
+/// A small memory limit lowers no default below this.
 const MIN_BYTES: u64 = 1 << 20;
 
 /// The default of `key`, for which the table of keys has `default`.

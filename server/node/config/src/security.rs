@@ -28,10 +28,8 @@ impl fmt::Debug for SecuritySettings {
     }
 }
 
-/// One SASL mechanism of a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MechanismConfig {
-    /// Which.
     pub mechanism: Mechanism,
     /// Its `sasl.*` and `ssl.*` keys.
     pub settings: SecuritySettings,
@@ -75,7 +73,6 @@ pub struct OutgoingSecurityConfig {
     pub mechanism: Option<MechanismConfig>,
 }
 
-/// TLS and SASL of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SecurityConfig {
     /// The listeners that are not PLAINTEXT, by name.

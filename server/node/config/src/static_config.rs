@@ -80,7 +80,7 @@ impl StaticConfig {
         &self.of_image.users
     }
 
-    /// `given` tells where the entries were written.
+    /// Checks `entries`. `given` tells where they were written.
     fn checked(entries: BTreeMap<String, String>, given: Given) -> Result<Self, ConfigError> {
         let mut config = StaticConfig {
             entries,

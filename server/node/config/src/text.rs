@@ -9,7 +9,6 @@ pub use highwater_host::text::{decode_text, numbered_lines};
 /// A line of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
-    /// The file.
     pub path: PathBuf,
     /// Line number, from 1.
     pub line: usize,

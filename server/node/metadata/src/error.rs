@@ -28,7 +28,6 @@ pub enum MetadataError {
     Batch {
         /// Offset of the batch.
         offset: i64,
-        /// What is wrong with it.
         source: BatchError,
     },
     /// A batch could not be built.
@@ -39,7 +38,6 @@ pub enum MetadataError {
     Record {
         /// Offset of the record.
         offset: i64,
-        /// What is wrong with it.
         source: RecordError,
     },
     /// Markers of metadata transactions are out of order.
@@ -47,7 +45,6 @@ pub enum MetadataError {
     Replay {
         /// Offset after the marker.
         offset: i64,
-        /// What is wrong.
         source: ReplayError,
     },
     /// A record does not fit the image that it is applied to.
@@ -55,16 +52,11 @@ pub enum MetadataError {
     Apply {
         /// Offset after the record.
         offset: i64,
-        /// What is wrong.
         source: ApplyError,
     },
     /// A file has a content that it cannot have.
     #[error("{path}: {reason}")]
-    Corrupt {
-        path: String,
-        /// What is wrong.
-        reason: String,
-    },
+    Corrupt { path: String, reason: String },
 }
 
 impl MetadataError {
@@ -75,7 +67,6 @@ impl MetadataError {
         Self::Corrupt { path, reason }
     }
 
-    /// Whether the disk has no space left.
     pub fn is_storage_full(&self) -> bool {
         match self {
             Self::Storage(error) | Self::Append(AppendError::Storage(error)) => {

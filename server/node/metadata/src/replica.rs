@@ -126,7 +126,6 @@ impl MetadataReplica {
         &self.image
     }
 
-    /// The log as others read it.
     pub fn metadata_log(&self) -> &Arc<MetadataLog> {
         &self.log
     }
@@ -135,7 +134,6 @@ impl MetadataReplica {
         self.log.log()
     }
 
-    /// The directory of the log.
     pub fn dir(&self) -> &Path {
         self.log.dir()
     }

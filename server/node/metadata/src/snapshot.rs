@@ -20,7 +20,6 @@ use super::{History, MetadataError};
 
 pub use crate::snapshot_id::SnapshotId;
 
-/// Records in one batch of a snapshot.
 const RECORDS_PER_BATCH: usize = 1024;
 
 /// All snapshots in the directory of the metadata log, the oldest first.
@@ -35,9 +34,7 @@ pub fn list(dir: &Path) -> Result<Vec<SnapshotId>, MetadataError> {
     Ok(snapshots)
 }
 
-/// What a snapshot holds.
 pub struct Content {
-    /// The cluster as of the snapshot.
     pub image: ClusterImage,
     pub(crate) history: History,
     /// When its last record was written.

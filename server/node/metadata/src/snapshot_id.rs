@@ -14,7 +14,6 @@ pub struct SnapshotId {
 }
 
 impl SnapshotId {
-    /// The file of this snapshot in `dir`.
     pub fn path(&self, dir: &Path) -> PathBuf {
         dir.join(format!(
             "{:020}-{:010}.{EXTENSION}",

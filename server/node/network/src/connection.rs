@@ -60,12 +60,11 @@ struct RunningHandler {
     future: BoxFuture<'static, Reply>,
 }
 
-/// The state of a connection's task.
 pub(super) struct Connection {
     stream: Channel,
     /// Sees every frame first, until the client has logged in for good.
     login: Option<Box<Login>>,
-    /// Until the first login.
+    /// The time limits of the TLS and SASL handshakes; `None` after the first login.
     opening: Option<Opening>,
     /// The client is above a quota: no request is handled before this ends.
     muted: Option<Pin<Box<Sleep>>>,

@@ -17,7 +17,7 @@ const MIN_ADDRESSES_TO_SWEEP: usize = 1024;
 pub struct AddressRates {
     /// Of each address that has none of its own.
     pub default: Option<f64>,
-    /// Of single addresses.
+    /// The rates of addresses that have a quota of their own.
     pub by_address: BTreeMap<IpAddr, f64>,
 }
 

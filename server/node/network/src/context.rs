@@ -15,7 +15,6 @@ use crate::{Listener, NetworkMetrics, Proof, Session};
 /// Who asks, over which listener, in which version.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
-    /// Kafka's api key.
     pub api_key: i16,
     /// The version of the request and of its response.
     pub api_version: i16,
@@ -25,7 +24,6 @@ pub struct RequestContext {
     pub client_id: Option<StrBytes>,
     /// The listener the connection came in on; its advertised address is what this client is sent.
     pub listener: Arc<Listener>,
-    /// The client's address.
     pub peer: SocketAddr,
     /// Who the client is.
     pub session: Arc<Session>,
@@ -33,7 +31,6 @@ pub struct RequestContext {
     pub allowance: Option<Arc<Allowance>>,
     /// A number of the connection, unique in this process.
     pub connection_id: u64,
-    /// The counters of this node.
     pub metrics: Arc<NetworkMetrics>,
     /// Set when the request is answered with NOT_CONTROLLER, so that the code that forwarded it can try another
     /// controller.

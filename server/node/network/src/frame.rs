@@ -10,9 +10,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::ApiKey;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// Bytes of the length prefix.
 const LENGTH_BYTES: usize = 4;
-/// The smallest read buffer.
 const MIN_BUFFER_BYTES: usize = 4 * 1024;
 /// Reads of frames smaller than this are batched: one read takes as many frames as the buffer holds.
 pub(crate) const MAX_BATCH_BYTES: usize = 64 * 1024;
@@ -184,7 +182,7 @@ impl FrameReader {
         self.max_frame_bytes = max_frame_bytes;
     }
 
-    /// Holds for the reads from now on.
+    /// Sets how much buffer space later reads may take.
     pub(crate) fn set_room(&mut self, room: Room) {
         self.room = room;
     }

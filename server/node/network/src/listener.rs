@@ -32,7 +32,6 @@ impl Listener {
     }
 }
 
-/// A listener that cannot be bound.
 #[derive(Debug, thiserror::Error)]
 #[error("listener {name} cannot be bound to {host}:{port}: {reason}")]
 pub struct BindError {

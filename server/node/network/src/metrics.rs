@@ -65,11 +65,9 @@ pub struct NetworkMetrics {
     pub bytes_out: AtomicU64,
     /// Connections that are open now.
     pub connections: AtomicI64,
-    /// Connections ever accepted.
     pub connections_accepted: AtomicU64,
     /// Connections that have got through TLS or SASL; renewals count too.
     pub logins: AtomicU64,
-    /// Handshakes and logins that have failed.
     pub logins_failed: AtomicU64,
     /// Times that a listener paused for `max.connection.creation.rate`.
     pub accept_pauses: AtomicU64,
@@ -109,7 +107,6 @@ impl NetworkMetrics {
         self.apis.get(usize::try_from(api_key).ok()?)
     }
 
-    /// Counts a request of `api_key`.
     pub fn count_request(&self, api_key: i16) {
         if let Some(api) = self.api(api_key) {
             api.requests.fetch_add(1, Relaxed);

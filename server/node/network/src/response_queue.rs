@@ -22,7 +22,6 @@ const KEPT_CAPACITY: usize = 32;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RequestStamp {
     pub(crate) api_key: i16,
-    /// When the request was received.
     pub(crate) received_at: Instant,
     /// When its handler returned or began to wait, if the stages of requests are timed.
     pub(crate) handled_at: Option<Instant>,
@@ -103,7 +102,6 @@ impl ResponseQueue {
             .any(|(stamp, slot)| matches!(slot, Slot::Parked(_)) && is_meant(stamp.api_key))
     }
 
-    /// Whether every response has left.
     pub(crate) fn is_empty(&self) -> bool {
         self.slots.is_empty() && self.outgoing.is_empty()
     }
@@ -113,7 +111,6 @@ impl ResponseQueue {
         !self.outgoing.is_empty()
     }
 
-    /// Adds a complete response.
     pub(crate) fn push_ready(
         &mut self,
         stamp: RequestStamp,

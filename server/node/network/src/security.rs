@@ -24,7 +24,6 @@ pub struct ListenerSasl {
     pub max_frame_bytes: usize,
 }
 
-/// One mechanism of a listener.
 pub struct OfferedMechanism {
     /// What checks a login.
     pub server: ServerMechanism,

@@ -31,7 +31,7 @@ pub enum Proof {
     DelegationToken,
     /// It is this node, which asks its own controller without a socket.
     OwnNode,
-    /// To the broker that forwards its request.
+    /// The client has logged in to the broker that forwards its request.
     Forwarded {
         /// Whether with a delegation token.
         by_token: bool,
@@ -45,7 +45,7 @@ pub struct Session {
     proof: Proof,
     is_muted: AtomicBool,
     muted_until: Mutex<Option<Instant>>,
-    /// Zero for none.
+    /// The size last given to `parks`; 0 if there is none.
     parked_bytes: AtomicUsize,
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,

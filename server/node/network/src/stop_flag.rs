@@ -16,7 +16,6 @@ impl StopFlag {
         self.0.store(true, Ordering::Release);
     }
 
-    /// Whether the flag is set.
     pub fn is_set(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }

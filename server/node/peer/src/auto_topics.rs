@@ -34,7 +34,6 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 /// While this many topics are being made, no more are begun that come with their own description.
 const MAX_IN_FLIGHT: usize = 10_000;
 
-/// Why a topic was not made.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AutoTopicError {
     /// The controller did not answer.

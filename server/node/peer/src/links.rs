@@ -79,7 +79,7 @@ pub(crate) struct Links<C: Call> {
 }
 
 impl<C: Call> Links<C> {
-    /// `purpose` ends the client id.
+    /// Creates links whose client id is `broker-<node.id>-<purpose>`.
     pub(crate) fn new(config: &BrokerConfig, purpose: &str) -> Self {
         let client_id = StrBytes::from_string(format!("broker-{}-{purpose}", config.node_id));
         Self {

@@ -12,7 +12,6 @@ use tokio::sync::Mutex;
 
 use super::controller_channel::{ChannelError, ControllerChannel};
 
-/// Why there is no producer id.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ProducerIdError {
     /// The controller did not answer.

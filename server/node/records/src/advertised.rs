@@ -10,9 +10,7 @@ use kafka_protocol::protocol::StrBytes;
 pub struct Node {
     /// Its `node.id`.
     pub id: messages::BrokerId,
-    /// The advertised host.
     pub host: StrBytes,
-    /// The advertised port.
     pub port: i32,
     /// Its `broker.rack`.
     pub rack: Option<StrBytes>,

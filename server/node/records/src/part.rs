@@ -14,7 +14,6 @@ use crate::refusals::Refusals;
 
 /// The components of the broker that the handlers of this crate use.
 pub struct RecordsPart {
-    /// Says what a client may do.
     pub authorizer: Authorizer,
     /// The partitions on this broker.
     pub replicas: Arc<ReplicaManager>,

@@ -194,7 +194,7 @@ impl<'a> Caller<'a> {
         }
     }
 
-    /// The browser's.
+    /// The browser's address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.ctx.peer
     }
@@ -228,7 +228,7 @@ impl<'a> Caller<'a> {
         (all, problems)
     }
 
-    /// This node.
+    /// The broker id of this node.
     pub(crate) fn own_broker(&self) -> BrokerId {
         self.console.node.controller.broker_id()
     }

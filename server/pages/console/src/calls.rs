@@ -33,7 +33,6 @@ pub(crate) struct Named {
     pub(crate) name: String,
     /// How many rows are on the pages before this one.
     pub(crate) skip: usize,
-    /// Whether a list includes internal topics.
     pub(crate) internal: bool,
 }
 

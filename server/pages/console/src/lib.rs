@@ -52,7 +52,6 @@ pub struct Node {
     pub controller: ControllerHandle,
     /// Judges the console's principal.
     pub authorizer: Authorizer,
-    /// Its settings.
     pub config: Arc<DynamicConfig>,
     /// The way to its request handlers.
     pub local: LocalController,
@@ -78,9 +77,9 @@ struct Shared {
     overview_peers: Peers,
     /// Connections of their own, so that a slow produce does not hold up the overview's requests.
     action_peers: Peers,
-    /// Likewise for the offsets of share groups, for which a coordinator waits on other brokers.
+    /// Separate connections for the offsets of share groups, for which a coordinator waits on other brokers.
     share_peers: Peers,
-    /// Likewise for pings, which must not wait behind any other request.
+    /// Separate connections for pings, which must not wait behind any other request.
     ping_peers: Peers,
     pings: health::LastPings,
     topic_readers: groups::LastReaders,

@@ -16,7 +16,7 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Nobody is connected to yet.
+    /// Creates the set without connecting to any broker.
     pub fn new(listener_name: String, config: ClientConfig) -> Self {
         Peers {
             listener_name,

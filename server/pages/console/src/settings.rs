@@ -13,7 +13,7 @@ use crate::calls::Named;
 use crate::failure::{Result, check, only};
 use crate::overview::named_broker;
 
-/// Whose settings.
+/// The resource whose settings are asked for.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Owner {

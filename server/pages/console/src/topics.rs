@@ -51,7 +51,7 @@ enum Column {
 struct Figures {
     /// The offsets between the log start and the high watermark.
     records: Option<i64>,
-    /// Of one replica of each partition.
+    /// The size of the topic, counting one replica of each partition.
     bytes: Option<i64>,
 }
 

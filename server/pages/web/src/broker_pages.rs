@@ -25,7 +25,6 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Seconds after which a watcher who was refused may come again.
 const RETRY_AFTER_SECONDS: &str = "10";
-/// Partitions on one page of the console.
 pub const PARTITIONS_PER_PAGE: usize = 50;
 
 /// Writes all metrics as OpenMetrics text, on a thread that may block.
@@ -107,7 +106,6 @@ pub struct BrokerSite {
 }
 
 impl BrokerSite {
-    /// The site over these pages.
     pub fn new(pages: Arc<dyn Pages>) -> Arc<Self> {
         let scrapes = ResponseBudget::new(pages.max_response_bytes() / 4);
         Arc::new(BrokerSite {

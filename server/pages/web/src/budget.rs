@@ -20,13 +20,12 @@ pub struct ResponseBudget {
 pub struct Reserved(Option<OwnedSemaphorePermit>);
 
 impl ResponseBudget {
-    /// A budget of `limit` bytes.
     pub fn new(limit: usize) -> Self {
         let units = Arc::new(Semaphore::new(units(limit) as usize));
         ResponseBudget { units, limit }
     }
 
-    /// Its bytes.
+    /// The size of the budget in bytes.
     pub fn limit(&self) -> usize {
         self.limit
     }

@@ -12,10 +12,8 @@ use hyper::{Request, Response, StatusCode};
 
 const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
-/// The body of a response.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
-/// What answers requests.
 pub trait Handler: Send + Sync + 'static {
     /// The answer to one request. A response of type `text/event-stream` may last. The client's `SocketAddr` is among
     /// the request's extensions.
@@ -48,7 +46,6 @@ pub fn response(
     response
 }
 
-/// A response of plain text.
 pub fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
     response(status, PLAIN_TEXT, body)
 }

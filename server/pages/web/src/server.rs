@@ -63,7 +63,6 @@ impl WebSockets {
     }
 }
 
-/// A running HTTP server.
 #[derive(Debug)]
 pub struct WebServer {
     addresses: Vec<SocketAddr>,

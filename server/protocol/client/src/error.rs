@@ -19,7 +19,6 @@ pub enum ClientError {
     Authentication {
         /// Host and port.
         address: Arc<str>,
-        /// What failed.
         failure: AuthenticationFailure,
         /// In the node's words, if it gave a reason.
         reason: Arc<str>,
@@ -29,7 +28,6 @@ pub enum ClientError {
     Closed {
         /// Host and port.
         address: Arc<str>,
-        /// Why it ended.
         reason: Arc<str>,
     },
     /// The response did not come in time, and the connection was closed.
@@ -58,7 +56,6 @@ pub enum ClientError {
     Encode {
         api: &'static str,
         version: i16,
-        /// What is wrong.
         reason: Arc<str>,
     },
     /// The response does not parse; the connection was closed.
@@ -67,12 +64,10 @@ pub enum ClientError {
         /// Host and port.
         address: Arc<str>,
         api: &'static str,
-        /// What is wrong.
         reason: Arc<str>,
     },
 }
 
-/// What failed of a connection's authentication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AuthenticationFailure {
     /// One side refused the other's certificate, versions or cipher suites.

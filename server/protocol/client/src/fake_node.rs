@@ -19,7 +19,6 @@ use tokio::task::{JoinHandle, JoinSet};
 #[derive(Debug, Clone)]
 pub struct Received {
     pub(crate) api_key: i16,
-    /// The version of its API.
     pub version: i16,
     pub(crate) correlation_id: i32,
     /// How many connections came before.
@@ -33,7 +32,6 @@ impl Received {
         self.api_key == api_key as i16
     }
 
-    /// The body of the request.
     pub fn body<R: Request>(&self) -> R {
         let mut frame = self.frame.clone();
         RequestHeader::decode(&mut frame, R::header_version(self.version)).unwrap();

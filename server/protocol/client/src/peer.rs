@@ -29,7 +29,6 @@ struct Attempts {
     not_before: Option<Instant>,
 }
 
-/// One node at one address.
 pub struct Client {
     host: String,
     port: u16,

@@ -10,7 +10,6 @@ use super::ClientError;
 
 /// Where the correlation id is: behind the length prefix, the api key and the version.
 const CORRELATION_ID_POSITION: usize = 4 + 2 + 2;
-/// Bytes of the length prefix.
 const LENGTH_BYTES: usize = 4;
 /// Enough for a follower's fetch of a few partitions.
 const USUAL_REQUEST_BYTES: usize = 512;
@@ -48,7 +47,6 @@ impl EncodedRequest {
         Ok(EncodedRequest { frame })
     }
 
-    /// The frame with its correlation id.
     pub(super) fn into_frame(mut self, correlation_id: i32) -> Bytes {
         let place = CORRELATION_ID_POSITION..CORRELATION_ID_POSITION + 4;
         self.frame[place].copy_from_slice(&correlation_id.to_be_bytes());

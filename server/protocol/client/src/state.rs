@@ -16,7 +16,6 @@ use super::ClientError;
 use super::endpoint::Endpoint;
 use super::request::EncodedRequest;
 
-/// Bytes of a response's length prefix.
 const LENGTH_BYTES: usize = 4;
 /// The least space for what is read before a response's length is known.
 const READ_BYTES: usize = 4 * 1024;
@@ -400,7 +399,6 @@ impl State {
         self.stream
     }
 
-    /// Whether the connection has ended.
     pub(super) fn is_closed(&self) -> bool {
         self.stream.is_none()
     }

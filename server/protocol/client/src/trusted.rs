@@ -15,7 +15,7 @@ struct Trusted {
     stream: Stream,
     server: PeerChain,
     security: ClientSecurity,
-    /// What has last accepted `server`.
+    /// The TLS settings under which `server` was last accepted.
     judge: Arc<SecurityLayers>,
 }
 

@@ -17,6 +17,7 @@ struct Form {
     ignores_case: bool,
     undoes_escapes: bool,
     /// Whether blanks next to JSON's punctuation are removed.
+    /// Whether blanks next to JSON's punctuation are dropped.
     drops_blanks: bool,
 }
 

@@ -7,7 +7,6 @@ mod coordinator;
 mod json;
 mod metadata;
 mod reader;
-/// The schemas of all records.
 pub mod schemas;
 
 pub use coordinator::{CoordinatorKind, CoordinatorRecord, UnknownType};

@@ -6,7 +6,6 @@ use kafka_protocol::protocol::Request;
 use crate::request_shape;
 use crate::request_shape::ShapeError;
 
-/// A request body that does not parse.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
     /// A count or length exceeds what the request holds.

@@ -27,6 +27,7 @@ fn newer_error(code: i16) -> Option<(&'static str, &'static str)> {
 }
 
 /// Turns a name such as `ListOffsets` into Kafka's constant, `LIST_OFFSETS`.
+/// Turns a name like `ListOffsets` into `LIST_OFFSETS`.
 pub fn constant_name(name: &str) -> String {
     let mut constant = String::new();
     for character in name.chars() {

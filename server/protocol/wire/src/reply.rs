@@ -62,13 +62,11 @@ impl fmt::Debug for Reply {
 pub enum CloseReason {
     /// The length prefix is negative, zero or larger than `socket.request.max.bytes`.
     InvalidFrameLength,
-    /// The request header does not parse.
     MalformedHeader,
     /// No handler exists for the api key.
     UnknownApi,
     /// The api version is outside the handler's range.
     UnsupportedVersion,
-    /// The request body does not parse.
     MalformedRequest,
     /// A Produce with acks=0 failed; closing is the only way to notify its client.
     FailedWithoutResponse,

@@ -38,7 +38,6 @@ pub struct Right {
 /// The rights of one API.
 #[derive(Debug)]
 pub struct Line {
-    /// Kafka's api key.
     pub key: i16,
     /// Kafka's name of the API, without "Request".
     pub api: &'static str,

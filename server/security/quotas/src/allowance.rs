@@ -58,7 +58,6 @@ struct Book {
     max_accounts: usize,
 }
 
-/// The quotas of a node's clients.
 #[derive(Debug)]
 pub struct ClientQuotas {
     windows: QuotaWindows,
@@ -70,7 +69,7 @@ pub struct ClientQuotas {
 }
 
 impl ClientQuotas {
-    /// Without any quota.
+    /// Begins without any quota.
     pub fn new(windows: QuotaWindows) -> Arc<Self> {
         Arc::new(ClientQuotas {
             windows,

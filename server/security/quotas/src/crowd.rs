@@ -21,12 +21,10 @@ impl<T> Default for Crowd<T> {
 }
 
 impl<T> Crowd<T> {
-    /// How many connections there are.
     pub fn size(&self) -> usize {
         self.size
     }
 
-    /// How many of them an address has.
     pub fn size_of(&self, address: IpAddr) -> usize {
         self.by_address.get(&address).map_or(0, BTreeMap::len)
     }
@@ -37,7 +35,6 @@ impl<T> Crowd<T> {
         all.map(|(number, connection)| (*number, connection))
     }
 
-    /// Adds a connection.
     pub fn insert(&mut self, address: IpAddr, number: u64, connection: T) {
         let of_address = self.by_address.entry(address).or_default();
         self.size += usize::from(of_address.insert(number, connection).is_none());

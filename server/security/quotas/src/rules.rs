@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-/// What a quota limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum QuotaKind {
     /// Bytes of Produce requests a second.
@@ -38,11 +37,11 @@ impl QuotaKind {
 /// What an entity says of the user, or of the client id. The order is that of precedence.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Name {
-    /// This one.
+    /// The user or client id with this name.
     Exact(String),
     /// Each that has no quota of its own, for itself.
     Default,
-    /// Nothing: all share the quota.
+    /// The entity leaves this part out, so all share the quota.
     Absent,
 }
 
@@ -59,7 +58,6 @@ pub(crate) struct Limit {
 pub struct QuotaRules(BTreeMap<(QuotaKind, Name, Name), f64>);
 
 impl QuotaRules {
-    /// Sets a quota.
     pub fn insert(&mut self, kind: QuotaKind, user: Name, client_id: Name, limit: f64) {
         self.0.insert((kind, user, client_id), limit);
     }

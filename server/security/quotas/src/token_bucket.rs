@@ -25,7 +25,7 @@ impl TokenBucket {
         ((self.taken - size) / limit * 1_000.0).round() as u32
     }
 
-    /// Whether it is as a new one.
+    /// Refills the bucket, and returns whether nothing is missing from it.
     pub fn is_full(&mut self, limit: f64, now_ms: u64) -> bool {
         self.refill(limit, now_ms);
         self.taken == 0.0

@@ -112,13 +112,12 @@ impl fmt::Debug for ClientLogin {
     }
 }
 
-/// One login of a client.
 pub struct ClientExchange(State);
 
 enum State {
     Begun(Arc<ScramClient>, Begun),
     Proven(Proven),
-    /// A bearer token is out.
+    /// The bearer token has been sent.
     Shown(Arc<OAuthClient>),
     /// The server refused it with this text, and owes the error.
     Refused(String),

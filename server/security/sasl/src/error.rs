@@ -6,7 +6,6 @@
 pub struct SaslError {
     /// The key, without a listener's or mechanism's prefix, or the file.
     pub key: String,
-    /// What is wrong with it.
     pub reason: String,
 }
 

@@ -4,21 +4,19 @@ use std::fmt;
 
 use crate::scram::Algorithm;
 
-/// A SASL mechanism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Mechanism {
     /// Name and password as they are (RFC 4616).
     Plain,
     /// A proof of the password (RFC 7677).
     ScramSha256,
-    /// The same with SHA-512.
+    /// A proof of the password as in RFC 7677, but with SHA-512.
     ScramSha512,
     /// A JSON web token (RFC 7628).
     OAuthBearer,
 }
 
 impl Mechanism {
-    /// All that there are.
     pub const ALL: [Self; 4] = [
         Self::Plain,
         Self::ScramSha256,

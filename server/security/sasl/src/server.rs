@@ -78,7 +78,6 @@ impl ServerMechanism {
         Ok(Self { mechanism, kind })
     }
 
-    /// Which one it is.
     pub fn mechanism(&self) -> Mechanism {
         self.mechanism
     }
@@ -126,7 +125,6 @@ impl ServerMechanism {
         }
     }
 
-    /// Begins a login.
     pub fn begin(&self) -> ServerExchange {
         ServerExchange {
             server: self.clone(),
@@ -142,7 +140,6 @@ impl fmt::Debug for ServerMechanism {
     }
 }
 
-/// One login at a server.
 pub struct ServerExchange {
     server: ServerMechanism,
     state: State,

@@ -10,7 +10,6 @@ use rustls::{AlertDescription, Error, PeerIncompatible};
 pub struct TlsError {
     /// The setting, without a listener's prefix.
     pub key: &'static str,
-    /// What is wrong with it.
     pub cause: String,
 }
 

@@ -18,9 +18,9 @@ use crate::{hello, name};
 #[derive(Debug)]
 pub(crate) enum Demand {
     Nothing,
-    /// Not even that.
+    /// The certificate need not even be trusted.
     NoTrust,
-    /// A client may also show none.
+    /// A client may also show no certificate.
     Optional,
     Host {
         name: String,

@@ -22,14 +22,8 @@ const READY_MARK: &str = " is ready on ";
 #[derive(Debug)]
 pub(super) enum NodeEvent {
     /// It has printed that it is ready.
-    Ready {
-        /// Which one.
-        id: u16,
-        line: String,
-    },
-    /// It has ended.
+    Ready { id: u16, line: String },
     Exited {
-        /// Which one.
         id: u16,
         /// How; the error is that of waiting for it.
         status: std::io::Result<ExitStatus>,
@@ -39,7 +33,6 @@ pub(super) enum NodeEvent {
 /// A running node. Closing its stdin stops it, so that none outlives this process, however that ends.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// Id of the process.
     pub(super) pid: u32,
     stdin: Option<ChildStdin>,
 }
@@ -74,7 +67,6 @@ impl Node {
         Ok(Node { pid, stdin })
     }
 
-    /// Asks the node to stop.
     pub(super) fn stop(&mut self) {
         self.stdin = None;
     }

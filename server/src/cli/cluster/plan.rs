@@ -25,7 +25,6 @@ pub(super) struct ClusterPlan {
     pub(super) overrides: Vec<String>,
 }
 
-/// One node of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NodePlan {
     /// `node.id`, from 1.

@@ -14,22 +14,18 @@ const MAX_RATE: u32 = 200;
 pub(super) enum Action {
     /// Ends a broker as a crash does.
     Kill {
-        /// Whom.
         broker: i32,
     },
     /// Starts a broker that is down, on the data that it has.
     Start {
-        /// Which one.
         broker: i32,
     },
     /// Pauses a broker.
     Freeze {
-        /// Whom.
         broker: i32,
     },
     /// Lets a frozen broker go on.
     Thaw {
-        /// Whom.
         broker: i32,
     },
     /// Cuts what one node sends to another, or lets it pass.
@@ -38,29 +34,23 @@ pub(super) enum Action {
         from: i32,
         /// Who receives.
         to: i32,
-        /// Whether it is cut.
         cut: bool,
     },
     /// Cuts a broker from all other nodes, both ways.
     Isolate {
-        /// Whom.
         broker: i32,
     },
     /// Makes the links of a broker whole again.
     Reconnect {
-        /// Whose.
         broker: i32,
     },
     /// Makes all links whole and quick.
     Heal,
     /// Slows what a broker fetches from the others, or does not.
     Slow {
-        /// Whom.
         broker: i32,
-        /// Whether it is slow.
         slow: bool,
     },
-    /// Produces records now.
     Produce {
         /// How many, in one request.
         count: u32,
@@ -93,21 +83,19 @@ pub(super) enum Action {
     },
     /// Sets `min.insync.replicas` of the topic.
     MinIsr {
-        /// How many.
         value: i32,
     },
     /// Sets `unclean.leader.election.enable` of the topic.
     Unclean {
-        /// Whether it is allowed.
         on: bool,
     },
     /// Lets the preferred replica lead.
     Elect,
-    /// Begins a lesson.
-    Lesson { name: String },
+    Lesson {
+        name: String,
+    },
     /// Does the next step of the lesson, or the same again when it failed.
     Next,
-    /// Leaves the lesson.
     Leave,
 }
 

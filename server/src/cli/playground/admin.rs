@@ -102,7 +102,6 @@ pub(super) async fn delete_topic(client: &Client, topic: &str) -> Result<(), Str
     check(deleted.error_code, deleted.error_message.as_ref())
 }
 
-/// Sets one key of a topic's configuration.
 pub(super) async fn set_config(
     client: &Client,
     topic: &str,
@@ -123,7 +122,6 @@ pub(super) async fn set_config(
     check(altered.error_code, altered.error_message.as_ref())
 }
 
-/// Lets the preferred replica lead.
 pub(super) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), String> {
     let partitions = TopicPartitions::default()
         .with_topic(name(topic))

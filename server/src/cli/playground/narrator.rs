@@ -16,17 +16,11 @@ use super::view::View;
 pub(super) enum Kind {
     /// Somebody did it here.
     Control,
-    /// Who leads.
     Leader,
-    /// Who is in sync.
     Isr,
-    /// What is committed.
     HighWatermark,
-    /// Something old was refused.
     Fenced,
-    /// A log was truncated.
     Truncated,
-    /// A produce was refused.
     Refused,
 }
 
@@ -44,7 +38,6 @@ impl Kind {
     }
 }
 
-/// One line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Event {
     pub(super) kind: Kind,
@@ -109,7 +102,7 @@ pub(super) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &s
 struct Circumstances {
     /// The brokers that are fenced or shutting down after the change.
     inactive: Vec<BrokerId>,
-    /// Those that have registered anew with it.
+    /// The brokers that have registered anew in the change.
     restarted: Vec<BrokerId>,
     allows_unclean: bool,
 }

@@ -8,7 +8,6 @@ pub(super) use highwater_test_cluster::plan::CONTROLLER;
 use highwater_test_cluster::plan::{self, Settings};
 
 pub(super) const BROKERS: [i32; 3] = [1, 2, 3];
-/// All nodes.
 pub(super) const NODES: [i32; 4] = [1, 2, 3, CONTROLLER];
 /// Ports from the first one on: the page, three for clients, three for brokers, the controller, three consoles.
 pub(super) const PORTS: u16 = 11;
@@ -27,12 +26,10 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Port for clients of a broker.
     pub(super) fn client_port(&self, broker: i32) -> u16 {
         self.first_port + offset(broker)
     }
 
-    /// Port of a broker's console.
     pub(super) fn console_port(&self, broker: i32) -> u16 {
         self.first_port + 7 + offset(broker)
     }

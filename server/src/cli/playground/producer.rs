@@ -38,7 +38,6 @@ pub(super) enum Outcome {
 /// One request and what became of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Produced {
-    /// Number of the request.
     pub(super) number: u64,
     /// First value and how many there are.
     pub(super) first: String,
@@ -53,12 +52,10 @@ pub(super) struct Produced {
 }
 
 impl Produced {
-    /// Whether it was refused with this error.
     pub(super) fn is_refused_with(&self, error: &str) -> bool {
         matches!(&self.outcome, Outcome::Refused(name) if name == error)
     }
 
-    /// Whether it was acknowledged by a broker.
     pub(super) fn is_acknowledged(&self) -> bool {
         matches!(self.outcome, Outcome::Acknowledged(_))
     }

@@ -20,7 +20,6 @@ use super::page;
 use super::plan::BROKERS;
 use super::world::{LAG_MS, World};
 
-/// The header with the token.
 const TOKEN_HEADER: &str = "x-playground-token";
 /// The longest action.
 const MAX_BODY_BYTES: usize = 4096;

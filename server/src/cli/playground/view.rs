@@ -8,14 +8,13 @@ use serde_json::{Value, json};
 
 use super::plan::{BROKERS, NODES};
 
-/// What a broker's process does.
+/// The state of a broker's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Process {
     /// There is none.
     Down,
     /// It has begun and is not ready.
     Starting,
-    /// It serves.
     Running,
     /// It was stopped by SIGSTOP: it keeps its connections and answers nothing.
     Frozen,
@@ -149,12 +148,11 @@ impl View {
         Some(newer.unwrap_or(latest))
     }
 
-    /// The same, or what was known last where no broker answers.
+    /// What `decided` returns, or what was known last if no broker answers.
     fn last_decided(&self) -> Option<&Belief> {
         self.decided().or(self.known_before.as_ref())
     }
 
-    /// The leader, if there is one.
     pub(super) fn leader(&self) -> Option<&BrokerView> {
         self.broker(self.decided()?.leader?)
     }
@@ -169,7 +167,6 @@ impl View {
         self.decided().map_or(&[], |decided| &decided.isr)
     }
 
-    /// The leader's log end offset.
     pub(super) fn leader_end(&self) -> Option<i64> {
         self.leader()?.log_end_offset
     }

@@ -37,7 +37,7 @@ const LOOK: Duration = Duration::from_millis(100);
 /// `replica.lag.time.max.ms` outside of lessons.
 pub(super) const LAG_MS: u32 = 10_000;
 
-/// What changes.
+/// The part of the playground that changes while it runs.
 pub(super) struct State {
     pub(super) view: View,
     /// `replica.lag.time.max.ms` that each broker was started with.
@@ -59,7 +59,7 @@ pub(super) struct State {
     events_in_all: u64,
 }
 
-/// All of it, shared.
+/// The playground's plan, cluster and state, shared by its tasks.
 pub(super) struct World {
     pub(super) plan: Plan,
     pub(super) cluster: Arc<Cluster>,
@@ -130,7 +130,6 @@ impl World {
         self.cluster.plan.log_dir(broker).join(format!("{topic}-0"))
     }
 
-    /// Adds a line.
     pub(super) fn add_event(&self, event: Event) {
         let mut state = self.state.lock();
         let now = Instant::now();
@@ -311,7 +310,6 @@ impl World {
         rows
     }
 
-    /// Takes note of a request to produce.
     pub(super) fn on_produced(&self, produced: Produced) {
         let mut state = self.state.lock();
         state.produced.push_back(produced);

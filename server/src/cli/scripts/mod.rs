@@ -49,7 +49,6 @@ pub(super) fn is_script(command: &OsStr) -> bool {
     tools::is_tool(command) || command.to_str().is_some_and(NodeScript::has_subcommand)
 }
 
-/// The file names of all scripts.
 pub(super) fn names() -> impl Iterator<Item = String> {
     let own = NodeScript::augment_subcommands(clap::Command::new("scripts"));
     let own: Vec<_> = own

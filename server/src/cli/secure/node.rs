@@ -16,7 +16,7 @@ use super::settings::{Entries, settings};
 pub(in crate::cli) struct Secured {
     wanted: Wanted,
     dir: PathBuf,
-    /// By which the nodes are reached.
+    /// The hosts by which the nodes are reached.
     hosts: Vec<String>,
     /// Whether a listener asks clients for a certificate.
     has_client_auth: bool,
@@ -91,7 +91,7 @@ impl Secured {
         self.clients().settings()
     }
 
-    /// The same for a program, with the password.
+    /// The settings of clients as JSON for a program, with the password.
     pub(in crate::cli) fn client_json(&self) -> serde_json::Value {
         let (java, librdkafka) = self.clients().entries(true);
         serde_json::json!({"java": BTreeMap::cold_from_iter(java), "librdkafka": BTreeMap::cold_from_iter(librdkafka)})

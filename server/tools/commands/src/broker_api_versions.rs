@@ -22,7 +22,6 @@ pub struct BrokerApiVersionsArguments {
     cluster: ClusterOptions,
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: BrokerApiVersionsArguments, out: &mut dyn Write) -> Result<()> {
     print(&arguments.cluster.cluster()?, out).await
 }

@@ -79,7 +79,6 @@ impl Connection {
     }
 }
 
-/// Runs the tool.
 pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<()> {
     match command {
         ClusterCommand::ClusterId(connection) => {

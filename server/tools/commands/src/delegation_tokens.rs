@@ -82,7 +82,6 @@ pub struct DelegationTokensArguments {
     hmac: Option<Secret>,
 }
 
-/// What is to be done.
 #[derive(Clone, Copy)]
 enum Action {
     Create,
@@ -128,7 +127,6 @@ impl DelegationTokensArguments {
     }
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: DelegationTokensArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.action()?;
     let (hmac, period) = (arguments.hmac()?, arguments.period());
@@ -170,7 +168,7 @@ pub(super) async fn run(arguments: DelegationTokensArguments, out: &mut dyn Writ
     )?)
 }
 
-/// Type and name.
+/// A principal's type and name.
 type Principal = (StrBytes, StrBytes);
 
 fn principals(texts: &[String]) -> Result<Vec<Principal>> {
@@ -181,7 +179,7 @@ fn principals(texts: &[String]) -> Result<Vec<Principal>> {
         .collect()
 }
 
-/// As Java prints a list.
+/// Formats principals as Java prints a list.
 fn listed<'a>(principals: impl Iterator<Item = (&'a StrBytes, &'a StrBytes)>) -> String {
     let texts = principals.map(|(kind, name)| format!("{kind}:{name}"));
     format!("[{}]", Vec::from_iter(texts).join(", "))

@@ -32,7 +32,6 @@ pub struct DeleteRecordsArguments {
     offset_json_file: PathBuf,
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: DeleteRecordsArguments, out: &mut dyn Write) -> Result<()> {
     let offsets = parse_offsets(&json::read_file(&arguments.offset_json_file)?)?;
     let cluster = arguments.cluster.cluster()?;

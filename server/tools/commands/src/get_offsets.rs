@@ -47,7 +47,6 @@ pub struct GetOffsetsArguments {
     exclude_internal_topics: bool,
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: GetOffsetsArguments, out: &mut dyn Write) -> Result<()> {
     let printed = print_offsets(arguments, out).await;
     printed.or_else(|error| bail!("Error occurred: {}", reason(error)?))

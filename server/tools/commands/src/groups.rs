@@ -49,7 +49,6 @@ pub struct GroupsArguments {
     streams: bool,
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: GroupsArguments, out: &mut dyn Write) -> Result<()> {
     if !arguments.list {
         bail!("Command must include exactly one action: --list.");

@@ -79,7 +79,6 @@ fn parse_type(text: &str) -> Result<ElectionType, String> {
         .ok_or_else(|| format!("Value [{text}] is not one of [[PREFERRED,UNCLEAN]]"))
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: LeaderElectionArguments, out: &mut dyn Write) -> Result<()> {
     let partitions = wanted(&arguments)?;
     let cluster = connect(
@@ -108,7 +107,7 @@ pub(super) async fn run(arguments: LeaderElectionArguments, out: &mut dyn Write)
 
 type Wanted = BTreeSet<TopicPartition>;
 
-/// The partitions, or none for all.
+/// The partitions that the arguments name; `None` stands for all.
 fn wanted(arguments: &LeaderElectionArguments) -> Result<Option<Wanted>> {
     if let Some(file) = &arguments.path_to_json_file {
         return parse_partitions(&json::read_file(file)?).map(Some);

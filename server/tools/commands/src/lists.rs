@@ -19,7 +19,6 @@ pub(super) fn java_int(text: &str) -> Result<i32> {
         .map_err(|_| anyhow!("For input string: \"{text}\""))
 }
 
-/// What is there more than once.
 pub(super) fn duplicates<T: Ord + Clone>(items: impl IntoIterator<Item = T>) -> BTreeSet<T> {
     let mut seen = BTreeSet::new();
     let mut repeated = BTreeSet::new();

@@ -34,7 +34,6 @@ pub struct LogDirsArguments {
     broker_list: Option<String>,
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: LogDirsArguments, out: &mut dyn Write) -> Result<()> {
     let topics: BTreeSet<_> =
         entries(arguments.topic_list.as_deref().unwrap_or_default()).cold_collect();

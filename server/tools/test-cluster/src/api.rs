@@ -26,13 +26,11 @@ const DESCRIPTION: &str = include_str!("../openapi.json");
 const JSON: &str = "application/json";
 /// Enough for a record of 10 MiB in Base64.
 const MAX_BODY_BYTES: usize = 16 << 20;
-/// Of a call's arguments.
+/// How many characters of a call's arguments are logged.
 const MAX_LOGGED_CHARS: usize = 1000;
 
-/// Serves the control API of a cluster.
 #[derive(Clone)]
 pub struct ControlApi {
-    /// Whose.
     pub cluster: Arc<Cluster>,
     /// The port of 127.0.0.1 that it is served on.
     pub port: u16,
@@ -156,7 +154,7 @@ fn done(warning: Option<String>) -> Value {
 struct Fields(Map<String, Value>);
 
 impl Fields {
-    /// An `Option` may be absent.
+    /// Removes and parses the field `name`, which may be absent if `T` is an `Option`.
     fn take<T: DeserializeOwned>(&mut self, name: &str) -> Result<T> {
         let value = self.0.remove(name).unwrap_or_default();
         T::deserialize(&value).map_err(|error| match value {

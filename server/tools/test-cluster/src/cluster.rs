@@ -38,7 +38,6 @@ pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(1);
 pub struct Cluster {
     /// What it was made from.
     pub plan: Plan,
-    /// Its links.
     pub network: Network,
     /// It stays through a reset.
     pub cluster_id: String,
@@ -61,7 +60,7 @@ type Observer = dyn Fn(&ClusterImage, &ClusterImage) + Send + Sync;
 
 #[derive(Default)]
 struct Nodes {
-    /// The latest run of each.
+    /// The latest run of each node.
     runs: BTreeMap<i32, Arc<Node>>,
     own_settings: BTreeMap<i32, Settings>,
     /// No node is started any more.
@@ -434,7 +433,7 @@ impl Cluster {
         Vec::from_iter(self.brokers().map(|broker| broker.address)).join(",")
     }
 
-    /// The same for the listener between brokers, whose clients are super users and meet no request fault.
+    /// The addresses of the listener between brokers, whose clients are super users and meet no request fault.
     pub fn admin_servers(&self) -> String {
         let count = self.plan.brokers as usize;
         Vec::from_iter(

@@ -15,7 +15,6 @@ const PREFIX: &str = "highwater-cluster-";
 /// The file that a running cluster has locked. It has this name only while it is locked.
 const LOCK_FILE: &str = "cluster.lock";
 
-/// The folder of this cluster.
 #[derive(Debug)]
 pub struct TemporaryFolder {
     /// Empty once it is removed.
@@ -43,7 +42,6 @@ impl TemporaryFolder {
         })
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -21,7 +21,7 @@ use crate::network::Network;
 use crate::plan::node_name;
 use crate::port::{Bound, Port};
 
-/// The operating system.
+/// The host that leaves every call to the operating system.
 struct System;
 
 impl Host for System {}
@@ -54,7 +54,7 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// The node's last run must have ended.
+    /// Creates the machine for a new run of `node`, whose last run must have ended.
     pub(crate) fn new(node: i32, network: Network, ports: Vec<Arc<Port>>) -> Self {
         network.change(|links| links.run(node));
         Machine {

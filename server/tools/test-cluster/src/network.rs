@@ -66,7 +66,6 @@ impl Links {
         is_bad((one, other)) || is_bad((other, one))
     }
 
-    /// Whether a direction is slowed.
     pub fn is_slow(&self, direction: Direction) -> bool {
         self.slow.contains_key(&direction)
     }
@@ -133,7 +132,7 @@ impl Links {
             .collect()
     }
 
-    /// Makes all links whole and quick.
+    /// Undoes every cut and slowdown of a link.
     pub fn heal(&mut self) {
         self.cut.clear();
         self.slow.clear();
@@ -186,12 +185,10 @@ impl Network {
         }
     }
 
-    /// The links as they are.
     pub fn links(&self) -> Links {
         self.links.borrow().clone()
     }
 
-    /// Changes links.
     pub fn change(&self, change: impl FnOnce(&mut Links)) {
         self.links.send_modify(change);
     }

@@ -8,7 +8,6 @@ use highwater_config::{DynamicConfig, StaticConfig};
 
 /// The controller is a node of its own, so that it is there whatever happens to the brokers.
 pub const CONTROLLER: i32 = 3001;
-/// The most brokers of a cluster.
 pub const MAX_BROKERS: i32 = 5;
 /// The listeners of a broker.
 pub(crate) const FOR_CLIENTS: &str = "CLIENTS";
@@ -59,7 +58,7 @@ pub struct Plan {
     /// The first of `2 * brokers + 1` ports: for the clients of each broker, between the brokers, and of the
     /// controller. Without it, free ones are taken.
     pub first_port: Option<u16>,
-    /// Of all nodes.
+    /// The settings that all nodes share.
     pub settings: Settings,
 }
 

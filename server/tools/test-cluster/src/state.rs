@@ -46,7 +46,6 @@ pub enum BrokerState {
 #[non_exhaustive]
 pub struct PartitionInfo {
     pub topic: String,
-    /// Its index.
     pub partition: i32,
     /// `None` while it is offline.
     pub leader: Option<i32>,

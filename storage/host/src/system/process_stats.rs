@@ -16,12 +16,10 @@ pub struct ProcessStats {
     pub cpu_seconds: Option<f64>,
     /// When it began, in seconds since 1970.
     pub start_seconds: Option<f64>,
-    /// Resident memory.
     pub resident_bytes: Option<i64>,
     /// Resident memory that is no file's.
     pub anonymous_bytes: Option<i64>,
     pub threads: Option<i64>,
-    /// Open file descriptors.
     pub open_descriptors: Option<i64>,
 }
 

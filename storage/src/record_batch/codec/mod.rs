@@ -18,7 +18,7 @@ use super::error::BatchError;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 #[repr(u8)]
 pub enum Compression {
-    /// Not at all.
+    /// Uncompressed.
     #[default]
     None = 0,
     /// gzip, RFC 1952; more than one member is read.
@@ -366,7 +366,6 @@ impl Deflater {
     }
 }
 
-/// Compresses `records` into one payload.
 pub(crate) fn compress(codec: CompressionCodec, records: &[u8]) -> Result<Vec<u8>, BatchError> {
     let mut deflater = Deflater::new(codec)?;
     deflater.write(records)?;

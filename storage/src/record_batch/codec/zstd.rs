@@ -10,7 +10,7 @@ use zstd::zstd_safe::{self, CParameter, DCtx, InBuffer, OutBuffer, ResetDirectiv
 use super::{CompressionCodec, Encoder, MAX_WINDOW_BYTES};
 
 const FRAME_MAGIC: u32 = 0xFD2F_B528;
-/// With any last four bits.
+/// The magic of a skippable frame, whose last four bits may have any value.
 const SKIPPABLE_MAGIC: u32 = 0x184D_2A50;
 /// In the first byte after the magic: the window is the whole content, and has no byte of its own.
 const SINGLE_SEGMENT_FLAG: u8 = 1 << 5;

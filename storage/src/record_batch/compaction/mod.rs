@@ -70,14 +70,11 @@ impl CompactionRules {
     }
 }
 
-/// What becomes of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CompactedBatch {
-    /// It stays as it is.
     Kept,
     /// This one takes its place: fewer records or none, at the same offsets, or a delete horizon set.
     Replaced(Bytes),
-    /// Nothing of it stays.
     Dropped,
 }
 

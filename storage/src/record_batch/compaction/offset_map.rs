@@ -98,12 +98,10 @@ impl OffsetMap {
         self.latest_offset = self.latest_offset.max(offset);
     }
 
-    /// How many keys are in the map.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether no key is in the map.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }

@@ -51,7 +51,7 @@ pub(super) enum Limits {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Support {
     Full,
-    /// Only the default can be kept to.
+    /// Only the default value is supported, for this reason.
     DefaultOnly(&'static str),
 }
 

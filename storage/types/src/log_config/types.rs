@@ -3,7 +3,6 @@
 /// Why a topic configuration was refused. The server answers INVALID_CONFIG with this text.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ConfigError {
-    /// There is no such key.
     #[error("Unknown topic config name: {0}")]
     UnknownKey(String),
     /// The value cannot be read, or is out of bounds.
@@ -38,13 +37,9 @@ pub enum CompressionType {
     Producer,
     /// Store without compression.
     Uncompressed,
-    /// Recompress with gzip.
     Gzip,
-    /// Recompress with snappy.
     Snappy,
-    /// Recompress with LZ4.
     Lz4,
-    /// Recompress with Zstandard.
     Zstd,
 }
 

@@ -8,13 +8,11 @@ use std::fmt;
 pub enum ConfigType {
     /// `true` or `false`.
     Boolean,
-    /// Any text.
     String,
     /// 32 bits, signed.
     Int,
     /// 64 bits, signed.
     Long,
-    /// A floating-point number.
     Double,
     /// Texts with commas between them.
     List,

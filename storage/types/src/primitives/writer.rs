@@ -4,7 +4,6 @@
 
 use super::Prefix;
 
-/// Appends an UNSIGNED_VARINT.
 #[inline]
 pub fn write_unsigned_varint(mut value: u32, out: &mut Vec<u8>) {
     while value >= 0x80 {

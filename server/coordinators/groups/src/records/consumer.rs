@@ -49,7 +49,6 @@ pub enum ConsumerRecord {
     Regex(Arc<str>, Option<Arc<ResolvedRegex>>),
 }
 
-/// The value of [`ConsumerRecord::Group`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupEpoch {
     /// Rises with everything that calls for a new assignment.
@@ -58,7 +57,6 @@ pub struct GroupEpoch {
     pub metadata_hash: i64,
 }
 
-/// The value of [`ConsumerRecord::TargetMetadata`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TargetEpoch {
     /// The group epoch that the target assignment was made for.
@@ -111,7 +109,6 @@ pub enum MemberState {
     Unknown(i8),
 }
 
-/// The value of [`ConsumerRecord::Current`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CurrentAssignment {
     /// The member epoch; -2 while a static member is away.
@@ -126,14 +123,13 @@ pub struct CurrentAssignment {
     pub pending_revocation: AssignedPartitions,
 }
 
-/// The value of [`ConsumerRecord::Regex`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResolvedRegex {
     /// The topics that matched.
     pub topics: TopicNames,
     /// The offset of the metadata that was searched.
     pub metadata_offset: i64,
-    /// When that was.
+    /// When the expression was resolved.
     pub timestamp_ms: i64,
 }
 
@@ -167,7 +163,7 @@ impl ConsumerRecord {
         name.map_or(Ok(()), |name| put_string(out, name))
     }
 
-    /// Returns false for a tombstone.
+    /// Appends the record's value to `out`. Returns false for a tombstone, which has none.
     pub(super) fn put_value(&self, out: &mut Vec<u8>) -> Result<bool, RecordError> {
         if !matches!(self, Self::PartitionMetadata(_)) {
             out.put_i16(VERSION);
@@ -267,7 +263,7 @@ pub(super) fn put_numbers(out: &mut Vec<u8>, numbers: &[i32]) -> Result<(), Reco
     Ok(())
 }
 
-/// A null array has none.
+/// Reads an array of numbers; a null array counts as empty.
 pub(super) fn read_numbers(value: &mut Reader<'_>) -> Result<Vec<i32>, RecordError> {
     let count = value.length(Prefix::of_array(true))?.unwrap_or(0);
     (0..count).map(|_| Ok(value.int32()?)).collect()

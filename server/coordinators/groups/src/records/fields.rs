@@ -15,10 +15,8 @@ pub enum RecordError {
     /// A length is negative where the field is not nullable.
     #[error("a length is negative")]
     NegativeLength,
-    /// A string is not UTF-8.
     #[error("a string is not valid UTF-8")]
     InvalidUtf8,
-    /// A variable-length integer is too long.
     #[error("a variable-length integer is too long")]
     InvalidVarint,
     /// A string or an array is longer than its field can say.

@@ -50,7 +50,7 @@ pub(super) fn put_key(
     member.map_or(Ok(()), |member| put_string(out, member))
 }
 
-/// Returns false for a tombstone.
+/// Appends the record's value to `out`. Returns false for a tombstone, which has none.
 pub(super) fn put_value(out: &mut Vec<u8>, record: &ConsumerRecord) -> Result<bool, RecordError> {
     if !matches!(record, ConsumerRecord::PartitionMetadata(_)) {
         out.put_i16(VERSION);
@@ -169,7 +169,7 @@ pub(crate) struct PartitionStates {
 }
 
 impl PartitionStates {
-    /// Without a value no partition has state.
+    /// Decodes the value. A tombstone means that no partition has state.
     pub(crate) fn decode(value: Option<&[u8]>) -> Result<Self, RecordError> {
         let read_partitions = |value: &mut Reader<'_>| -> Result<Partitions, RecordError> {
             let topics: Vec<_> = read_array(value, true, |value| {

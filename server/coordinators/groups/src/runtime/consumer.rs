@@ -61,7 +61,6 @@ impl GroupCoordinator {
         answer.timeout(self.commit_timeout(), timed_out)
     }
 
-    /// ConsumerGroupDescribe, for one group.
     pub fn describe_consumer_group(
         &self,
         group_id: &str,

@@ -153,7 +153,6 @@ impl GroupCoordinator {
         self.shard(group_id)
     }
 
-    /// JoinGroup.
     pub fn join(&self, request: JoinRequest) -> Answer<JoinReply> {
         let member_id = request.member_id.clone();
         let refused = |error| Answer::Ready(JoinReply::error(error, &member_id));
@@ -176,7 +175,6 @@ impl GroupCoordinator {
         }
     }
 
-    /// SyncGroup.
     pub fn sync(&self, request: SyncRequest) -> Answer<SyncReply> {
         let waiting = self.shard_of_named(&request.group_id).and_then(|shard| {
             shard.run_with_token(|groups, token, now| ((), groups.sync(request, token, now)))
@@ -364,7 +362,6 @@ impl GroupCoordinator {
             .collect()
     }
 
-    /// ListGroups.
     pub fn list(&self) -> Result<Vec<ListedGroup>, ResponseError> {
         let mut listed = Vec::new();
         self.shards

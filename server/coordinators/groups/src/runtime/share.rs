@@ -71,7 +71,6 @@ impl GroupCoordinator {
         }))
     }
 
-    /// ShareGroupDescribe, for one group.
     pub fn describe_share_group(
         &self,
         group_id: &str,

@@ -50,7 +50,6 @@ impl GroupCoordinator {
         answer.timeout(self.commit_timeout(), timed_out)
     }
 
-    /// StreamsGroupDescribe, for one group.
     pub fn describe_streams_group(
         &self,
         group_id: &str,

@@ -59,7 +59,6 @@ pub struct MemberDescription {
 }
 
 impl Group {
-    /// The group as DescribeGroups shows it.
     pub fn describe(&self) -> GroupDescription {
         let is_stable = self.state == GroupState::Stable;
         let protocol = self.protocol_name.clone().filter(|_| is_stable);
@@ -122,7 +121,6 @@ impl GroupShard {
         }
     }
 
-    /// ConsumerGroupDescribe.
     pub fn describe_consumer_group(
         &self,
         group_id: &str,
@@ -133,7 +131,6 @@ impl GroupShard {
         }
     }
 
-    /// ShareGroupDescribe.
     pub(crate) fn describe_share_group(
         &self,
         group_id: &str,
@@ -192,7 +189,6 @@ impl GroupShard {
         })
     }
 
-    /// How many members a group has.
     pub(crate) fn member_count(&self, group_id: &str) -> usize {
         match self.shown(group_id) {
             Some(Shown::Classic(group)) => group.members.len(),

@@ -150,9 +150,7 @@ pub enum AfterAppend {
     /// A leader's assignment is handed out, unless the group has moved on.
     Assign {
         group: GroupId,
-        /// The generation of the assignment.
         generation: i32,
-        /// Assignments by member.
         assignments: BTreeMap<MemberId, Bytes>,
     },
     /// A static member that came back into a stable group gets its old assignment.
@@ -168,7 +166,6 @@ pub enum AfterAppend {
     Apply {
         /// The request that waits, if any.
         token: Option<ReplyToken>,
-        /// The records of the batch.
         records: Vec<GroupRecord>,
     },
     /// As `Apply`, for a batch that is written as part of a transaction.
@@ -177,7 +174,6 @@ pub enum AfterAppend {
         token: ReplyToken,
         /// Whose offsets, or which marker.
         batch: TransactionalBatch,
-        /// The records of the batch.
         records: Vec<GroupRecord>,
     },
 }

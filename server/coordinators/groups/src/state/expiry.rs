@@ -15,7 +15,6 @@ use super::timers::{Now, TimerKey};
 use crate::records::GroupRecord;
 
 impl GroupShard {
-    /// Sets the timer of the next check.
     pub(super) fn schedule_expiry(&mut self, now: Now) {
         let interval_ms = self.config.offsets_retention_check_interval_ms.max(1);
         let deadline_ms = now.monotonic_ms + interval_ms;
@@ -67,7 +66,7 @@ impl Group {
         self.state == GroupState::Empty && self.pending_joins.is_empty()
     }
 
-    /// Nothing but the place where offsets were.
+    /// Whether the group only ever held offsets, and has none left.
     pub(super) fn is_vacant(&self) -> bool {
         self.is_unused() && self.protocol_type.is_none() && self.offsets.is_empty()
     }

@@ -52,7 +52,6 @@ pub struct CommittedOffset {
     pub leader_epoch: i32,
     /// The client's own text.
     pub metadata: Arc<str>,
-    /// When the offset was committed.
     pub commit_timestamp_ms: i64,
     /// When it expires, if the client said so.
     pub expire_timestamp_ms: Option<i64>,
@@ -136,12 +135,10 @@ impl Group {
         self.protocol_type.as_ref()
     }
 
-    /// The committed offsets by topic and partition.
     pub fn offsets(&self) -> &TopicOffsets {
         &self.offsets
     }
 
-    /// The members by id.
     pub fn members(&self) -> &BTreeMap<MemberId, Member> {
         &self.members
     }
@@ -222,7 +219,6 @@ impl Group {
         }
     }
 
-    /// Replaces a member's protocols.
     pub(super) fn set_protocols(&mut self, member_id: &str, protocols: Vec<MemberProtocol>) {
         let Some(member) = self.members.get_mut(member_id) else {
             return;

@@ -17,7 +17,6 @@ use crate::ids::{GroupId, MemberId};
 /// How long the JoinGroup of a new member may stay parked: Kafka's bound on members that never come back.
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1_000;
 
-/// A JoinGroup request.
 #[derive(Clone, Debug)]
 pub struct JoinRequest {
     pub group_id: GroupId,

@@ -16,7 +16,6 @@ pub struct MemberProtocol {
     pub metadata: Bytes,
 }
 
-/// A member of a group.
 #[derive(Clone, Debug)]
 pub struct Member {
     pub(super) id: MemberId,

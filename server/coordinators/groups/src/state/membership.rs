@@ -12,7 +12,6 @@ use super::shard::GroupShard;
 use super::timers::{Now, on_grid_before};
 use crate::ids::MemberId;
 
-/// A member that leaves.
 #[derive(Clone, Debug)]
 pub struct LeavingMember {
     /// The member's id; empty to name a static member by its instance id alone.
@@ -24,7 +23,7 @@ pub struct LeavingMember {
 }
 
 impl GroupShard {
-    /// A member says that it lives.
+    /// Handles a member's Heartbeat request.
     pub fn heartbeat(
         &mut self,
         group_id: &str,

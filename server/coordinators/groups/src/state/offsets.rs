@@ -34,17 +34,14 @@ pub struct CommitRequest {
     pub retention_ms: Option<i64>,
     /// The error for an unknown group with a generation: it changed in version 9.
     pub unknown_group_error: ResponseError,
-    /// What is committed.
     pub offsets: Vec<OffsetToCommit>,
 }
 
-/// One partition of an OffsetCommit request.
 #[derive(Clone, Debug)]
 pub struct OffsetToCommit {
     pub topic: Arc<str>,
     /// The topic's id, nil if not known.
     pub topic_id: Uuid,
-    /// The partition's index.
     pub partition: i32,
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
@@ -305,7 +302,7 @@ impl Group {
         Ok(())
     }
 
-    /// A commit counts as a heartbeat.
+    /// Counts an offset commit as a heartbeat of its member.
     fn touch_committing(&mut self, step: &mut Step<'_>, request: &CommitRequest) {
         if matches!(
             self.state,

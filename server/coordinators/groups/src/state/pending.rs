@@ -103,7 +103,7 @@ impl PendingOffsets {
             .chain(self.in_flight(group_id, false))
     }
 
-    /// Those that belong to a transaction.
+    /// The group's pending offsets that belong to a transaction.
     pub(super) fn transactional<'a>(
         &'a self,
         group_id: &str,
@@ -138,7 +138,7 @@ pub(super) fn keys_of_topic<'a>(
     partitions.map(move |(partition, offset)| (&**topic, *partition, offset.topic_id))
 }
 
-/// Each partition once, in order.
+/// The distinct partitions of `keys`, in order.
 pub(super) fn partitions_of<'a>(
     keys: impl Iterator<Item = OffsetKey<'a>>,
 ) -> BTreeSet<(&'a str, i32)> {

@@ -2,7 +2,6 @@
 
 use highwater_storage::TxnCheck;
 
-/// The producer of a TxnOffsetCommit.
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionalProducer {
     pub producer_id: i64,

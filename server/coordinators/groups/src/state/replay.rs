@@ -31,7 +31,6 @@ pub enum ReplayedRecord {
     EndTransaction {
         /// The transaction's producer.
         producer_id: i64,
-        /// Whether it was committed.
         committed: bool,
     },
     /// A share or a Streams group begins or ends.

@@ -12,9 +12,7 @@ use crate::ids::MemberId;
 /// An answer to a parked request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupReply {
-    /// To a JoinGroup.
     Join(JoinReply),
-    /// To a SyncGroup.
     Sync(SyncReply),
     /// To a request that waits for its records to be committed.
     Written(Result<(), ResponseError>),
@@ -37,28 +35,23 @@ impl GroupReply {
 /// The results of an OffsetCommit request, if it was not refused as a whole.
 pub type CommitOutcome = Result<Vec<Result<(), ResponseError>>, ResponseError>;
 
-/// The answer to a JoinGroup request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinReply {
-    /// The error, if it failed.
     pub error: Option<ResponseError>,
     /// The generation, -1 if it failed.
     pub generation: i32,
-    /// The group's protocol type.
     pub protocol_type: Option<Arc<str>>,
     /// The chosen protocol.
     pub protocol_name: Option<Arc<str>>,
     pub leader: MemberId,
     /// The leader must not assign: it came back into a stable group.
     pub skip_assignment: bool,
-    /// The member's own id.
     pub member_id: MemberId,
     /// All members, for the leader.
     pub members: Vec<JoinMember>,
 }
 
 impl JoinReply {
-    /// A failure.
     pub fn error(error: ResponseError, member_id: &str) -> Self {
         JoinReply {
             error: Some(error),
@@ -79,12 +72,9 @@ pub struct JoinMember {
     pub metadata: Bytes,
 }
 
-/// The answer to a SyncGroup request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SyncReply {
-    /// The error, if it failed.
     pub error: Option<ResponseError>,
-    /// The group's protocol type.
     pub protocol_type: Option<Arc<str>>,
     /// The chosen protocol.
     pub protocol_name: Option<Arc<str>>,
@@ -93,7 +83,6 @@ pub struct SyncReply {
 }
 
 impl SyncReply {
-    /// A failure.
     pub fn error(error: ResponseError) -> Self {
         SyncReply {
             error: Some(error),

@@ -14,7 +14,6 @@ use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::{GroupId, MemberId};
 
-/// A SyncGroup request.
 #[derive(Clone, Debug)]
 pub struct SyncRequest {
     pub group_id: GroupId,

@@ -25,7 +25,7 @@ pub(crate) struct Units<'a> {
 }
 
 impl Append {
-    /// `None` for what is always one batch.
+    /// Divides the records into units that may go into different batches. `None` if they are always one batch.
     pub(crate) fn units(&self) -> Result<Option<Units<'_>>, ResponseError> {
         let mut units = Units::default();
         let records = self.records.iter().map(RecordRef::Group);

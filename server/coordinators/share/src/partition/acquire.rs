@@ -21,7 +21,6 @@ pub struct Demand {
     pub is_record_limit: bool,
 }
 
-/// A record batch of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogBatch {
     /// Its base offset.
@@ -39,7 +38,7 @@ pub struct Acquired {
     pub first_offset: i64,
     /// The last offset, inclusive.
     pub last_offset: i64,
-    /// This delivery included.
+    /// How often the records were delivered, this delivery included.
     pub delivery_count: i16,
 }
 

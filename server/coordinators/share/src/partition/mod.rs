@@ -99,7 +99,7 @@ pub struct GivenUp {
     pub last_offset: i64,
     /// How often they were delivered.
     pub delivery_count: i16,
-    /// Otherwise they have had all their deliveries.
+    /// Whether a member rejected the records. If not, they have reached the delivery limit.
     pub is_rejected: bool,
 }
 
@@ -127,7 +127,7 @@ pub struct SharePartition {
 }
 
 impl SharePartition {
-    /// All below it is done with.
+    /// The share-partition start offset: no record below it is delivered again.
     pub fn start_offset(&self) -> i64 {
         self.window.start_offset()
     }

@@ -64,7 +64,7 @@ impl Run {
 #[derive(Debug)]
 pub(super) struct Window {
     start_offset: i64,
-    /// Exclusive.
+    /// The offset after the window's last record.
     end_offset: i64,
     runs: BTreeMap<i64, Run>,
 }

@@ -33,7 +33,7 @@ pub(super) struct TopicConfigEntry {
     /// Kafka's id of the type.
     pub(super) config_type: i8,
     pub(super) documentation: &'static str,
-    /// The strongest first.
+    /// In order of precedence, the highest first.
     pub(super) synonyms: Vec<Synonym>,
 }
 

@@ -16,7 +16,6 @@ use crate::api::metadata_change::active_epoch;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::api::replayed::with_offset;
 
-/// Bytes of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 const API_KEY_BYTES: usize = 2;
 

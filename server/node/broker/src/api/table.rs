@@ -21,7 +21,6 @@ pub type ForwardFn =
 /// Decodes a body and answers all of it with one error.
 pub type RefuseFn = fn(&RequestContext, Bytes, ResponseError) -> Result<ResponseBody, DecodeError>;
 
-/// On which listeners an API is served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServedOn {
     /// On those for clients and brokers.
@@ -45,7 +44,6 @@ impl ServedOn {
 
 /// One API: its key, the versions served and the handler.
 pub struct ApiEntry {
-    /// Kafka's api key.
     pub key: i16,
     /// Kafka's name of the API, without "Request".
     pub name: &'static str,
@@ -55,14 +53,12 @@ pub struct ApiEntry {
     pub max_version: i16,
     /// The lowest version that ApiVersions reports; below `min_version` where clients need it (KIP-896: Produce 0).
     pub advertised_min_version: i16,
-    /// On which listeners it is served.
     pub served_on: ServedOn,
     /// Set where only the active controller can answer: another node's broker listener forwards the request to it with
     /// this, and another node's controller listener refuses it with NOT_CONTROLLER.
     pub forward: Option<ForwardFn>,
     /// Set where the request as a whole needs a right on the cluster.
     pub refuse: Option<RefuseFn>,
-    /// Decodes and handles.
     pub dispatch: DispatchFn,
     /// Decodes a body of a version and forgets it: what fuzzing and tests aim at.
     pub decode: fn(i16, Bytes) -> Result<(), DecodeError>,

@@ -31,7 +31,6 @@ const MAX_CALL: Duration = Duration::from_secs(15);
 const IDLE_PRODUCER_MS: i64 = 300_000;
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// The periodic work of a broker.
 pub(super) struct Background {
     replicas: Arc<ReplicaManager>,
     stop: watch::Sender<bool>,

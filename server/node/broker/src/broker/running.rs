@@ -30,7 +30,6 @@ pub struct RunningBroker {
 }
 
 impl RunningBroker {
-    /// The components of the node.
     pub fn broker(&self) -> &Arc<Broker> {
         &self.broker
     }

@@ -7,7 +7,6 @@ use highwater_metadata::MetadataError;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_storage::StorageError;
 
-/// Why a broker does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The metadata cannot be read or written.

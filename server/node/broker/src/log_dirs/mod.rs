@@ -15,7 +15,6 @@ use highwater_storage::{
 };
 pub use separate::read_log_directory_ids;
 
-/// Why the data directories cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum LogDirError {
     /// Locking, reading or writing one failed.
@@ -67,9 +66,7 @@ pub enum LogDirError {
     #[error("{first} and {second} have the same directory.id {id}: one is a copy of the other",
         first = first.display(), second = second.display())]
     SameDirectoryId {
-        /// The first directory.
         first: PathBuf,
-        /// The second directory.
         second: PathBuf,
         /// The id of both.
         id: TopicId,
@@ -274,7 +271,6 @@ pub fn read_cluster_id(dir: &Path) -> Result<Option<String>, LogDirError> {
     Ok(properties.map(|properties| properties.cluster_id))
 }
 
-/// A random id for a new cluster.
 #[must_use]
 pub fn new_cluster_id() -> String {
     TopicId::random().to_string()

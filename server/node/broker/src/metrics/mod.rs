@@ -54,7 +54,6 @@ pub fn registry(broker: Arc<Broker>) -> Registry {
 /// Writes the page of one scrape, on a thread that may block.
 pub(crate) type WriteMetrics = Box<dyn FnOnce() -> Result<String, fmt::Error> + Send>;
 
-/// The metrics of one node.
 pub(crate) struct Metrics {
     broker: Arc<Broker>,
     /// The runtime that serves the node's requests.

@@ -45,7 +45,6 @@ impl Health {
 /// A name, its help, and its value for a partition that has one.
 type Row<T> = (&'static str, &'static str, fn(&T) -> Option<i64>);
 
-/// A replica on this broker.
 struct Replica {
     log: Arc<Log>,
     view: Arc<PartitionView>,

@@ -30,11 +30,9 @@ use crate::security::NodeSecurity;
 pub struct Broker {
     /// Requests, errors, bytes and connections.
     pub network_metrics: Arc<NetworkMetrics>,
-    /// Says what a client may do.
     pub authorizer: Authorizer,
     /// What was refused for the sake of replication.
     pub refusals: Refusals,
-    /// The partitions that this broker hosts.
     pub replicas: Arc<ReplicaManager>,
     /// The consumer groups that this broker coordinates.
     pub groups: Arc<GroupCoordinator>,

@@ -76,7 +76,6 @@ fn usual_iterations(image: &ClusterImage, mechanism: ScramMechanism) -> Option<i
     most.map(|(iterations, _)| iterations)
 }
 
-/// The [`Credentials`] of one listener.
 pub(super) struct ListenerCredentials {
     pub(super) of_node: Arc<ImageCredentials>,
     /// How this node logs in to the same listener of others, if it does.

@@ -9,7 +9,6 @@ use highwater_network::{ListenerSasl, OfferedMechanism};
 use highwater_sasl::{ClientLogin, Credentials, JaasEntry, JaasFile, SaslError, ServerMechanism};
 use tokio::sync::Notify;
 
-/// The JAAS file, if there is one.
 pub(super) struct Logins(Option<JaasFile>);
 
 impl Logins {

@@ -32,7 +32,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 const SET_AT_RUN_TIME: &str = "this was set by `configs`, which counts above the properties file: put a working file in \
                                that place, start, and then change or delete the setting";
 
-/// Each begins with its listener.
+/// Error messages, each of which begins with its listener's name.
 type Errors = BTreeSet<String>;
 
 /// What is in effect, by the name of the listener.
@@ -133,7 +133,7 @@ impl NodeSecurity {
         Reloading(task::spawn(Arc::clone(self).keep_current()))
     }
 
-    /// Has settings and files looked at now.
+    /// Wakes the task that reloads the security settings and their files.
     pub(crate) fn look_again(&self) {
         self.look_again.notify_one();
     }
@@ -279,7 +279,7 @@ impl NodeSecurity {
                 network.review_logins();
                 network.review_certificates();
             });
-            // As above, if it fails.
+            // If the task fails, the panic hook has logged it, or the runtime ends.
             drop(review.await);
             for error in errors.difference(&logged) {
                 tracing::error!(error, "TLS and SASL of this listener stay as they were");

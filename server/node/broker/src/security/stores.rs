@@ -42,7 +42,7 @@ pub(super) fn wanted(config: &SecurityConfig) -> BTreeMap<&str, Wanted<'_>> {
     all
 }
 
-/// Both sides are replaced together, or neither.
+/// The TLS of a listener as server and as client, which are replaced together or not at all.
 pub(super) struct Stores {
     settings: SecuritySettings,
     pub(super) server: Option<Arc<ServerTls>>,

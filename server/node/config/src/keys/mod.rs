@@ -20,12 +20,10 @@ pub struct KeyGroup {
     pub keys: &'static [ConfigKey],
 }
 
-/// All keys, group by group.
 pub fn all() -> impl Iterator<Item = &'static ConfigKey> {
     GROUPS.iter().flat_map(|group| group.keys)
 }
 
-/// The key of this name.
 pub fn find(name: &str) -> Option<&'static ConfigKey> {
     static BY_NAME: LazyLock<HashMap<&'static str, &'static ConfigKey>> =
         LazyLock::new(|| all().map(|key| (key.name, key)).collect());

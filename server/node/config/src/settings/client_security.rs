@@ -15,14 +15,13 @@ pub struct ClientSecurity(Arc<ArcSwap<SecurityLayers>>);
 /// A [`ClientSecurity`] at one moment.
 #[derive(Debug, Default)]
 pub struct SecurityLayers {
-    /// With SSL and SASL_SSL.
+    /// Set if the protocol is SSL or SASL_SSL.
     pub tls: Option<ClientTls>,
-    /// With SASL_PLAINTEXT and SASL_SSL.
+    /// Set if the protocol is SASL_PLAINTEXT or SASL_SSL.
     pub login: Option<ClientLogin>,
 }
 
 impl ClientSecurity {
-    /// With TLS, a login, both or neither.
     pub fn new(tls: Option<ClientTls>, login: Option<ClientLogin>) -> Self {
         Self(Arc::new(ArcSwap::from_pointee(SecurityLayers {
             tls,

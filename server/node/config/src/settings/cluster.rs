@@ -52,7 +52,6 @@ pub struct ObserverSettings {
     pub node_id: i32,
     /// Id of the directory of the metadata log.
     pub directory_id: Uuid,
-    /// The cluster that this broker belongs to.
     pub cluster_id: String,
     /// `controller.quorum.voters`.
     pub voters: Vec<QuorumVoter>,
@@ -72,7 +71,6 @@ pub struct ObserverSettings {
     pub security: ClientSecurity,
 }
 
-/// The settings of the life cycle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LifecycleSettings {
     /// `broker.heartbeat.interval.ms`.

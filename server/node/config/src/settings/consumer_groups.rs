@@ -53,13 +53,13 @@ pub enum ServerAssignor {
 /// In which direction a group with members may change its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MigrationPolicy {
-    /// In both.
+    /// In both directions.
     Bidirectional,
     /// From the classic to the consumer protocol.
     Upgrade,
     /// From the consumer to the classic protocol.
     Downgrade,
-    /// In neither.
+    /// In neither direction.
     Disabled,
 }
 

@@ -70,7 +70,6 @@ impl BrokerConfig {
         }
     }
 
-    /// The settings of replication.
     pub fn replication(&self) -> ReplicaSettings {
         let is_rack_aware =
             self.replica_selector_class.as_deref() == Some(RACK_AWARE_REPLICA_SELECTOR);
@@ -209,7 +208,6 @@ impl BrokerConfig {
         }
     }
 
-    /// The settings of the group coordinator.
     pub fn groups(&self) -> GroupConfig {
         GroupConfig {
             min_session_timeout_ms: self.group_min_session_timeout_ms,
@@ -237,7 +235,6 @@ impl BrokerConfig {
         }
     }
 
-    /// The settings of the transaction coordinator.
     pub fn transactions(&self) -> TransactionConfig {
         TransactionConfig {
             max_timeout_ms: self.transaction_max_timeout_ms,

@@ -14,13 +14,9 @@ use crate::settings::BoundedMs;
 /// The broker's settings for share groups. [`DynamicConfig::share`](crate::DynamicConfig::share) has those in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareConfig {
-    /// For the group coordinator.
     pub groups: ShareGroupConfig,
-    /// For the share coordinator and its topic.
     pub coordinator: ShareCoordinatorConfig,
-    /// For the leader of a partition.
     pub partitions: SharePartitionConfig,
-    /// For the writer of dead letters.
     pub dead_letters: DeadLetterConfig,
 }
 

@@ -40,7 +40,7 @@ const MAX_WAIT_FOR_READERS: Duration = Duration::from_secs(20);
 pub(super) struct Holdings {
     /// For the rest of the frame in front.
     frame: Reservation,
-    /// For handling that frame.
+    /// The memory reserved for handling the frame in front.
     work: Reservation,
     /// The weight of that frame, once it is complete.
     weight: Option<usize>,

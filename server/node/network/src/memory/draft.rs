@@ -26,7 +26,7 @@ const COPIES: usize = 3;
 enum Kind {
     /// It asks again for the entries that were refused.
     Entries,
-    /// Nothing.
+    /// Nothing: the client needs the whole response.
     Whole,
     /// Nothing, and the response lists all groups or transactions.
     List,
@@ -95,7 +95,7 @@ impl Draft {
         self.collect_by(parts, |part| self.encoded_bytes(part))
     }
 
-    /// The same for parts whose encoded size the caller tells.
+    /// Counts and collects parts whose encoded size the caller tells.
     ///
     /// # Errors
     /// Those of [`add`](Self::add).

@@ -37,7 +37,7 @@ const BORROWED_CONNECTION_BYTES: usize = 7 * 1024;
 const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
 /// So much of each kind is not reported, so that ordinary requests touch nothing that all connections share.
 pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
-/// The same for a [crowd](Memory::is_crowded).
+/// The lower limit of unreported bytes while the server is [crowded](Memory::is_crowded).
 const CROWDED_UNREPORTED_BYTES: usize = 1024;
 
 /// A flag that stays set for a while after it was last set. Times are in ms since the server began.
@@ -138,7 +138,7 @@ pub(crate) struct Memory {
     being_read: Box<[Mark]>,
     /// Responses that describe state, while they are [made](Draft).
     drafts: Account,
-    /// One draft exceeds the account `drafts`.
+    /// Set while the one draft exists that may exceed the account `drafts`.
     has_large_draft: AtomicBool,
     loans: Loans,
     connections: AtomicUsize,

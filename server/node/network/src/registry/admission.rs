@@ -64,7 +64,6 @@ impl Shared {
             .collect()
     }
 
-    /// Ends all connections of a listener.
     pub(crate) fn revoke_listener(&self, listener: &str, reason: &str) {
         for signal in self.staying() {
             if signal.listener.name == listener {

@@ -60,7 +60,7 @@ impl StopSignal {
         self.waker.wake();
     }
 
-    /// Has its task run once.
+    /// Wakes the connection's task.
     pub(super) fn nudge(&self) {
         self.was_nudged.store(true, Ordering::Release);
         self.waker.wake();

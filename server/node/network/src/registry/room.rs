@@ -17,7 +17,7 @@ use crate::listener::{Listener, ListenerKind};
 /// How long a client may be silent while others wait for what it holds. TCP takes three seconds to overcome four
 /// losses in a row.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
-/// The same for a client that has sent nothing at all.
+/// The shorter limit of silence for a client that has sent nothing at all.
 const MAX_FIRST_SILENCE: Duration = Duration::from_secs(1);
 /// During a flood from one address, the strangers are searched at most so often.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);

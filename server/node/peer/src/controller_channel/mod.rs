@@ -28,7 +28,6 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// Why a request to the controller has no answer.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ChannelError {
-    /// No controller answered in time.
     #[error("the active controller did not answer {api} within {patience:?}: {last}")]
     TimedOut {
         /// The API that was called.

@@ -9,7 +9,6 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::Request;
 
-/// A request for the active controller.
 pub trait ControllerRequest: Request {
     /// Kafka's name of the API, without "Request".
     const NAME: &'static str;

@@ -100,7 +100,7 @@ struct PeerEndpoint {
 struct Link {
     leader: BrokerId,
     shared: Arc<Shared>,
-    /// Of the address that was last used.
+    /// The client for the leader's address that was used last.
     client: Mutex<Option<Arc<Client>>>,
 }
 

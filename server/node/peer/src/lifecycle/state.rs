@@ -32,9 +32,7 @@ pub enum BrokerState {
 /// What to send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Communication {
-    /// A BrokerRegistration.
     Register,
-    /// A BrokerHeartbeat.
     Heartbeat {
         /// The epoch that the registration gave.
         broker_epoch: i64,
@@ -42,17 +40,14 @@ pub enum Communication {
         metadata_offset: i64,
         /// The broker is not ready to serve.
         want_fence: bool,
-        /// The broker wants to stop.
         want_shut_down: bool,
     },
 }
 
-/// What a heartbeat was answered with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeartbeatAnswer {
     /// The broker has seen its own registration.
     pub is_caught_up: bool,
-    /// The broker is fenced.
     pub is_fenced: bool,
     /// The broker leads nothing any more and may stop.
     pub should_shut_down: bool,
@@ -183,7 +178,6 @@ impl Lifecycle {
         self.is_superseded
     }
 
-    /// The controller registered this run.
     pub fn on_registered(&mut self, broker_epoch: i64, now_ms: i64) {
         self.broker_epoch = Some(broker_epoch);
         self.last_success_ms = Some(if self.in_flight { self.sent_ms } else { now_ms });
@@ -249,7 +243,6 @@ impl Lifecycle {
         }
     }
 
-    /// The controller answered a heartbeat.
     pub fn on_heartbeat(&mut self, answer: HeartbeatAnswer, now_ms: i64) {
         let has_unsent_change = self.on_success();
         self.last_success_ms = (!answer.is_fenced).then_some(self.sent_ms);

@@ -52,9 +52,9 @@ pub struct BrokerLifecycle {
     /// Why the registration was refused last.
     refusal: Mutex<Arc<str>>,
     started: Instant,
-    /// Whose log ends the heartbeats report.
+    /// The replicas whose log ends the heartbeats report.
     replicas: OnceLock<Arc<ReplicaManager>>,
-    /// Whose cordoned directories they report.
+    /// The source of the cordoned directories that the heartbeats report.
     directories: OnceLock<Arc<ReplicaManager>>,
 }
 

@@ -67,7 +67,6 @@ impl Quorum {
         self.epoch
     }
 
-    /// Who leads.
     pub(super) fn leader(&self) -> Option<&ControllerNode> {
         self.leader.as_ref()
     }

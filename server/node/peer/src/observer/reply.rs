@@ -94,7 +94,7 @@ pub(super) enum Fetched {
     Snapshot(SnapshotId),
     /// The leader's last epoch that is not above ours, and where it ends.
     Diverging { epoch: i32, end_offset: i64 },
-    /// Nothing: the error.
+    /// The fetch failed with this error code.
     Error(i16),
 }
 

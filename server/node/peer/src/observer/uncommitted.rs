@@ -94,7 +94,6 @@ impl Uncommitted {
         last.map_or(self.committed_epoch, |batch| batch.epoch)
     }
 
-    /// Whether nothing is held.
     pub(super) fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }

@@ -6,7 +6,6 @@ use highwater_storage::record_batch::RecordBatchBuilder;
 /// The most that the length, attributes, deltas and field lengths of a letter's record take.
 const RECORD_OVERHEAD_BYTES: usize = 48;
 
-/// Why a record was given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeadLetterCause {
     /// A member rejected it.
@@ -19,9 +18,7 @@ pub enum DeadLetterCause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
     pub offset: i64,
-    /// How often it was delivered.
     pub delivery_count: i16,
-    /// Why it was given up.
     pub cause: DeadLetterCause,
     /// Its key, if that is to be copied.
     pub key: Option<Bytes>,
@@ -34,7 +31,6 @@ pub struct DeadLetter {
 pub struct DeadLetterSource<'a> {
     pub group_id: &'a str,
     pub topic: &'a str,
-    /// The partition's index.
     pub partition: i32,
 }
 

@@ -38,7 +38,6 @@ const TOPIC_SETTINGS: &[(&str, &str)] = &[
     ("message.timestamp.type", "CreateTime"),
 ];
 
-/// Why not all letters were written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct DeadLetterError {

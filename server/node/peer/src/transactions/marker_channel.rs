@@ -82,7 +82,6 @@ impl MarkerChannel {
         }))
     }
 
-    /// The figures as of now.
     pub fn metrics(&self) -> MarkerMetrics {
         MarkerMetrics {
             unfinished: self.0.unfinished.load(Relaxed),

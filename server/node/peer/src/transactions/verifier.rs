@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug)]
 pub struct TxnWrite<'a> {
     pub transactional_id: &'a str,
-    /// As the batches name it.
+    /// The producer id and epoch in the batches.
     pub producer: ProducerIdAndEpoch,
     /// The write adds its partitions to the transaction; otherwise the producer must have added them.
     pub adds_partitions: bool,
@@ -78,7 +78,6 @@ impl TxnVerifier {
         }
     }
 
-    /// The figures as of now.
     pub fn metrics(&self) -> VerificationMetrics {
         *self.metrics.lock()
     }

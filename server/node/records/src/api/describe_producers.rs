@@ -14,7 +14,6 @@ use kafka_protocol::protocol::StrBytes;
 use super::partitions;
 use crate::part::RecordsPart;
 
-/// Handles a DescribeProducers request.
 pub fn handle(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -46,7 +45,6 @@ pub fn handle(
     Reply::Ready(ctx.encode(&response))
 }
 
-/// The error message for an unknown partition.
 fn no_such_partition(topic: &str, index: i32) -> StrBytes {
     // The name is cut to the longest valid one, because a request's longest string would not fit into the message.
     StrBytes::from_string(format!("topic {topic:.249} has no partition {index}"))

@@ -20,7 +20,6 @@ use crate::part::RecordsPart;
 /// The epoch and offset in the answer for an epoch that the log does not have.
 const UNDEFINED: i32 = -1;
 
-/// Handles an OffsetForLeaderEpoch request.
 pub fn handle(
     part: &RecordsPart,
     ctx: &RequestContext,

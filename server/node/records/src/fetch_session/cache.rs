@@ -160,12 +160,10 @@ impl FetchSessionCache {
         id
     }
 
-    /// How many sessions there are.
     pub fn len(&self) -> usize {
         self.slots.load().size()
     }
 
-    /// Whether there are no sessions.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -67,7 +67,6 @@ pub enum FetchContext {
     Full(Vec<FetchTarget>),
     /// The partitions of a session; the answer leaves out what did not change.
     Incremental {
-        /// The session's id.
         id: i32,
         session: SharedSession,
         /// The session's partitions that may have changed, in the order of this response.

@@ -14,9 +14,7 @@ use uuid::Uuid;
 /// How a request names a topic: by name up to Fetch v12, by id from v13.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum TopicRef {
-    /// By name.
     Name(Arc<str>),
-    /// By topic id.
     Id(Uuid),
 }
 
@@ -31,7 +29,6 @@ impl TopicRef {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PartitionKey {
     pub topic: TopicRef,
-    /// Its index within the topic.
     pub partition: i32,
 }
 
@@ -67,16 +64,12 @@ impl FetchTarget {
 /// The parts of a partition's response that decide whether it has to be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionResult {
-    /// High watermark in the response.
     pub high_watermark: i64,
-    /// Log start offset in the response.
     pub log_start_offset: i64,
-    /// Whether there are records.
     pub has_records: bool,
     /// Whether there is an error, a diverging epoch or a preferred read replica: such an entry is
     /// always sent.
     pub must_send: bool,
-    /// Whether it is an error.
     pub is_error: bool,
 }
 
@@ -168,7 +161,6 @@ impl FetchSession {
         session
     }
 
-    /// How many partitions it holds.
     #[must_use]
     pub fn len(&self) -> usize {
         self.partitions.len()
@@ -180,7 +172,6 @@ impl FetchSession {
         self.partitions.keys().any(|key| key.topic.is_overlong())
     }
 
-    /// Whether the session has no partitions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()

@@ -88,7 +88,6 @@ pub struct ShareStats {
     pub dead_letters_lost: u64,
     /// Records that wait for their dead letters now.
     pub dead_letters_waiting: u64,
-    /// Open share sessions.
     pub sessions: u64,
     /// Share partitions in memory.
     pub share_partitions: u64,
@@ -119,7 +118,6 @@ impl SharePart {
         }
     }
 
-    /// The current values of the metrics.
     pub fn stats(&self) -> ShareStats {
         let mut stats = *self.counts.lock();
         stats.sessions = self.registry.lock().sessions.count() as u64;

@@ -42,11 +42,11 @@ pub(crate) struct Group {
     state: String,
     protocol: String,
     pub(super) members: Vec<Member>,
-    /// Of a Streams group.
+    /// Empty unless it is a Streams group.
     pub(super) subtopologies: Vec<Subtopology>,
-    /// The partitions that those read.
+    /// The partitions that the subtopologies read.
     sources: TopicPartitions,
-    /// Of a share group, the start offsets.
+    /// The committed offsets; for a share group, the start offsets.
     pub(crate) committed: BTreeMap<Partition, i64>,
     /// The high watermarks that are known of what is committed or assigned.
     ends: BTreeMap<Partition, i64>,

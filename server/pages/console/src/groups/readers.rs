@@ -34,7 +34,7 @@ pub(crate) struct Readers {
 #[derive(Default)]
 pub(crate) struct OfTopic {
     pub(crate) count: i64,
-    /// The first ones by name.
+    /// The names of the first few readers.
     pub(crate) first: Vec<String>,
 }
 

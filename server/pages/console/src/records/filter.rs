@@ -219,7 +219,7 @@ impl<'a, F: FnMut(Option<&str>, &'a RawValue)> Visitor<'a> for Children<F> {
     }
 }
 
-/// `and` binds more tightly than `or`.
+/// Parses a filter, in which `and` binds more tightly than `or`.
 struct Parser<'a> {
     rest: &'a str,
     ignores_case: bool,

@@ -39,7 +39,6 @@ use crate::caller::{Caller, topic_name};
 use crate::failure::{Failure, Result, check, only};
 use crate::offsets::{self, Position};
 
-/// Records in one answer.
 const PAGE: usize = 50;
 /// How long a call reads on. The partitions share this time, but each gets its first records.
 const READ_TIME: Duration = Duration::from_millis(500);

@@ -42,7 +42,7 @@ pub(super) struct Scan {
     window: i64,
     /// The leader has less than it had when the range was chosen.
     is_stuck: bool,
-    /// In the direction of the scan.
+    /// The matches, in the order in which the scan met them.
     pub(super) found: Vec<Found>,
 }
 

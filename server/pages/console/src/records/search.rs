@@ -86,7 +86,7 @@ pub(super) type Excerpt = Vec<String>;
 pub(super) struct Matches {
     pub(super) key: Excerpt,
     pub(super) value: Excerpt,
-    /// Of the first header that matches.
+    /// An excerpt of the first header that matches.
     pub(super) header: Excerpt,
     /// The filter could not read a field. The record is listed, so that it is not missed in silence.
     pub(super) is_too_large: bool,

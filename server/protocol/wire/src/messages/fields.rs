@@ -11,7 +11,6 @@ pub(super) use uuid::Uuid;
 
 use crate::ResponseWriter;
 
-/// A version of a message.
 #[derive(Clone, Copy)]
 pub(super) struct Version {
     pub(super) number: i16,
@@ -145,7 +144,6 @@ impl Input<'_> {
     }
 }
 
-/// A value in a message.
 pub(super) trait Field: Sized {
     fn put(&self, output: &mut Output);
     fn read(input: &mut Input<'_>) -> Result<Self>;

@@ -75,7 +75,6 @@ pub fn check(regex: &str) -> Result<(), Re2Error> {
     parser::parse(regex).map(drop)
 }
 
-/// A compiled expression.
 #[derive(Debug, Clone)]
 pub struct Pattern(Regex);
 

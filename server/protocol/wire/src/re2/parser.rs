@@ -24,6 +24,7 @@ struct Group {
     /// The alternatives before the last `|`.
     alternatives: Vec<Hir>,
     /// The pieces of the current alternative.
+    /// The pieces since the last `|`.
     pieces: Vec<Piece>,
     size: usize,
     depth: usize,
@@ -281,7 +282,7 @@ impl<'a> Parser<'a> {
         letters
     }
 
-    /// After a backslash outside of a class.
+    /// Parses the escape that follows a backslash outside a class.
     fn after_backslash(&mut self) -> Result<(), Re2Error> {
         for (letter, look) in [
             ("A", Look::Start),

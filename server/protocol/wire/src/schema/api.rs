@@ -12,7 +12,6 @@ use super::model::{Encoding, Field, Message};
 pub struct Api(&'static Message);
 
 impl Api {
-    /// The API with this key.
     pub fn of(key: i16) -> Option<Self> {
         Message::find(APIS, key).map(Self)
     }

@@ -227,7 +227,7 @@ pub const fn field(name: &'static str, kind: Kind) -> Field {
     }
 }
 
-/// Such a [`field`] that is an array.
+/// Like [`field`], but an array of `element`.
 pub const fn array(name: &'static str, element: Kind) -> Field {
     Field {
         is_array: true,

@@ -76,7 +76,6 @@ impl JaasEntry {
         &self.module
     }
 
-    /// The value of an option.
     pub fn option(&self, key: &str) -> Option<&str> {
         self.options.get(key).map(String::as_str)
     }

@@ -23,7 +23,7 @@ pub(super) struct Tokens<'a> {
     rest: Peekable<Chars<'a>>,
     /// Line and column of the next character.
     next: (usize, usize),
-    /// Those of the latest token.
+    /// Line and column at which the latest token begins.
     start: (usize, usize),
 }
 

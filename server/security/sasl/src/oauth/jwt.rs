@@ -10,7 +10,7 @@ use crate::settings::trim;
 /// Above what providers issue and HTTP servers take. Parsed JSON is many times its size.
 const MAX_BYTES: usize = 64 << 10;
 
-/// Writes no padding, and takes it.
+/// URL-safe Base64 that writes no padding but accepts it.
 pub(super) const BASE64_URL: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
     GeneralPurposeConfig::new()

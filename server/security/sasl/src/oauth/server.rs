@@ -28,7 +28,7 @@ enum Validator {
 
 /// Why a token does not count.
 struct Refusal {
-    /// For the client.
+    /// The error as it is sent to the client.
     json: String,
     reason: String,
 }

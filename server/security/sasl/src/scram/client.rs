@@ -31,7 +31,7 @@ pub(crate) struct ScramClient {
     metadata: OnceLock<Arc<dyn Credentials>>,
 }
 
-/// A login whose first message is out.
+/// A login whose first message has been sent.
 pub(crate) struct Begun {
     nonce: String,
     bare: String,

@@ -9,7 +9,7 @@ use subtle::ConstantTimeEq;
 
 /// The fewest iterations that a credential may have, and the default.
 pub const MIN_ITERATIONS: i32 = 4096;
-/// The most.
+/// The most iterations that a credential may have.
 pub const MAX_ITERATIONS: i32 = 16384;
 
 /// The hash function of a SCRAM mechanism.
@@ -64,7 +64,7 @@ pub struct ScramCredential {
     pub stored_key: Vec<u8>,
     /// Makes the server's proof.
     pub server_key: Vec<u8>,
-    /// Of PBKDF2.
+    /// The iteration count of PBKDF2.
     pub iterations: i32,
 }
 

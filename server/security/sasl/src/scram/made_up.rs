@@ -30,7 +30,7 @@ pub(super) struct MadeUp {
     pub(super) iterations: i32,
     /// Of the JAAS entry's users. Derived all at once: a login that waits for them waits whatever its name.
     users: OnceLock<BTreeMap<String, ScramCredential>>,
-    /// By the token's HMAC.
+    /// The credentials of delegation tokens, by the token's HMAC.
     tokens: Mutex<BTreeMap<Vec<u8>, LazyCredential>>,
 }
 

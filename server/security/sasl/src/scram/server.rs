@@ -31,7 +31,7 @@ const REPLACED: &str =
 
 pub(crate) struct ScramServer {
     algorithm: Algorithm,
-    /// Of the JAAS entry's users.
+    /// The passwords of the JAAS entry's users, by name.
     passwords: BTreeMap<String, String>,
     /// Whether `--sasl` has made the entry. Its users cannot be changed or deleted in the metadata.
     is_of_flag: bool,

@@ -105,7 +105,7 @@ pub(crate) enum Algorithm {
     Ed448,
     /// One that can be forged, which no peer accepts, with its name.
     Broken(&'static str),
-    /// With its name.
+    /// An algorithm that is not implemented, with its name.
     Unsupported(String),
 }
 

@@ -12,7 +12,7 @@ use super::algorithm::{ED448, ED25519, PSS, pss_parameters};
 use super::{Algorithm, Digest, with_digest};
 use crate::der;
 
-/// As in Java.
+/// The sizes of RSA keys that are accepted, as in Java.
 const RSA_BITS: RangeInclusive<usize> = 1024..=16384;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(crate) enum KeyKind {
     P521,
     Ed25519,
     Ed448,
-    /// With its name.
+    /// A kind of key that is not implemented, with its name.
     Unsupported(String),
 }
 

@@ -71,7 +71,7 @@ pub(crate) fn decrypt_key(bytes: &[u8], password: &str) -> Result<Vec<u8>, Store
     decrypt(&algorithm, &data, password)
 }
 
-/// What is encrypted is one sequence.
+/// Decrypts `data`. The plain text must be one ASN.1 sequence, or the password counts as wrong.
 pub(super) fn decrypt(
     Algorithm { oid, parameters }: &Algorithm,
     data: &[u8],
@@ -129,7 +129,7 @@ fn old_cipher<C: KeyInit + BlockCipherDecrypt>(
     cbc::<C>(&key, &derive(Pkcs12KeyType::Iv, C::block_size())?, data)
 }
 
-/// The stream cipher of the same appendix.
+/// Decrypts with RC4, the stream cipher of RFC 7292, appendix C.
 fn rc4(
     key_bytes: usize,
     parameters: &[u8],
@@ -189,7 +189,7 @@ fn jks(data: &[u8], password: &str) -> Option<Vec<u8>> {
     (hash(&plain).as_ref() == checksum).then_some(plain)
 }
 
-/// RFC 7292, appendix B.
+/// Derives key material from a password as in RFC 7292, appendix B.
 pub(super) fn derive<D: Digest + FixedOutputReset + BlockSizeUser>(
     password: &str,
     salt: &[u8],

@@ -9,7 +9,7 @@ use super::pkcs12::{CERTIFICATE_BAG, DATA, JAVA_TRUSTED, VALUE};
 const X509: &[u64] = &[1, 2, 840, 113_549, 1, 9, 22, 1];
 const FRIENDLY_NAME: &[u64] = &[1, 2, 840, 113_549, 1, 9, 20];
 const ANY_PURPOSE: &[u64] = &[2, 5, 29, 37, 0];
-/// OpenSSL's count.
+/// The iteration count, which is OpenSSL's default.
 const ROUNDS: u32 = 2048;
 
 /// A PKCS#8 key and its certificate.

@@ -3,7 +3,6 @@
 use crate::certificate::Certificate;
 use crate::error::Malformed;
 
-/// A private key as it is stored.
 pub(crate) enum StoredKey {
     /// PKCS#8.
     Plain(Vec<u8>),

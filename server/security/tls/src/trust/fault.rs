@@ -144,7 +144,7 @@ impl Fault {
 }
 
 impl Finding<'_> {
-    /// `own` is the peer's own certificate.
+    /// Describes the fault as a refusal of the peer, whose own certificate is `own`.
     pub(super) fn refusal(&self, own: &Certificate) -> Refusal {
         let mut text = self.fault.describe(self.certificate);
         if self.certificate.der != own.der {

@@ -40,7 +40,6 @@ pub(super) struct Step {
     pub(super) title: &'static str,
     /// What happens, and what to look at.
     pub(super) text: &'static str,
-    /// What is done.
     pub(super) acts: fn() -> Vec<Action>,
     /// Whether what the text says is so.
     pub(super) check: fn(&Seen<'_>) -> Check,
@@ -149,7 +148,6 @@ pub(super) static LESSONS: [&Lesson; 10] = [
     &follower_fetch::LESSON,
 ];
 
-/// The lesson of this name.
 pub(super) fn find(name: &str) -> Option<&'static Lesson> {
     LESSONS.iter().copied().find(|lesson| lesson.name == name)
 }

@@ -73,7 +73,7 @@ impl KafkaError {
         self.reworded(ResponseError::TopicAuthorizationFailed, message)
     }
 
-    /// The same for GROUP_AUTHORIZATION_FAILED.
+    /// Names `group` in the message if the error is GROUP_AUTHORIZATION_FAILED.
     pub(crate) fn about_group(self, group: &str) -> Self {
         let message = || format!("Not authorized to access group: {group}");
         self.reworded(ResponseError::GroupAuthorizationFailed, message)

@@ -3,7 +3,7 @@
 /// An error of the protocol: its code, the Java class that stands for it, and the text without a better one.
 type Row = (i16, &'static str, &'static str);
 
-/// By code; 0 is no error.
+/// Java's exception class and message for each error code but 0.
 #[rustfmt::skip]
 const ERRORS: &[Row] = &[
     (-1, "UnknownServerException", "The server experienced an unexpected error when processing the request."),

@@ -17,7 +17,6 @@ use super::topic_partition::{Results, TopicPartition, by_topic};
 /// An open transaction in one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AbortSpec {
-    /// Where it is open.
     pub partition: TopicPartition,
     pub producer_id: i64,
     pub producer_epoch: i16,

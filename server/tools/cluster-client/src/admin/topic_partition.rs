@@ -8,7 +8,6 @@ use super::error::KafkaError;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
     pub topic: String,
-    /// The partition's index.
     pub partition: i32,
 }
 

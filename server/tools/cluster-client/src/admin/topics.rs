@@ -35,13 +35,10 @@ pub struct TopicDescription {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionInfo {
-    /// Its index.
     pub partition: i32,
-    /// Its leader, if it has one.
     pub leader: Option<i32>,
     /// The brokers of its replicas, the preferred leader first.
     pub replicas: Vec<i32>,
-    /// The brokers of its in-sync replicas.
     pub isr: Vec<i32>,
     /// Its eligible leader replicas (KIP-966), where the response reports them.
     pub elr: Option<Vec<i32>>,

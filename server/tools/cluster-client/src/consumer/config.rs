@@ -45,7 +45,6 @@ pub enum Reset {
     None,
 }
 
-/// How a consumer reads.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConsumerConfig {
     /// The group that it is a member of; without one it reads all partitions and commits nothing.

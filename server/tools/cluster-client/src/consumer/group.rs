@@ -33,7 +33,6 @@ pub(super) const REBALANCING: i16 = 27;
 /// MEMBER_ID_REQUIRED
 const ID_REQUIRED: i16 = 79;
 
-/// A member of a group.
 pub(super) struct Membership {
     /// Its requests may take as long as the other members take to join.
     cluster: Cluster,
@@ -191,7 +190,6 @@ impl Membership {
         self.generation = -1;
     }
 
-    /// When the next heartbeat is due.
     pub(super) fn next_heartbeat(&self) -> Instant {
         self.next_heartbeat
     }

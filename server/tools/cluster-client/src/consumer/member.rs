@@ -34,7 +34,6 @@ pub(super) const STALE_EPOCH: i16 = 113;
 /// Partitions, each with the id of its topic.
 pub(super) type Partitions = BTreeMap<TopicPartition, Uuid>;
 
-/// A member of a group.
 pub(super) struct Member {
     /// Its requests do not wait behind fetches.
     cluster: Cluster,
@@ -82,7 +81,6 @@ impl Member {
         }
     }
 
-    /// When the next heartbeat is due.
     pub(super) fn next_heartbeat(&self) -> Instant {
         self.next_heartbeat
     }

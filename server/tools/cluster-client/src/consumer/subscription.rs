@@ -8,7 +8,6 @@ use crate::admin::TopicPartition;
 /// What is read.
 #[derive(Debug, Clone)]
 pub enum Subscription {
-    /// Topics by name.
     Topics(Vec<String>),
     /// All topics whose whole name matches.
     Pattern(Regex),
@@ -33,15 +32,12 @@ pub enum Start {
     Earliest,
     /// Behind the last record.
     Latest,
-    /// An offset.
     At(i64),
 }
 
 /// A record that was read.
 #[derive(Debug, Clone)]
 pub struct Received {
-    /// Where it is from.
     pub partition: TopicPartition,
-    /// The record.
     pub fetched: Fetched,
 }

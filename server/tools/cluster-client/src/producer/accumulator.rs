@@ -58,7 +58,7 @@ pub(super) struct Expired {
     /// The partition that it was for.
     pub(super) partition: i32,
     pub(super) batch: Batch,
-    /// Since when it was waiting.
+    /// How long the batch had been waiting.
     pub(super) age: Duration,
 }
 
@@ -70,7 +70,6 @@ fn memory_of_batch(record: &Record, batch_size: usize) -> usize {
     batch_size.max(record.size_of_own_batch())
 }
 
-/// The batches of a topic.
 #[derive(Debug)]
 pub(super) struct Accumulator {
     batch_size: usize,

@@ -20,7 +20,6 @@ pub(super) struct Batch {
     pub(super) created: Instant,
     /// What it takes of the buffer, in bytes.
     pub(super) memory: usize,
-    /// Attempts that failed.
     pub(super) failures: u32,
     /// Whether the sequence goes on after it: it was sent with the producer id that is used now.
     pub(super) is_in_sequence: bool,
@@ -72,7 +71,6 @@ impl Batch {
         self.sealed.is_some()
     }
 
-    /// The bytes to send; none before [`seal`](Self::seal).
     pub(super) fn bytes(&self) -> Bytes {
         self.sealed.clone().unwrap_or_default()
     }

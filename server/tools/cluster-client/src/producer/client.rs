@@ -21,9 +21,9 @@ use crate::admin::{Cluster, KafkaError};
 /// A record that is acknowledged or given up.
 #[derive(Debug, Clone)]
 pub struct Completion {
-    /// What was remembered of it.
+    /// What the producer remembered of the record.
     pub record: Pending,
-    /// When it was known.
+    /// When the outcome became known.
     pub at: Instant,
     /// Why it was given up.
     pub error: Option<KafkaError>,

@@ -33,7 +33,6 @@ const REFUSED: &[&str] = &[
     "value.serializer",
 ];
 
-/// How a producer gathers and sends.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ProducerConfig {
     /// How many replicas must have a batch before it is acknowledged: -1 for all in sync, 1 for the
@@ -43,7 +42,6 @@ pub struct ProducerConfig {
     pub batch_size: usize,
     /// How long a batch waits for more records.
     pub linger: Duration,
-    /// The codec of batches.
     pub compression: Compression,
     /// Whether batches have sequence numbers, so that a repeated one is stored once (KIP-98).
     pub(crate) is_idempotent: bool,
@@ -61,7 +59,6 @@ pub struct ProducerConfig {
     pub(crate) max_block: Duration,
     /// How long a broker may wait for its replicas.
     pub(crate) request_timeout: Duration,
-    /// The backoff before another attempt.
     pub(crate) retry_backoff: Duration,
     /// With one, all records are sent in transactions.
     pub(crate) transactional_id: Option<String>,

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use highwater_storage::record_batch::{BATCH_HEADER_BYTES, varint_size_in_bytes};
 use tokio::time::Instant;
 
-/// A record to be sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Record {
     /// The key, which may be null.

@@ -111,7 +111,6 @@ fn pattern_type(name: &str) -> Result<PatternType, &'static str> {
         .ok_or("literal, prefixed, any or match is expected")
 }
 
-/// What is to be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Add,

@@ -16,7 +16,6 @@ use self::arguments::Action;
 use self::plan::{Bindings, Entry};
 use crate::error::fail_on;
 
-/// Runs the tool.
 pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.action()?;
     let done = async {

@@ -30,7 +30,7 @@ impl fmt::Display for Pattern {
     }
 }
 
-/// The rest of an ACL.
+/// An ACL without its resource pattern.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry {
     pub(super) principal: String,

@@ -158,7 +158,6 @@ impl FromArgMatches for EntityNames {
     }
 }
 
-/// What is to be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Describe,

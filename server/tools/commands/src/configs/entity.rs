@@ -38,7 +38,7 @@ impl EntityType {
         }
     }
 
-    /// One of them.
+    /// The type's name in the singular.
     pub(super) fn singular(self) -> &'static str {
         singular(self.name())
     }
@@ -107,7 +107,7 @@ pub(super) struct Client {
     pub(super) name: Option<String>,
 }
 
-/// Whose settings.
+/// The resource or the clients whose settings are meant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Whose {
     Resource(Entity),

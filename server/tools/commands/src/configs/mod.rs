@@ -20,7 +20,6 @@ use self::arguments::Action;
 use self::entity::Whose;
 use crate::options::only_action;
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Result<()> {
     let (action, whose) = check(&arguments)?;
     let cluster = arguments

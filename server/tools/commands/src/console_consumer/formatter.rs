@@ -137,7 +137,7 @@ fn coordinator(
     Ok(())
 }
 
-/// Columns and values.
+/// Prints the chosen columns and the value of each record.
 #[derive(Debug, Clone)]
 pub(super) struct DefaultFormatter {
     /// Those of [`COLUMNS`] that are printed.

@@ -19,7 +19,6 @@ use self::printing::{Printer, Source};
 
 const CLIENT_ID: &str = "console-consumer";
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ConsoleConsumerArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     write!(out, "{}", arguments.deprecations())?;

@@ -106,7 +106,7 @@ impl Printer<'_> {
     }
 }
 
-/// Reported, and no failure, as in Kafka.
+/// Ends the reading with a warning and not with a failure, as Kafka's tool does.
 fn terminate(reason: &str) -> End {
     warn(&format!(
         "Error processing message, terminating consumer process: {reason}"

@@ -54,7 +54,6 @@ pub struct ConsoleShareConsumerArguments {
     enable_systest_events: bool,
 }
 
-/// Runs the tool.
 pub(crate) async fn run(
     arguments: ConsoleShareConsumerArguments,
     out: &mut dyn Write,

@@ -176,7 +176,6 @@ impl ConsoleProducerArguments {
         Ok(properties)
     }
 
-    /// The reader's properties.
     pub(super) fn reader_properties(&self) -> Result<Properties> {
         let options = self.reader_property.iter().chain(&self.property);
         Properties::load(self.reader_config.as_deref(), options)

@@ -18,7 +18,6 @@ use self::line_reader::LineReader;
 use crate::error::{Exit, in_full, warn};
 use crate::signals::Signals;
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write) -> Result<()> {
     let mut reader = LineReader::new(&arguments.reader_properties()?).map_err(Error::msg)?;
     let properties = arguments.properties()?;
@@ -57,7 +56,7 @@ pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write
     bail!(Exit(code))
 }
 
-/// What lasts from line to line.
+/// The state that the tool keeps from one input line to the next.
 struct Work {
     arguments: ConsoleProducerArguments,
     properties: ClientProperties,

@@ -7,7 +7,6 @@ use kafka_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsReque
 
 use crate::group_admin::{GroupOptions, NOT_FOUND, group_id, node};
 
-/// A group in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listed {
     pub(super) id: String,
@@ -15,7 +14,6 @@ pub(super) struct Listed {
     pub(super) state: String,
 }
 
-/// What is known of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Description {
     pub(super) id: String,
@@ -27,7 +25,6 @@ pub(super) struct Description {
     pub(super) members: Vec<Member>,
 }
 
-/// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Member {
     pub(super) id: String,

@@ -25,7 +25,6 @@ use crate::printable::cell;
 /// What messages call these groups.
 const KIND: &str = "consumer";
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ConsumerGroupsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.checked()?;
     if let Action::ValidateRegex(regex) = action {

@@ -85,7 +85,6 @@ pub struct DumpLogArguments {
     value_decoder_class: Option<String>,
 }
 
-/// Dumps the files.
 pub(crate) fn run(arguments: &DumpLogArguments, out: &mut dyn Write) -> Result<()> {
     let decoder = arguments.decoder()?;
     let mut findings = Findings::default();

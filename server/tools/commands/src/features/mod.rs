@@ -77,7 +77,6 @@ enum FeaturesCommand {
     },
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: FeaturesArguments, out: &mut dyn Write) -> Result<()> {
     let cluster = || match &arguments.bootstrap {
         Some(bootstrap) => Ok(bootstrap.cluster(arguments.command_config.as_deref())?),

@@ -177,7 +177,6 @@ impl GroupOptions {
         named
     }
 
-    /// The client.
     pub(crate) fn cluster(&self) -> Result<Cluster> {
         let mut properties = ClientProperties::load(self.command_config.as_deref())?;
         properties.set("default.api.timeout.ms", &self.timeout.to_string());

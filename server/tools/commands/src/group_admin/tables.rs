@@ -49,7 +49,7 @@ pub(crate) fn listing(groups: &[ListedGroup]) -> String {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Padding {
     Fitted,
-    /// As the tool for Streams groups does.
+    /// To fixed widths, as the tool for Streams groups does.
     Fixed,
 }
 

@@ -74,7 +74,6 @@ enum QuorumCommand {
     },
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write) -> Result<()> {
     let command_config = arguments.command_config.as_deref();
     if let Some(file) = command_config.filter(|file| !file.exists()) {

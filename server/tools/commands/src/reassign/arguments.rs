@@ -85,7 +85,6 @@ pub struct ReassignPartitionsArguments {
     pub(super) timeout: u64,
 }
 
-/// What is to be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Generate,

@@ -24,7 +24,6 @@ use crate::topics::list_reassignments;
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 60_000;
 
-/// Starts the reassignment.
 pub(super) async fn execute(
     arguments: &ReassignPartitionsArguments,
     plan: &Plan,

@@ -14,7 +14,6 @@ use super::{generate, throttle};
 use crate::lists::joined;
 use crate::topics::list_reassignments;
 
-/// The state of one partition.
 #[derive(Debug, PartialEq, Eq)]
 struct State {
     current: Vec<i32>,

@@ -26,7 +26,6 @@ use crate::printable::cell;
 const KIND: &str = "share";
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ShareGroupsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.checked()?;
     let options = &arguments.options;

@@ -10,7 +10,6 @@ use highwater_wire::messages::streams_group_describe_response::{DescribedGroup, 
 
 use crate::group_admin::{group_id, node};
 
-/// What is known of a group.
 #[derive(Debug, Clone)]
 pub(super) struct Group {
     pub(super) described: DescribedGroup,

@@ -36,7 +36,6 @@ const STATES: [&str; 6] = [
     "Dead",
 ];
 
-/// Runs the tool.
 pub(super) async fn run(arguments: StreamsGroupsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.checked()?;
     let options = &arguments.options;

@@ -101,7 +101,6 @@ pub struct TopicsArguments {
     pub(super) partition_size_limit_per_response: Option<i32>,
 }
 
-/// What is to be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Create,

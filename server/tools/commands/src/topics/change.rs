@@ -51,7 +51,6 @@ fn grown(topic: &TopicListing, count: i32, assignment: &[Vec<i32>]) -> CreatePar
         .with_assignments((!assignment.is_empty()).then(|| new.collect()))
 }
 
-/// Deletes the topics.
 pub(super) async fn delete(arguments: &TopicsArguments, cluster: &Cluster) -> Result<()> {
     let topics = existing(arguments, cluster).await?;
     if topics.is_empty() {

@@ -19,7 +19,6 @@ use crate::java_order::hash_map_order;
 /// Partitions of one response where the command line says nothing.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;
 
-/// Prints the topics that the options choose.
 pub(super) async fn describe(
     arguments: &TopicsArguments,
     cluster: &Cluster,

@@ -43,7 +43,6 @@ impl Filter {
     }
 }
 
-/// A setting of a topic.
 pub(super) struct Setting {
     name: String,
     value: String,

@@ -10,14 +10,13 @@ use kafka_protocol::messages::ListPartitionReassignmentsRequest;
 use kafka_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
 use kafka_protocol::messages::list_partition_reassignments_response::OngoingPartitionReassignment;
 
-/// A reassignment under way.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Reassignment {
     /// The current replicas, with those that come and go.
     pub(crate) replicas: Vec<i32>,
-    /// Those that come.
+    /// The replicas that the reassignment adds.
     pub(crate) adding: Vec<i32>,
-    /// Those that go.
+    /// The replicas that the reassignment removes.
     pub(crate) removing: Vec<i32>,
 }
 

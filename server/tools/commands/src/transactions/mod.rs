@@ -51,7 +51,6 @@ enum Command {
     },
 }
 
-/// Runs the tool.
 pub(super) async fn run(arguments: TransactionsArguments, out: &mut dyn Write) -> Result<()> {
     let cluster = &arguments.cluster.cluster()?;
     match arguments.command {

@@ -17,9 +17,7 @@ use crate::state::BrokerState;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Peer {
-    /// All clients.
     Clients,
-    /// All other brokers.
     Brokers,
     /// One other broker.
     Broker(i32),

@@ -32,7 +32,6 @@ const TIMEOUT_MS: i32 = PATIENCE.as_millis() as i32;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Coordinated<'a> {
-    /// The group with this id.
     Group(&'a str),
     /// The producer with this transactional id.
     TransactionalId(&'a str),

@@ -41,7 +41,6 @@ const FETCH_BYTES: i32 = 1 << 20;
 /// How often a group's offsets are asked for.
 const GROUP_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A record to write.
 pub(crate) struct NewRecord {
     pub(crate) partition: Option<i32>,
     pub(crate) timestamp: Option<i64>,

@@ -96,6 +96,7 @@ pub(crate) struct Faults {
     pub(super) cleared: watch::Sender<()>,
     pub(super) holds: RwLock<BTreeSet<Hold>>,
     /// The latest requests, each with the first error of its response once that is known.
+    /// The logged requests, each with the error code of its response.
     log: Mutex<VecDeque<(LoggedRequest, Arc<OnceLock<i16>>)>>,
 }
 

@@ -267,6 +267,7 @@ fn note_error(exchange: Exchange, response: ResponseBody, error: &OnceLock<i16>)
 }
 
 /// Runs `reply` as an asynchronous handler: the connection begins no other request meanwhile.
+/// Wraps `reply` so that the connection begins no other request until it is ready.
 fn running(reply: impl Future<Output = Reply> + Send + 'static) -> Dispatched {
     Dispatched::Running(Box::pin(reply))
 }

@@ -24,7 +24,7 @@ pub(super) enum Value {
 }
 
 impl Struct {
-    /// The values are slices of `body`.
+    /// Decodes a struct whose values are slices of `body`.
     pub(super) fn decode(
         fields: &'static [Field],
         encoding: Encoding,

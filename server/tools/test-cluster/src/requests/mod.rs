@@ -89,6 +89,7 @@ impl Requests {
     }
 
     /// Affects the next `count` matching requests instead of one.
+    /// Sets how many requests are affected.
     pub fn count(mut self, count: u32) -> Self {
         self.count = count;
         self
@@ -161,7 +162,6 @@ pub struct LoggedRequest {
     pub broker: i32,
     /// Kafka's name of its API.
     pub api: &'static str,
-    /// The version of the API.
     pub version: i16,
     /// The client id, cut to 255 bytes.
     pub client_id: Option<String>,

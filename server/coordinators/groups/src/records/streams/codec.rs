@@ -49,7 +49,7 @@ pub(in crate::records) fn put_key(
     member.map_or(Ok(()), |member| put_string(out, member))
 }
 
-/// Returns false for a tombstone.
+/// Appends the record's value to `out`. Returns false for a tombstone, which has none.
 pub(in crate::records) fn put_value(
     out: &mut Vec<u8>,
     record: &ConsumerRecord,

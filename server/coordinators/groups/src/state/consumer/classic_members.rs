@@ -96,7 +96,6 @@ impl Change<'_> {
         &*request.protocol_type == PROTOCOL_TYPE && !shared.is_empty()
     }
 
-    /// SyncGroup.
     pub(in crate::state) fn classic_sync(
         &mut self,
         request: &SyncRequest,

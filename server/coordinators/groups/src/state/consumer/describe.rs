@@ -26,7 +26,6 @@ pub struct ConsumerGroupDescription {
     pub members: Vec<ConsumerMemberDescription>,
 }
 
-/// A member of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerMemberDescription {
     pub member_id: MemberId,

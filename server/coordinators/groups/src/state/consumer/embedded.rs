@@ -93,7 +93,7 @@ impl ClassicSubscription {
 }
 
 impl ClassicAssignment {
-    /// No bytes are no partitions.
+    /// Decodes an assignment of the classic consumer protocol. An empty one has no partitions.
     pub(super) fn read(assignment: &[u8], image: &ClusterImage) -> Result<Self, RecordError> {
         if assignment.is_empty() {
             return Ok(ClassicAssignment::default());

@@ -29,18 +29,18 @@ pub(in crate::state) struct ConsumerGroup {
     pub(super) searches: RegexSearches,
     /// With so many members, the change into a classic group did not fit into a batch.
     pub(super) too_large_to_downgrade: Option<usize>,
-    /// Of a share group.
+    /// Used only by a share group.
     pub(in crate::state) rounds: Rounds,
-    /// Of a Streams group.
+    /// Used only by a Streams group.
     pub(in crate::state) live: Live,
 }
 
-/// Follows from the stored group alone.
+/// Look-up tables that can be rebuilt from the stored group alone.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(in crate::state) struct Index {
     /// Member ids by `group.instance.id`.
     pub(super) static_members: HashMap<Arc<str>, MemberId>,
-    /// Members that subscribe by name.
+    /// How many members subscribe to each topic by name.
     pub(super) topics: Counts<Arc<str>>,
     pub(super) regexes: Counts<Arc<str>>,
     pub(super) assignors: Counts<Arc<str>>,

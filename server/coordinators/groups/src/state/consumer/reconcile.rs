@@ -16,7 +16,7 @@ use crate::state::change::Change;
 #[derive(Clone, Copy, Default)]
 pub(in crate::state) struct Progress {
     pub(in crate::state) has_moved: bool,
-    /// Or new tasks.
+    /// Whether the member was given new partitions or, in a Streams group, new tasks.
     pub(in crate::state) has_new_partitions: bool,
 }
 
@@ -92,7 +92,7 @@ impl Reconciliation<'_> {
         })
     }
 
-    /// Silence is no acknowledgement.
+    /// Whether the member reports owning none of `partitions`. False if it has not reported what it owns.
     fn has_released(&self, partitions: &AssignedPartitions) -> bool {
         let owned = self.owned;
         owned.is_some_and(|owned| !partitions.keys().any(|partition| owned.contains(partition)))

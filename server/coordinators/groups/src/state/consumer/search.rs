@@ -68,7 +68,6 @@ pub struct RegexSearch {
     pub(super) visible: VisibleTopics,
 }
 
-/// The result of a [`RegexSearch`].
 #[derive(Debug)]
 pub struct RegexMatches {
     pub(super) group_id: GroupId,

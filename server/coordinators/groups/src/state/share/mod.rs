@@ -39,12 +39,11 @@ pub(crate) struct ShareCommon {
     pub(crate) rebalances: AtomicU64,
 }
 
-/// The share groups of a shard.
 #[derive(Debug, Default)]
 pub(super) struct ShareGroups {
-    /// With all that was appended.
+    /// The groups after all appended records, committed or not.
     pub(super) appended: HashMap<GroupId, Box<ConsumerGroup>>,
-    /// As far as they are committed.
+    /// The groups after the committed records only.
     pub(super) committed: HashMap<GroupId, StoredGroup>,
     /// The last state epochs of deleted groups, oldest first. A new group of the same id goes on above, and so fences
     /// the calls and the partition leaders of the old one.

@@ -46,7 +46,7 @@ pub(crate) enum Call {
     Initialize(i64),
     /// It begins anew at the start offset that it has, or at 0 if it is lost, so that no record is skipped.
     Reinitialize,
-    /// It must be there.
+    /// The partition's state must exist already.
     Check,
     Delete,
 }

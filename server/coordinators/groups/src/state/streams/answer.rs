@@ -16,7 +16,7 @@ use crate::state::change::Change;
 use crate::state::consumer::{JOIN, Progress};
 use crate::topology::{TaskId, TopicInfo, by_subtopology};
 
-/// The statuses that are not about topics.
+/// The status codes of a heartbeat's response that are not about topics.
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
@@ -68,7 +68,7 @@ pub struct EndpointPartitions {
     pub endpoint: Endpoint,
     /// The source and repartition partitions of its active tasks, by topic.
     pub active: Vec<(Arc<str>, Vec<i32>)>,
-    /// Those of its standby and warm-up tasks.
+    /// The partitions of the member's standby and warm-up tasks, by topic.
     pub standby: Vec<(Arc<str>, Vec<i32>)>,
 }
 

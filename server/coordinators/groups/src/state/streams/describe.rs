@@ -26,7 +26,6 @@ pub struct StreamsGroupDescription {
     pub members: Vec<StreamsMemberDescription>,
 }
 
-/// A member of a Streams group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsMemberDescription {
     pub member_id: MemberId,
@@ -44,7 +43,6 @@ pub struct StreamsMemberDescription {
 }
 
 impl GroupShard {
-    /// StreamsGroupDescribe.
     pub(crate) fn describe_streams_group(
         &self,
         group_id: &str,

@@ -39,7 +39,7 @@ pub(super) struct CheckedTopics {
 /// How far a member has come in the changelogs of the tasks whose state it has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReportedOffsets {
-    /// Where its stores are.
+    /// The offsets that the member's state stores have reached.
     pub offsets: Arc<TaskOffsets>,
     /// Where the changelogs end.
     pub end_offsets: Arc<TaskOffsets>,

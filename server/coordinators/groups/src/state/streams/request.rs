@@ -29,15 +29,14 @@ pub struct StreamsHeartbeat {
     pub owned: Option<TasksByRole>,
     /// Whether each of the lists of active, standby and warm-up tasks is empty, if it is not null.
     pub are_lists_empty: [Option<bool>; 3],
-    /// The member's process.
     pub process_id: Option<Arc<str>>,
     /// `application.server`. At a join, `None` means that there is none.
     pub endpoint: Option<Endpoint>,
     /// `client.tag.*`.
     pub tags: Option<BTreeMap<Arc<str>, Arc<str>>>,
-    /// How far the member's stores are.
+    /// The offsets that the member's state stores have reached.
     pub task_offsets: Option<Arc<TaskOffsets>>,
-    /// Where their changelogs end.
+    /// The end offsets of the changelogs of those stores.
     pub task_end_offsets: Option<Arc<TaskOffsets>>,
     /// Whether the whole application shall end.
     pub shutdown_application: bool,

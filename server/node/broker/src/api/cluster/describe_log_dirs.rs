@@ -89,7 +89,7 @@ pub(super) fn handle(
     })
 }
 
-/// Kafka reports absolute paths.
+/// `path` made absolute, as Kafka reports it.
 fn absolute(path: &std::path::Path) -> String {
     std::path::absolute(path)
         .unwrap_or_else(|_| path.to_owned())

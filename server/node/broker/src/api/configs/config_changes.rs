@@ -32,7 +32,6 @@ pub(super) struct ResourceChange {
 /// A key, the number of the operation on it, and a value.
 pub(super) type Operation = (String, i8, Option<String>);
 
-/// What shall change.
 #[derive(Debug, Clone)]
 pub(super) enum Change {
     /// One operation for each key (IncrementalAlterConfigs).

@@ -218,7 +218,7 @@ impl MetadataFetch {
     }
 }
 
-/// Blocks on the disk.
+/// Decides the response for one fetched partition. May block on the disk.
 fn evaluate(
     part: &ControllerPart,
     replica_id: i32,

@@ -20,7 +20,6 @@ const UNKNOWN_GROUP: i16 = 6;
 /// The state of a group that does not exist.
 const DEAD: &str = "Dead";
 
-/// Describes groups one by one.
 pub(super) fn handle(
     part: &GroupsPart,
     ctx: &RequestContext,

@@ -27,11 +27,8 @@ use crate::node::GroupsPart;
 const BATCH: i16 = 4;
 /// From this version on an error may have a text.
 const ERROR_MESSAGE: i16 = 1;
-/// The key type of groups.
 const GROUP: i8 = 0;
-/// The key type of transactional ids.
 const TRANSACTION: i8 = 1;
-/// The key type of share partitions.
 const SHARE: i8 = 2;
 /// From this version on a request may have that key type.
 const SHARE_KEYS: i16 = 6;

@@ -35,7 +35,6 @@ const NO_OFFSET: i64 = -1;
 /// What a partition takes in a response besides its metadata.
 const PARTITION_BYTES: usize = 20;
 
-/// The offsets of one group.
 #[derive(Clone, Copy)]
 struct Offsets<'a> {
     committed: Option<&'a TopicOffsets>,

@@ -17,7 +17,6 @@ use super::consumer_group_describe::{NAME_BYTES, require_described_topics};
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
 use crate::node::GroupsPart;
 
-/// Describes groups one by one.
 pub(super) fn handle(
     part: &GroupsPart,
     ctx: &RequestContext,

@@ -27,7 +27,6 @@ use crate::node::GroupsPart;
 /// The status of a topology description that was asked for. Only a plugin of Apache Kafka stores one.
 const DESCRIPTION_NOT_STORED: i8 = 1;
 
-/// Describes groups one by one.
 pub(super) fn handle(
     part: &GroupsPart,
     ctx: &RequestContext,

@@ -75,7 +75,6 @@ pub(super) struct Entry {
     pub outcome: Result<PartitionRead, ReadFailure>,
 }
 
-/// Why a target could not be read.
 #[derive(Debug)]
 pub(super) struct ReadFailure {
     pub error: ResponseError,

@@ -31,7 +31,6 @@ const NO_SESSION_FREE: i16 = 133;
 /// A record that the consumer holds until it acknowledges it, closes, or its lock runs out.
 #[derive(Debug, Clone)]
 pub struct Delivery {
-    /// The record.
     pub received: Received,
     /// How often it was delivered in its group, this time included.
     pub count: i16,
@@ -175,7 +174,7 @@ impl ShareConsumer {
         None
     }
 
-    /// The same for a look-up of leaders, if one is missing.
+    /// Begins a look-up of leaders if one is missing and it is time to; if it is too early, returns when it will be.
     fn look_up(&mut self) -> Option<Instant> {
         let mut assigned = self.member.assigned.iter();
         let is_needed = !self.has_asked || assigned.any(|it| !self.leaders.contains_key(it));

@@ -14,7 +14,7 @@ const KNOWN: &[&str] = &[
     "share.acquire.mode",
 ];
 
-/// Properties that Kafka's share consumer knows besides.
+/// Properties that Kafka's share consumer knows and this one refuses.
 const REFUSED: &[&str] = &[
     "allow.auto.create.topics",
     "check.crcs",
@@ -37,7 +37,6 @@ const OF_OTHER_CONSUMERS: &[&str] = &[
     "group.remote.assignor",
 ];
 
-/// How a share consumer reads.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ShareConsumerConfig {
     pub(super) group: String,

@@ -18,7 +18,6 @@ use crate::consumer::member::{FENCED, JOINING, LEAVING};
 /// What a coordinator has answered.
 pub(super) type Beat = Result<ShareGroupHeartbeatResponse, KafkaError>;
 
-/// A member of a group.
 pub(super) struct Member {
     group: StrBytes,
     pub(super) id: StrBytes,

@@ -27,13 +27,12 @@ type Runs = BTreeMap<PartitionId, Vec<Run>>;
 /// A session as the member knows it; by default one that is not open.
 #[derive(Debug, Default)]
 pub(super) struct Session {
-    /// That of the next request.
+    /// The session epoch of the next request.
     epoch: i32,
     partitions: BTreeSet<PartitionId>,
     unsent: Runs,
 }
 
-/// A request of a session.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Request {
     epoch: i32,

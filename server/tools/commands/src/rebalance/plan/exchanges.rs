@@ -8,7 +8,7 @@ use super::layout::{Layout, Role, Totals};
 /// Two brokers' bytes count as even if they differ by at most a tenth of the mean. An exchange must also shift a tenth
 /// of what it copies, and a tenth of a mean replica.
 const TENTH: i64 = 10;
-/// So many bytes are never a difference.
+/// Brokers whose sizes differ by no more than this count as even.
 const NEGLIGIBLE_BYTES: i64 = 1 << 20;
 
 /// A replica that one broker could give to another.

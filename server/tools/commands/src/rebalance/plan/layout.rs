@@ -29,7 +29,7 @@ impl Role {
     }
 }
 
-/// What a broker has.
+/// The totals of what is placed on one broker.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Totals {
     pub(super) replicas: i64,

@@ -11,7 +11,7 @@
 //! # Example
 //!
 //! Broker 1, with broker epoch 40, is an eligible leader replica of one partition, and restarts
-//! while the metadata log ends at offset 99. After a clean stop its request names 40 as the
+//! while the metadata log ends at offset 100. After a clean stop its request names 40 as the
 //! previous epoch: it stays eligible, and is registered with epoch 100. After a crash it names
 //! none: the record at 100 removes it from the ELR, and it is registered with epoch 101.
 

@@ -19,7 +19,8 @@
 //! crash, so the ISR and the eligible leader replicas are empty. Broker 1 reports that its log ends
 //! at offset 90; electing the last leader at once would lose what follows. Broker 2 reports 100 and
 //! broker 3 reports 97, all in epoch 5. Broker 2 is elected. Had broker 3 stayed down, broker 2
-//! would have been elected after the timeout.
+//! would have been elected after the timeout, unless broker 3 was still an eligible leader replica:
+//! for such a one the partition waits without a limit, if its topic forbids unclean elections.
 
 use std::collections::BTreeMap;
 

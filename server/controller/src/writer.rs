@@ -154,6 +154,7 @@ impl Group {
         self.batches.extend_from_slice(batch);
         Ok(())
     }
+
     /// The group's image after `records`, advanced to `last_offset`.
     fn image_with(
         &self,

@@ -1,6 +1,6 @@
 //! Group commit: the flushes that `flush.messages` asks for, made away from the network threads.
 //!
-//! A log *owes* a flush when it has more unsynced records than that setting allows. The code that
+//! A log *owes* a flush once it has as many unsynced records as that setting says. The code that
 //! appends then queues the partition. In the partition's *turn*, a blocking thread syncs everything
 //! that was appended so far, and wakes the requests that wait for it.
 //!

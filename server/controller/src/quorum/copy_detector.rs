@@ -2,8 +2,8 @@
 //!
 //! The directory holds an empty *marker* file, `quorum-place.<index>.<birth>`. `birth` is a checksum of the file's own
 //! creation time, which a copy of the file does not share. `index` is the last applied entry, and the marker is
-//! replaced whenever that advances. Both are in the name because a name, unlike contents, survives a power cut whole
-//! without a sync.
+//! replaced whenever that advances, except on a sole controller. Both are in the name because a name, unlike contents,
+//! survives a power cut whole without a sync.
 //!
 //! For example, a backup that is taken at entry 40 has the marker `quorum-place.40.9f3c`. Restored to an empty disk,
 //! the file gets a new creation time, which does not match `9f3c`. Restored over the directory at entry 55, it leaves

@@ -10,9 +10,9 @@ use highwater_replication::cluster::registration::ControllerRegistrationRequest 
 use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use highwater_wire::kafka_names::error_text;
+use highwater_wire::strings::text;
 use kafka_protocol::messages::ControllerRegistrationRequest;
 use kafka_protocol::messages::controller_registration_request::{Feature, Listener};
-use kafka_protocol::protocol::StrBytes;
 
 use super::controller_channel::ControllerChannel;
 
@@ -88,7 +88,6 @@ fn is_registered(image: &ClusterImage, registration: &Registration) -> bool {
 }
 
 fn request(registration: &Registration) -> ControllerRegistrationRequest {
-    let text = |text: &str| StrBytes::from_string(text.to_owned());
     let listeners = registration.end_points.iter().map(|end_point| {
         Listener::default()
             .with_name(text(&end_point.name))

@@ -17,7 +17,7 @@ use highwater_network::{ANONYMOUS, Listener, ListenerKind, Proof, RequestContext
 use highwater_storage::BrokerId;
 use highwater_wire::Api;
 use highwater_wire::messages::StreamsGroupDescribeRequest;
-use kafka_protocol::messages::{ApiKey, TopicName};
+use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::timeout;
 
@@ -275,12 +275,4 @@ fn version(api_key: i16) -> i16 {
         _ if api_key == StreamsGroupDescribeRequest::KEY => 1,
         _ => 0,
     }
-}
-
-pub(crate) fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
-
-pub(crate) fn topic_name(topic: &str) -> TopicName {
-    TopicName(text(topic))
 }

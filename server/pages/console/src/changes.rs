@@ -11,6 +11,7 @@ use highwater_host::{clock, random};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{BrokerId, TopicId};
 use highwater_wire::java::partition_of_key;
+use highwater_wire::strings::{text, topic_name};
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_share_group_offsets_request::{
@@ -36,7 +37,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use crate::base64;
-use crate::caller::{Caller, text, topic_name};
+use crate::caller::Caller;
 use crate::failure::{Failure, Result, check, only};
 use crate::groups::{self, Group};
 use crate::offsets::{self, Position};

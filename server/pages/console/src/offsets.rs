@@ -10,13 +10,14 @@ use highwater_client::{Client, ClientError};
 use highwater_host::cold::ColdCollect;
 use highwater_storage::BrokerId as NodeId;
 use highwater_wire::kafka_names;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{
     ApiKey, BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
 };
 
-use crate::caller::{Caller, topic_name};
+use crate::caller::Caller;
 use crate::failure::{self, Failure};
 
 /// Partitions by the name of their topic.

@@ -2,13 +2,13 @@
 
 use highwater_authorizer::Resource;
 use highwater_cluster::ResourceType;
-use highwater_host::cold::ColdSort;
+use highwater_wire::strings::text;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{ApiKey, DescribeConfigsRequest, DescribeLogDirsRequest};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::caller::{Caller, text};
+use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Result, check, only};
 use crate::overview::named_broker;

@@ -9,12 +9,13 @@ use highwater_cluster::TopicImage;
 use highwater_host::cold::ColdSort;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::caller::{Caller, topic_name};
+use crate::caller::Caller;
 use crate::groups;
 use crate::health::Health;
 use crate::lag;

@@ -6,6 +6,7 @@ use highwater_host::clock;
 use highwater_host::cold::{ColdCollect, ColdSort};
 use highwater_storage::BrokerId;
 use highwater_web::rows::Rows;
+use highwater_wire::strings::text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_transactions_response::TransactionState;
 use kafka_protocol::messages::list_transactions_response::TransactionState as Listed;
@@ -14,7 +15,7 @@ use kafka_protocol::messages::{
 };
 use serde_json::{Value, json};
 
-use crate::caller::{Caller, text};
+use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};
 use crate::metadata::paged;

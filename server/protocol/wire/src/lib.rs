@@ -15,6 +15,8 @@ pub mod reply;
 pub mod request_shape;
 #[doc(hidden)]
 pub mod schema;
+#[doc(hidden)]
+pub mod strings;
 pub mod throttle;
 
 pub use decode::{DecodeError, decode};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use highwater_broker::console::offsets::error_name;
 use highwater_client::Client;
+use highwater_wire::strings::{text, topic_name};
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
@@ -16,7 +17,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
     BrokerId, CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest,
-    IncrementalAlterConfigsRequest, MetadataRequest, TopicName,
+    IncrementalAlterConfigsRequest, MetadataRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::timeout;
@@ -32,14 +33,6 @@ const SET: i8 = 0;
 const PREFERRED: i8 = 0;
 /// ELECTION_NOT_NEEDED: the preferred replica leads already.
 const ELECTION_NOT_NEEDED: i16 = 84;
-
-fn name(topic: &str) -> TopicName {
-    TopicName(StrBytes::from_string(topic.to_owned()))
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 /// What the answer's error says, if it has one.
 fn check(code: i16, message: Option<&StrBytes>) -> Result<(), String> {
@@ -76,7 +69,7 @@ pub(super) async fn create_topic(
             .with_value(Some(text(value)))
     });
     let topic = CreatableTopic::default()
-        .with_name(name(topic))
+        .with_name(topic_name(topic))
         .with_num_partitions(-1)
         .with_replication_factor(-1)
         .with_assignments(vec![assignment])
@@ -92,7 +85,7 @@ pub(super) async fn create_topic(
 pub(super) async fn delete_topic(client: &Client, topic: &str) -> Result<(), String> {
     let request = DeleteTopicsRequest::default()
         .with_topics(vec![
-            DeleteTopicState::default().with_name(Some(name(topic))),
+            DeleteTopicState::default().with_name(Some(topic_name(topic))),
         ])
         .with_timeout_ms(TIMEOUT_MS);
     // Until version 5 topics were named in another field.
@@ -124,7 +117,7 @@ pub(super) async fn set_config(
 
 pub(super) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), String> {
     let partitions = TopicPartitions::default()
-        .with_topic(name(topic))
+        .with_topic(topic_name(topic))
         .with_partitions(vec![0]);
     let request = ElectLeadersRequest::default()
         .with_election_type(PREFERRED)
@@ -145,7 +138,7 @@ pub(super) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), 
 
 /// What a broker believes of the partition; `None` when it knows of no such topic.
 pub(super) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief>, String> {
-    let asked = MetadataRequestTopic::default().with_name(Some(name(topic)));
+    let asked = MetadataRequestTopic::default().with_name(Some(topic_name(topic)));
     let request = MetadataRequest::default()
         .with_topics(Some(vec![asked]))
         .with_allow_auto_topic_creation(false);

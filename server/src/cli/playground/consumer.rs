@@ -2,9 +2,10 @@
 
 use highwater_broker::console::offsets::error_name;
 use highwater_storage::record_batch::Batches;
+use highwater_wire::strings::topic_name;
+use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
-use kafka_protocol::messages::{FetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use super::plan::{self, Plan};
@@ -37,7 +38,7 @@ pub(super) async fn consume(
         .with_fetch_offset(offset)
         .with_partition_max_bytes(MAX_BYTES);
     let topic = FetchTopic::default()
-        .with_topic(TopicName(StrBytes::from_string(topic.to_owned())))
+        .with_topic(topic_name(topic))
         .with_partitions(vec![partition]);
     let request = FetchRequest::default()
         .with_rack_id(StrBytes::from_string(plan::rack(beside)))

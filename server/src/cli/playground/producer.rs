@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use highwater_broker::console::offsets::error_name;
 use highwater_client::{Client, ClientConfig, ClientError, Connection};
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::strings::topic_name;
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{ProduceRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -166,7 +166,7 @@ fn request(topic: &str, acks: i16, values: &[String]) -> Result<ProduceRequest, 
     let batch = batch.build().map_err(|error| error.to_string())?;
     let partition = PartitionProduceData::default().with_records(Some(batch));
     let topic = TopicProduceData::default()
-        .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
+        .with_name(topic_name(topic))
         .with_partition_data(vec![partition]);
     let timeout_ms = i32::try_from(PRODUCE_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
     Ok(ProduceRequest::default()

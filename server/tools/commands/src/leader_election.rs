@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
-use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
-use highwater_host::cold::ColdCollect;
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 

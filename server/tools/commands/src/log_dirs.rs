@@ -152,7 +152,7 @@ fn dir_report(dir: &DescribeLogDirsResult, topics: &BTreeSet<&str>) -> DirReport
 
 #[cfg(test)]
 mod tests {
-    use highwater_cluster_client::admin::topic_name;
+    use highwater_wire::strings::topic_name;
     use kafka_protocol::messages::describe_log_dirs_response::{
         DescribeLogDirsPartition, DescribeLogDirsTopic,
     };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::FutureExt;
 use highwater_groups::runtime::Answer;
 use highwater_network::RequestContext;
+pub(super) use highwater_wire::strings::text;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
@@ -49,11 +50,6 @@ pub(super) fn owned(text: &str) -> Arc<str> {
 /// A nullable text to keep.
 pub(super) fn owned_option(text: Option<&StrBytes>) -> Option<Arc<str>> {
     text.map(|text| Arc::from(text.as_str()))
-}
-
-/// A kept text for a response.
-pub(super) fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 /// A nullable kept text for a response.

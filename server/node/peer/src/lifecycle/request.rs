@@ -1,16 +1,12 @@
 //! A registration in the terms of the wire.
 
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
+use highwater_wire::strings::text;
 use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
 use kafka_protocol::messages::{BrokerId, BrokerRegistrationRequest};
-use kafka_protocol::protocol::StrBytes;
 
 /// No epoch.
 const NONE: i64 = -1;
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 pub(super) fn registration(registration: &Registration) -> BrokerRegistrationRequest {
     let listeners = registration.end_points.iter().map(|end_point| {

@@ -16,6 +16,7 @@ use highwater_web::PARTITIONS_PER_PAGE;
 use highwater_web::rows::Rows;
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{DescribeShareGroupOffsetsRequest, StreamsGroupDescribeRequest};
+use highwater_wire::strings::text;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
@@ -28,7 +29,7 @@ use serde_json::{Value, json};
 pub(crate) use self::group::Group;
 use self::group::{CLASSIC, CONSUMER, SHARE, STREAMS};
 pub(crate) use self::readers::{LastReaders, readers};
-use crate::caller::{Caller, text};
+use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};
 use crate::metadata::{page_of, paged};

@@ -21,6 +21,7 @@ use highwater_config::Budget;
 use highwater_host::{clock, random, task};
 use highwater_storage::BrokerId;
 use highwater_storage::record_batch::Keep;
+use highwater_wire::strings::topic_name;
 use hyper::StatusCode;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{ApiKey, FetchRequest};
@@ -35,7 +36,7 @@ use self::scan::{Direction, Scan};
 use self::search::{Place, Search};
 use self::view::Detail;
 use crate::base64;
-use crate::caller::{Caller, topic_name};
+use crate::caller::Caller;
 use crate::failure::{Failure, Result, check, only};
 use crate::offsets::{self, Position};
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use highwater_client::{Backoff, Client, ClientConfig};
 use highwater_host::random;
+use highwater_wire::strings::text;
 use kafka_protocol::messages::{
     ApiVersionsRequest, BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest,
     MetadataResponse,
@@ -377,7 +378,7 @@ impl Cluster {
         key_type: i8,
         key: &str,
     ) -> Result<i32, KafkaError> {
-        let key = StrBytes::from_string(key.to_owned());
+        let key = text(key);
         if self.known.lock().is_empty() {
             self.refresh().await?;
         }

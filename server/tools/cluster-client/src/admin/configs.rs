@@ -1,5 +1,6 @@
 //! Configurations of resources, and their changes.
 
+use highwater_wire::strings::text;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
@@ -65,7 +66,7 @@ impl Cluster {
         let resource = |name: &str| {
             DescribeConfigsResource::default()
                 .with_resource_type(kind as i8)
-                .with_resource_name(StrBytes::from_string(name.to_owned()))
+                .with_resource_name(text(name))
                 .with_configuration_keys(None)
         };
         let request = |resources| {
@@ -149,7 +150,7 @@ fn altered(kind: ResourceType, name: &str, changes: &ConfigChanges) -> AlterConf
     });
     AlterConfigsResource::default()
         .with_resource_type(kind as i8)
-        .with_resource_name(StrBytes::from_string(name.to_owned()))
+        .with_resource_name(text(name))
         .with_configs(configs.collect())
 }
 

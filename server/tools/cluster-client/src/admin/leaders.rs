@@ -160,12 +160,12 @@ fn leaders_of(partitions: &BTreeSet<TopicPartition>, response: &MetadataResponse
 
 #[cfg(test)]
 mod tests {
+    use highwater_wire::strings::topic_name;
     use kafka_protocol::messages::BrokerId;
     use kafka_protocol::messages::metadata_response::{
         MetadataResponsePartition, MetadataResponseTopic,
     };
 
-    use super::super::topic_name;
     use super::*;
 
     #[test]

@@ -2,18 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
 use super::topic_partition::TopicPartition;
-
-/// A topic's name as the protocol has it.
-pub fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
-}
 
 impl Cluster {
     /// Metadata of these topics, or of all. Errors of single topics are in the response. Retried.

@@ -22,7 +22,7 @@ pub use cluster::{Cluster, Endpoint, NodeInfo, api_versions_request};
 pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
 pub use error::KafkaError;
 pub use log_dirs::replicas_in;
-pub use metadata::{asked as asked_topic, topic_name};
+pub use metadata::asked as asked_topic;
 pub(crate) use offsets::offsets_of;
 pub use offsets::{Committed, Committer, EARLIEST, LATEST};
 pub use producers::AbortSpec;
@@ -30,7 +30,6 @@ pub use properties::{ClientProperties, read_properties};
 pub use topic_partition::{Results, TopicPartition, by_topic};
 pub use topics::{PartitionInfo, TopicDescription, TopicListing};
 pub use transactions::TransactionDescription;
-pub(crate) use transactions::transactional_id;
 
 /// `request.timeout.ms` of Kafka's AdminClient, which a node is given for what it is asked to do.
 pub const REQUEST_TIMEOUT_MS: i32 = 30_000;

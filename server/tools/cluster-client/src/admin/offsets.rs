@@ -6,18 +6,16 @@ use highwater_client::Client;
 use highwater_host::cold::ColdCollect;
 use highwater_wire::messages::ListOffsetsRequest;
 use highwater_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use highwater_wire::strings::{group_id, text, topic_name};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
-use kafka_protocol::messages::{
-    GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse,
-};
+use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 use kafka_protocol::protocol::{Message as _, StrBytes};
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
-use super::metadata::topic_name;
 use super::topic_partition::{Results, TopicPartition, by_topic};
 
 /// ListOffsets' timestamp for the offset behind the last record.
@@ -122,7 +120,7 @@ impl Cluster {
     ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
         let is_stable = topics.is_some();
         let request = OffsetFetchRequest::default()
-            .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+            .with_group_id(group_id(group))
             .with_topics(topics);
         self.ask_coordinator("listConsumerGroupOffsets", group, async |coordinator| {
             let client = self.client(coordinator).await?;
@@ -269,9 +267,9 @@ fn commit_request(
                 .with_partitions(partitions.collect())
         });
     OffsetCommitRequest::default()
-        .with_group_id(GroupId(StrBytes::from_string(committer.group.clone())))
+        .with_group_id(group_id(&committer.group))
         .with_generation_id_or_member_epoch(committer.generation)
-        .with_member_id(StrBytes::from_string(committer.member_id.clone()))
+        .with_member_id(text(&committer.member_id))
         .with_retention_time_ms(-1)
         .with_topics(topics.collect())
 }

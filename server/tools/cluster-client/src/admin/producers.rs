@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::write_txn_markers_request::{
@@ -11,7 +12,6 @@ use kafka_protocol::messages::{DescribeProducersRequest, ProducerId, WriteTxnMar
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
-use super::metadata::topic_name;
 use super::topic_partition::{Results, TopicPartition, by_topic};
 
 /// An open transaction in one partition.

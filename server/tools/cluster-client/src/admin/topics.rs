@@ -1,6 +1,6 @@
 //! Topics as a client sees them: names, partitions, replicas.
 
-use highwater_host::cold::ColdSort;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
-use super::metadata::{asked, topic_name};
+use super::metadata::asked;
 
 /// A topic's name, id and the indexes of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]

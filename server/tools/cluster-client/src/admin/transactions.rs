@@ -2,11 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use highwater_wire::strings::transactional_id;
 use kafka_protocol::messages::{
     DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, ProducerId,
-    TransactionalId, describe_transactions_response, list_transactions_response,
+    describe_transactions_response, list_transactions_response,
 };
-use kafka_protocol::protocol::{Request, StrBytes};
+use kafka_protocol::protocol::Request;
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
@@ -32,10 +33,6 @@ impl TransactionDescription {
             indexes.map(|index| TopicPartition::new(topic.topic.as_str(), *index))
         })
     }
-}
-
-pub(crate) fn transactional_id(id: &str) -> TransactionalId {
-    TransactionalId(StrBytes::from_string(id.to_owned()))
 }
 
 impl Cluster {

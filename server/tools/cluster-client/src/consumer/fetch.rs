@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_client::Client;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 
 use super::config::ConsumerConfig;
 use super::records;
 use super::records::Fetched;
-use crate::admin::{KafkaError, TopicPartition, topic_name};
+use crate::admin::{KafkaError, TopicPartition};
 
 /// The versions that name topics; later ones have ids.
 const VERSIONS: RangeInclusive<i16> = 4..=12;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
-use highwater_host::cold::ColdCollect;
+use highwater_wire::strings::{group_id, topic_name};
 use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition as Assigned;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use super::assignor;
 use super::config::ConsumerConfig;
-use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic, topic_name};
+use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic};
 
 /// The version of subscriptions and assignments that is written.
 const PROTOCOL_VERSION: i16 = 1;
@@ -73,7 +73,7 @@ impl Membership {
     }
 
     fn group_id(&self) -> GroupId {
-        GroupId(StrBytes::from_string(self.group.clone()))
+        group_id(&self.group)
     }
 
     /// On whose behalf offsets are committed.

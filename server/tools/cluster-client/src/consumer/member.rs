@@ -8,19 +8,18 @@ use std::time::Duration;
 use highwater_host::cold::ColdCollect;
 use highwater_host::random;
 use highwater_storage::TopicId;
+use highwater_wire::strings::{group_id, text, topic_name};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::consumer_group_heartbeat_response::Assignment;
-use kafka_protocol::messages::{
-    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId,
-};
+use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::config::ConsumerConfig;
 use super::group::millis;
-use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, topic_name};
+use crate::admin::{Cluster, Committer, KafkaError, TopicPartition};
 
 /// The epoch with which a member joins.
 pub(super) const JOINING: i32 = 0;
@@ -203,8 +202,8 @@ impl Member {
 
     fn request(&self, epoch: i32) -> ConsumerGroupHeartbeatRequest {
         ConsumerGroupHeartbeatRequest::default()
-            .with_group_id(GroupId(StrBytes::from_string(self.group.clone())))
-            .with_member_id(StrBytes::from_string(self.id.clone()))
+            .with_group_id(group_id(&self.group))
+            .with_member_id(text(&self.id))
             .with_member_epoch(epoch)
     }
 

@@ -3,6 +3,7 @@ use std::time::Duration;
 
 use highwater_client::fake_node::{FakeNode, Received as Request};
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use kafka_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::*;
-use crate::admin::{ClientProperties, TopicPartition, topic_name};
+use crate::admin::{ClientProperties, TopicPartition};
 
 /// LEADER_NOT_AVAILABLE
 const NO_LEADER: i16 = 5;

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
     InitProducerIdRequest, MetadataRequest, ProduceRequest, ProduceResponse, ProducerId as WireId,
 };
 
 use super::batch::{Batch, ProducerId};
-use crate::admin::{Cluster, KafkaError, asked_topic, topic_name};
+use crate::admin::{Cluster, KafkaError, asked_topic};
 
 /// The versions that name topics; later ones have ids.
 pub(super) const VERSIONS: RangeInclusive<i16> = 3..=12;

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use highwater_wire::strings::{topic_name, transactional_id};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, EndTxnRequest, TransactionalId,
 };
 
 use super::batch::ProducerId;
-use crate::admin::{Cluster, KafkaError, api_versions_request, topic_name, transactional_id};
+use crate::admin::{Cluster, KafkaError, api_versions_request};
 
 /// The current transaction of a transactional id. It begins with its first partition.
 pub(super) struct Transaction {

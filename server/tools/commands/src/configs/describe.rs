@@ -6,7 +6,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
-use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
+use highwater_wire::strings::text;
 use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
@@ -173,12 +173,10 @@ fn source_name(source: i8) -> &'static str {
 #[cfg(test)]
 mod tests {
     use kafka_protocol::messages::describe_configs_response::DescribeConfigsSynonym;
-    use kafka_protocol::protocol::StrBytes;
 
     use super::*;
 
     fn config(name: &str, value: Option<&str>, source: i8) -> DescribeConfigsResourceResult {
-        let text = |text: &str| StrBytes::from_string(text.to_owned());
         let synonym = DescribeConfigsSynonym::default()
             .with_name(text("log.a"))
             .with_value(Some(text("0")))

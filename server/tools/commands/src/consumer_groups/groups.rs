@@ -2,10 +2,11 @@
 
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition};
 use highwater_cluster_client::consumer::decode_assignment;
+use highwater_wire::strings::group_id;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
-use crate::group_admin::{GroupOptions, NOT_FOUND, group_id, node};
+use crate::group_admin::{GroupOptions, NOT_FOUND, node};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listed {

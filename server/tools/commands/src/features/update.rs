@@ -7,10 +7,10 @@ use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster::image::METADATA_VERSION_FEATURE;
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
+use highwater_wire::strings::text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
-use kafka_protocol::protocol::StrBytes;
 
 use crate::releases;
 
@@ -137,7 +137,7 @@ pub(super) async fn update(
     let levels = options.by_feature(operation)?;
     let updates = levels.iter().map(|(name, level)| {
         FeatureUpdateKey::default()
-            .with_feature(StrBytes::from_string((*name).to_owned()))
+            .with_feature(text(name))
             .with_max_version_level(*level)
             .with_upgrade_type(operation.upgrade_type())
     });

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use anyhow::Result;
-use highwater_cluster_client::admin::{
-    Cluster, Committer, KafkaError, TopicPartition, by_topic, topic_name,
-};
+use highwater_cluster_client::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic};
+use highwater_wire::strings::{group_id, topic_name};
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
@@ -14,7 +13,7 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::reset::parse_partitions;
 use super::tables::or_missing;
-use super::{Offsets, group_id, print_error};
+use super::{Offsets, print_error};
 use crate::printable::cell;
 use crate::table::Table;
 

@@ -13,9 +13,8 @@ use std::io::Write;
 use anyhow::{Error, Result};
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
 use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
-use kafka_protocol::messages::GroupId;
+use highwater_wire::strings::group_id;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
-use kafka_protocol::protocol::StrBytes;
 
 pub(crate) use self::csv::Offsets;
 pub(crate) use self::options::{GroupOptions, RelativeReset, SCENARIOS, choose};
@@ -67,10 +66,6 @@ pub(crate) fn report_failure(kind: &str, result: Result<()>, out: &mut dyn Write
         }
         result => result,
     }
-}
-
-pub(crate) fn group_id(id: &str) -> GroupId {
-    GroupId(StrBytes::from_string(id.to_owned()))
 }
 
 /// A coordinator that has just answered.

@@ -9,8 +9,9 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
-use highwater_cluster_client::admin::{Cluster, KafkaError, topic_name};
+use highwater_cluster_client::admin::{Cluster, KafkaError};
 use highwater_host::clock::now_ms;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
     DescribeClusterRequest, DescribeQuorumRequest, DescribeQuorumResponse,

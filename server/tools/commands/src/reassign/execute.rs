@@ -5,8 +5,8 @@ use std::io::Write;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
-use highwater_host::cold::{ColdCollect, ColdFromIterator};
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };

@@ -5,15 +5,12 @@ use std::io::Write;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
-use highwater_cluster_client::admin::{
-    Cluster, KafkaError, TopicPartition, by_topic, replicas_in, topic_name,
-};
-use highwater_host::cold::ColdCollect;
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, replicas_in};
+use highwater_wire::strings::{text, topic_name};
 use kafka_protocol::messages::AlterReplicaLogDirsRequest;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
 };
-use kafka_protocol::protocol::StrBytes;
 use tokio::time::{Instant, sleep};
 
 use super::Terse;
@@ -179,7 +176,7 @@ fn request<'a>(
                 .with_partitions(indexes)
         });
         AlterReplicaLogDir::default()
-            .with_path(StrBytes::from_string(path.to_owned()))
+            .with_path(text(path))
             .with_topics(topics.collect())
     });
     AlterReplicaLogDirsRequest::default().with_dirs(directories.collect())

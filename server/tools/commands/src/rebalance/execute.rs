@@ -9,8 +9,8 @@ use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_to
 use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use highwater_wire::messages::DescribeLogDirsRequest;
 use highwater_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use highwater_wire::strings::text;
 use kafka_protocol::ResponseError;
-use kafka_protocol::protocol::StrBytes;
 use tokio::time::{sleep, timeout};
 
 use super::progress::Progress;
@@ -215,7 +215,7 @@ async fn copied_so_far(cluster: &Cluster, moves: &[&Move]) -> (u64, Vec<i32>) {
     for (broker, planned) in by_broker {
         let topics = by_topic(planned.keys().copied()).into_iter();
         let topics = topics.map(|(topic, partitions)| DescribableLogDirTopic {
-            topic: StrBytes::from_string(topic.to_owned()),
+            topic: text(topic),
             partitions,
         });
         let request = DescribeLogDirsRequest {

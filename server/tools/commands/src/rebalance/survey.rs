@@ -8,6 +8,7 @@ use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType, TopicPartition};
 use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use highwater_wire::strings::text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
@@ -180,7 +181,7 @@ pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result
     let resource = |topic: &&str| {
         DescribeConfigsResource::default()
             .with_resource_type(ResourceType::Topic as i8)
-            .with_resource_name(StrBytes::from_string((*topic).to_owned()))
+            .with_resource_name(text(topic))
             .with_configuration_keys(Some(keys.map(StrBytes::from_static_str).into()))
     };
     let mut settings = TopicSettings::new();

@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_cluster_client::admin::{
-    Cluster, KafkaError, NodeInfo, TopicPartition, by_topic, topic_name,
-};
-use highwater_host::cold::{ColdCollect, ColdFromIterator};
+use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition, by_topic};
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
 };
+use highwater_wire::strings::{group_id, topic_name};
 use kafka_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -20,7 +18,7 @@ use kafka_protocol::messages::{
 };
 
 use crate::error::warn;
-use crate::group_admin::{Offsets, group_id, node};
+use crate::group_admin::{Offsets, node};
 
 /// Where a group is in a partition; what is not known is negative.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

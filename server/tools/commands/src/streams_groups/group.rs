@@ -7,8 +7,9 @@ use highwater_cluster_client::admin::{Cluster, Committed, KafkaError, NodeInfo, 
 use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use highwater_wire::messages::StreamsGroupDescribeRequest;
 use highwater_wire::messages::streams_group_describe_response::{DescribedGroup, Subtopology};
+use highwater_wire::strings::group_id;
 
-use crate::group_admin::{group_id, node};
+use crate::group_admin::node;
 
 #[derive(Debug, Clone)]
 pub(super) struct Group {

@@ -1,9 +1,8 @@
 //! More partitions, and the end of topics.
 
 use anyhow::Result;
-use highwater_cluster_client::admin::{
-    Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing, topic_name,
-};
+use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing};
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };

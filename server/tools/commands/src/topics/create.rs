@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, topic_name};
+use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
+use highwater_wire::strings::topic_name;
 use indexmap::IndexMap;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,

@@ -9,6 +9,7 @@ use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTI
 use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use highwater_wire::kafka_names::error_name;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -16,7 +17,7 @@ use kafka_protocol::messages::alter_partition_reassignments_request::{
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, CreateTopicsRequest, ElectLeadersRequest, TopicName,
+    AlterPartitionReassignmentsRequest, CreateTopicsRequest, ElectLeadersRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -370,10 +371,6 @@ impl Cluster {
 pub(super) fn leader_of(partition: &PartitionImage, topic: &str, index: i32) -> Result<i32> {
     let offline = || CallError::conflict(format!("{topic}-{index} has no leader"));
     partition.leader.map(|id| id.0).ok_or_else(offline)
-}
-
-pub(super) fn topic_name(name: &str) -> TopicName {
-    TopicName(name.to_owned().into())
 }
 
 fn reason(code: i16, message: Option<StrBytes>) -> String {

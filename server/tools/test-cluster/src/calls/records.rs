@@ -15,6 +15,7 @@ use highwater_storage::record_batch::{
     AbortedTransactions, BatchFate, Batches, Field, Keep, RecordBatchBuilder, RecordReader,
 };
 use highwater_wire::java::partition_of_key;
+use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -24,7 +25,7 @@ use kafka_protocol::protocol::Request;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use super::partitions::{check, leader_of, topic_name};
+use super::partitions::{check, leader_of};
 use super::upkeep::is_being_ended;
 use super::{Coordinated, partition_of, topic_of};
 use crate::cluster::{Cluster, PATIENCE, in_time, until};

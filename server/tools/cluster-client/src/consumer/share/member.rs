@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use highwater_host::random;
 use highwater_storage::TopicId;
+use highwater_wire::strings::{text, topic_name};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{GroupId, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::PartitionId;
-use crate::admin::{Cluster, KafkaError, topic_name};
+use crate::admin::{Cluster, KafkaError};
 use crate::consumer::member::{FENCED, JOINING, LEAVING};
 
 /// What a coordinator has answered.
@@ -28,7 +29,7 @@ pub(super) struct Member {
 impl Member {
     pub(super) fn new(group: &str) -> Self {
         Member {
-            group: StrBytes::from_string(group.to_owned()),
+            group: text(group),
             id: StrBytes::from_string(TopicId(random::uuid()).to_string()),
             assigned: BTreeSet::new(),
             epoch: JOINING,

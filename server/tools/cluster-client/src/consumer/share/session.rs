@@ -9,6 +9,7 @@ use highwater_wire::messages::{
     ShareAcknowledgeRequest, ShareFetchRequest, share_acknowledge_request as acknowledge,
     share_fetch_request as fetch,
 };
+use highwater_wire::strings::text;
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
@@ -105,7 +106,7 @@ impl Request {
         member_id: StrBytes,
         config: &ShareConsumerConfig,
     ) -> Result<Vec<Found>, KafkaError> {
-        let group_id = Some(StrBytes::from_string(config.group.clone()));
+        let group_id = Some(text(&config.group));
         let check = |code, text: &Option<StrBytes>| KafkaError::check(code, text.as_deref());
         let mut found = Vec::new();
         let Some(forgotten) = &self.forgotten else {

@@ -12,6 +12,7 @@ use highwater_wire::messages::share_fetch_response::{
 use highwater_wire::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
 };
+use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -24,7 +25,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::*;
-use crate::admin::{ClientProperties, KafkaError, topic_name};
+use crate::admin::{ClientProperties, KafkaError};
 
 const TOPIC: Uuid = Uuid::from_u128(7);
 

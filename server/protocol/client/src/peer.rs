@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use highwater_host::net::{self, Stream};
 use highwater_host::{clock, random};
 use kafka_protocol::protocol::Request;
@@ -134,8 +135,7 @@ impl Client {
 
     /// Whether there is a connection that the node has not closed.
     pub fn is_connected(&self) -> bool {
-        let current = self.current.load_full();
-        current.is_some_and(|session| !session.connection.is_closed())
+        self.open_session().is_some()
     }
 
     /// Whether there was a connection that has ended since, and none was made after it. A node that was sent what it
@@ -201,53 +201,56 @@ impl Client {
         }
     }
 
+    /// The open connection, made if there is none.
     async fn session(&self) -> Result<Arc<Session>, ClientError> {
-        let usable = || {
-            let current = self.current.load_full();
-            current.filter(|session| !session.connection.is_closed())
-        };
-        if let Some(session) = usable() {
-            return Ok(session);
+        match self.open_session() {
+            Some(session) => Ok(session),
+            None => self.reconnect().await,
         }
-        let mut attempts = self.attempts.lock().await;
-        if let Some(session) = usable() {
-            return Ok(session);
-        }
-        if let Some(not_before) = attempts.not_before {
-            sleep_until(not_before).await;
-        }
-        // Also for an attempt that is cancelled, or whose connection is closed at its first request.
-        attempts.not_before = Some(
-            clock::now()
-                + self
-                    .endpoint
-                    .config
-                    .reconnect_backoff
-                    .after(1, random::u32()),
-        );
-        match self.connect_and_negotiate().await {
-            Ok(session) => {
-                attempts.failures = 0;
-                let session = Arc::new(session);
-                self.current.store(Some(Arc::clone(&session)));
-                Ok(session)
+    }
+
+    fn open_session(&self) -> Option<Arc<Session>> {
+        let current = self.current.load_full();
+        current.filter(|session| !session.connection.is_closed())
+    }
+
+    /// Makes one attempt to connect once the backoff has passed, unless another request has connected meanwhile.
+    ///
+    /// An `async fn` would be compiled again in every crate that sends a request, with name lookup, TLS and login, and
+    /// would enlarge the future of every request. The box is allocated only when there is no connection.
+    fn reconnect(&self) -> BoxFuture<'_, Result<Arc<Session>, ClientError>> {
+        Box::pin(async move {
+            let mut attempts = self.attempts.lock().await;
+            if let Some(session) = self.open_session() {
+                return Ok(session);
             }
-            Err(error) => {
-                attempts.failures = if error.is_authentication() {
-                    // It will not pass soon: the longest backoff.
-                    u32::MAX
-                } else {
-                    attempts.failures.saturating_add(1)
-                };
-                let backoff = self
-                    .endpoint
-                    .config
-                    .reconnect_backoff
-                    .after(attempts.failures, random::u32());
-                attempts.not_before = Some(clock::now() + backoff);
-                Err(error)
+            if let Some(not_before) = attempts.not_before {
+                sleep_until(not_before).await;
             }
-        }
+            let backoff = &self.endpoint.config.reconnect_backoff;
+            let after = |failures| Some(clock::now() + backoff.after(failures, random::u32()));
+            // Set beforehand, so that an attempt that is cancelled, or whose connection is closed at its first request,
+            // is followed by a backoff too.
+            attempts.not_before = after(1);
+            match self.connect_and_negotiate().await {
+                Ok(session) => {
+                    attempts.failures = 0;
+                    let session = Arc::new(session);
+                    self.current.store(Some(Arc::clone(&session)));
+                    Ok(session)
+                }
+                Err(error) => {
+                    // A refused login or certificate is not mended soon, so it gets the longest backoff.
+                    attempts.failures = if error.is_authentication() {
+                        u32::MAX
+                    } else {
+                        attempts.failures.saturating_add(1)
+                    };
+                    attempts.not_before = after(attempts.failures);
+                    Err(error)
+                }
+            }
+        })
     }
 
     async fn connect_and_negotiate(&self) -> Result<Session, ClientError> {
@@ -257,7 +260,7 @@ impl Client {
         };
         let layers = endpoint.config.security.current();
         if !layers.is_plain() {
-            let ready = setup::secured(endpoint, &self.host, &layers, open).await?;
+            let ready = setup::secured(endpoint, &self.host, &layers, Box::pin(open)).await?;
             return Ok(Session::new(ready));
         }
         let stream = timeout(endpoint.config.connection_setup_timeout, open)

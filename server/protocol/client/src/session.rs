@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use highwater_host::clock::{self, Instant};
 use highwater_host::task;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -54,7 +55,19 @@ impl Session {
             }
             turn => turn,
         };
-        // A task of its own, since a caller that is dropped or not polled for a while must not hold up the others.
+        self.send_in_task(turn, waiting, request).await
+    }
+
+    /// Sends a request that has to wait for its turn, a throttle or a login. It gets a task of its own, since a caller
+    /// that is dropped or not polled for a while must not hold up the others.
+    ///
+    /// This is no `async fn`, so that the login is compiled here and not in every crate that sends a request.
+    fn send_in_task(
+        self: &Arc<Self>,
+        turn: Option<OwnedMutexGuard<Option<Instant>>>,
+        waiting: BoxFuture<'static, OwnedMutexGuard<Option<Instant>>>,
+        request: Outgoing,
+    ) -> BoxFuture<'_, Sent> {
         let session = Arc::clone(self);
         let sending = task::spawn(async move {
             let turn = match turn {
@@ -63,11 +76,10 @@ impl Session {
             };
             session.send_when_open(turn, request).await
         });
-        sending.await.unwrap_or_else(|error| {
-            Sent::Yes(Err(self
-                .connection
-                .endpoint()
-                .closed_error(&error.to_string())))
+        let endpoint = self.connection.endpoint();
+        Box::pin(async move {
+            let sent = sending.await;
+            sent.unwrap_or_else(|error| Sent::Yes(Err(endpoint.closed_error(&error.to_string()))))
         })
     }
 

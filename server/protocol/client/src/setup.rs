@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::{BoxFuture, TryFutureExt as _};
 use highwater_config::settings::SecurityLayers;
 use highwater_host::net::Stream;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
@@ -43,18 +44,20 @@ pub async fn secure(
         address: format!("{host}:{port}").into(),
         config: Arc::clone(config),
     };
-    let ready = secured(&endpoint, host, &layers, async { Ok(stream) }).await?;
+    let ready = secured(&endpoint, host, &layers, Box::pin(async { Ok(stream) })).await?;
     Ok((ready.connection.into_stream()?, ready.renew_at))
 }
 
 /// Sets up the connection that `open` makes, within `connection_setup_timeout`.
-pub(crate) async fn secured(
-    endpoint: &Endpoint,
-    host: &str,
-    layers: &Arc<SecurityLayers>,
-    open: impl Future<Output = Result<Stream, ClientError>>,
-) -> Result<Ready, ClientError> {
-    let setting_up = async {
+///
+/// The future is boxed so that it is compiled once, here, and not in each crate that calls [`secure`].
+pub(crate) fn secured<'a>(
+    endpoint: &'a Endpoint,
+    host: &'a str,
+    layers: &'a Arc<SecurityLayers>,
+    open: BoxFuture<'a, Result<Stream, ClientError>>,
+) -> BoxFuture<'a, Result<Ready, ClientError>> {
+    let setting_up = async move {
         // A provider of tokens has time limits of its own, and the node should not wait for it.
         let login = match &layers.login {
             Some(login) => Some(Login::begin(login, endpoint).await?),
@@ -94,8 +97,7 @@ pub(crate) async fn secured(
         let connected = timeout(endpoint.config.connection_setup_timeout, connecting).await;
         connected.map_err(|_| endpoint.connect_error(&format!("{awaited} in time")))?
     };
-    // Boxed, since it would be part of the future of every request.
-    (Box::pin(setting_up).await).inspect_err(complaints::log_if_refused)
+    Box::pin(setting_up.inspect_err(complaints::log_if_refused))
 }
 
 /// Asks which versions the node serves; a node that is older than the question names its own version of it (KIP-511).

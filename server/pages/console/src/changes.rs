@@ -5,32 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_authorizer::Resource;
+use highwater_client::requests;
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster::{ClusterImage, ResourceType};
 use highwater_host::{clock, random};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{BrokerId, TopicId};
 use highwater_wire::java::partition_of_key;
-use highwater_wire::strings::{text, topic_name};
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::alter_share_group_offsets_request::{
-    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
-};
-use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
-use kafka_protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
-use kafka_protocol::messages::offset_commit_request::{
-    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{
-    AlterShareGroupOffsetsRequest, ApiKey, CreatePartitionsRequest, CreateTopicsRequest,
-    DeleteTopicsRequest, IncrementalAlterConfigsRequest, OffsetCommitRequest, ProduceRequest,
-};
+use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::{Request, StrBytes};
 use serde::Deserialize;
 use serde_json::json;
@@ -49,9 +33,6 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest string of the protocol.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 const ACKS_ALL: i16 = -1;
-/// Operations of IncrementalAlterConfigs.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
 
 /// A record to write. Key, value and the values of headers are in Base64.
 #[derive(Deserialize)]
@@ -89,17 +70,8 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
         .unwrap_or(chosen.try_into().unwrap_or_default());
     let mut batch = RecordBatchBuilder::new();
     batch.append_with_headers(clock::now_ms(), key.as_deref(), value.as_deref(), &headers);
-    let data = PartitionProduceData::default()
-        .with_index(partition)
-        .with_records(Some(batch.build().map_err(Failure::invalid)?));
-    let data = TopicProduceData::default()
-        .with_name(topic_name(topic))
-        .with_partition_data(vec![data]);
-    let request = ProduceRequest::default()
-        .with_transactional_id(None)
-        .with_acks(ACKS_ALL)
-        .with_timeout_ms(TIMEOUT_MS)
-        .with_topic_data(vec![data]);
+    let batch = batch.build().map_err(Failure::invalid)?;
+    let request = requests::produce(topic, [(partition, batch)], ACKS_ALL, TIMEOUT_MS);
     let change = format!("produce a record to {topic}-{partition}");
     let response = send(caller, &change, caller.leader(topic, partition)?, request).await?;
     let written = only(only(response.responses)?.partition_responses)?;
@@ -122,26 +94,17 @@ pub(crate) async fn create_topic(caller: &Caller<'_>, new: NewTopic) -> Result {
     let texts = new.settings.iter().flat_map(|(name, value)| [name, value]);
     check_lengths(texts.chain([&new.name]))?;
     caller.permit(ApiKey::CreateTopics, Resource::Topic(&new.name))?;
-    let settings = new.settings.iter();
-    let settings = settings.map(|(name, value)| {
-        CreatableTopicConfig::default()
-            .with_name(text(name))
-            .with_value(Some(text(value)))
-    });
-    let topic = CreatableTopic::default()
-        .with_name(topic_name(&new.name))
-        .with_num_partitions(new.partitions.unwrap_or(-1))
-        .with_replication_factor(new.replicas.unwrap_or(-1))
-        .with_configs(settings.collect());
-    let request = CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(TIMEOUT_MS);
+    let topic = requests::NewTopic {
+        name: &new.name,
+        partitions: new.partitions,
+        replication_factor: new.replicas,
+        assignment: &[],
+        configs: &new.settings,
+    };
+    let request = requests::create_topic(&topic, TIMEOUT_MS);
     let change = format!("create the topic {:?}", new.name);
-    let created = only(
-        send(caller, &change, caller.own_broker(), request)
-            .await?
-            .topics,
-    )?;
+    let response = send(caller, &change, caller.own_broker(), request).await?;
+    let created = only(response.topics)?;
     check_change(created.error_code, created.error_message.as_ref())?;
     until_known(caller, |image| image.topic(&new.name).is_some()).await
 }
@@ -193,24 +156,15 @@ pub(crate) async fn alter_topic(caller: &Caller<'_>, new: NewSetting) -> Result 
     let NewSetting { topic, name, value } = new;
     topic.permit(caller, ApiKey::IncrementalAlterConfigs)?;
     check_lengths(value.iter().chain([&name]))?;
-    let config = AlterableConfig::default()
-        .with_name(text(&name))
-        .with_config_operation(if value.is_some() { SET } else { DELETE })
-        .with_value(value.as_deref().map(text));
-    let resource = AlterConfigsResource::default()
-        .with_resource_type(ResourceType::Topic.id())
-        .with_resource_name(text(&topic.name))
-        .with_configs(vec![config]);
-    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+    let changes = [(name.as_str(), value.as_deref())];
+    let resource = requests::altered_resource(ResourceType::Topic.id(), &topic.name, changes);
+    let request = requests::alter_configs(vec![resource]);
     let to = value
         .as_ref()
         .map_or("its default".to_owned(), |value| format!("{value:?}"));
     let change = format!("set {name:?} of the topic {} to {to}", topic.name);
-    let altered = only(
-        send(caller, &change, caller.own_broker(), request)
-            .await?
-            .responses,
-    )?;
+    let response = send(caller, &change, caller.own_broker(), request).await?;
+    let altered = only(response.responses)?;
     check_change(altered.error_code, altered.error_message.as_ref())?;
     until_known(caller, |image| {
         image
@@ -232,19 +186,10 @@ pub(crate) struct NewPartitions {
 pub(crate) async fn add_partitions(caller: &Caller<'_>, new: NewPartitions) -> Result {
     let NewPartitions { topic, count } = new;
     topic.permit(caller, ApiKey::CreatePartitions)?;
-    let asked = CreatePartitionsTopic::default()
-        .with_name(topic_name(&topic.name))
-        .with_count(count)
-        .with_assignments(None);
-    let request = CreatePartitionsRequest::default()
-        .with_topics(vec![asked])
-        .with_timeout_ms(TIMEOUT_MS);
+    let request = requests::create_partitions(&[(&topic.name, None)], count, TIMEOUT_MS);
     let change = format!("give the topic {} {count} partitions", topic.name);
-    let added = only(
-        send(caller, &change, caller.own_broker(), request)
-            .await?
-            .results,
-    )?;
+    let response = send(caller, &change, caller.own_broker(), request).await?;
+    let added = only(response.results)?;
     check_change(added.error_code, added.error_message.as_ref())?;
     until_known(caller, |image| {
         image.partition(&topic.name, count - 1).is_some()
@@ -254,18 +199,10 @@ pub(crate) async fn add_partitions(caller: &Caller<'_>, new: NewPartitions) -> R
 
 pub(crate) async fn delete_topic(caller: &Caller<'_>, shown: ShownTopic) -> Result {
     let id = shown.permit(caller, ApiKey::DeleteTopics)?;
-    let topic = DeleteTopicState::default()
-        .with_name(None)
-        .with_topic_id(id.0);
-    let request = DeleteTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(TIMEOUT_MS);
+    let request = requests::delete_topic_by_id(id.0, TIMEOUT_MS);
     let change = format!("delete the topic {}", shown.name);
-    let deleted = only(
-        send(caller, &change, caller.own_broker(), request)
-            .await?
-            .responses,
-    )?;
+    let response = send(caller, &change, caller.own_broker(), request).await?;
+    let deleted = only(response.responses)?;
     check_change(deleted.error_code, deleted.error_message.as_ref())?;
     until_known(caller, |image| {
         image.topic(&shown.name).is_none_or(|topic| topic.id != id)
@@ -319,67 +256,24 @@ pub(crate) async fn reset_offsets(caller: &Caller<'_>, plan: Plan) -> Result {
             )));
         }
     }
+    let offsets = plan.offsets.iter();
+    let offsets = Vec::from_iter(offsets.map(|(index, offset)| (&*plan.topic, *index, *offset)));
     if group.is_share_group() {
-        alter_start_offsets(caller, &change, group.coordinator(), &plan).await?;
+        let request = requests::alter_share_offsets(&plan.group, offsets);
+        let response = send(caller, &change, group.coordinator(), request).await?;
+        check_change(response.error_code, response.error_message.as_ref())?;
+        for partition in response.responses.iter().flat_map(|it| &it.partitions) {
+            check_change(partition.error_code, partition.error_message.as_ref())?;
+        }
     } else {
-        commit(caller, &change, group.coordinator(), &plan).await?;
+        // Without a generation, the coordinator refuses the commit if a member has joined meanwhile.
+        let request = requests::commit_offsets(&plan.group, offsets);
+        let response = send(caller, &change, group.coordinator(), request).await?;
+        for partition in response.topics.iter().flat_map(|it| &it.partitions) {
+            check_change(partition.error_code, None)?;
+        }
     }
     Ok(json!({}))
-}
-
-async fn commit(
-    caller: &Caller<'_>,
-    change: &str,
-    coordinator: BrokerId,
-    plan: &Plan,
-) -> Result<()> {
-    let partitions = plan.offsets.iter().map(|(partition, offset)| {
-        OffsetCommitRequestPartition::default()
-            .with_partition_index(*partition)
-            .with_committed_offset(*offset)
-    });
-    let topic = OffsetCommitRequestTopic::default()
-        .with_name(topic_name(&plan.topic))
-        .with_partitions(partitions.collect());
-    // Without a generation, the coordinator refuses the commit if a member has joined meanwhile.
-    let request = OffsetCommitRequest::default()
-        .with_group_id(text(&plan.group).into())
-        .with_generation_id_or_member_epoch(-1)
-        .with_topics(vec![topic]);
-    let response = send(caller, change, coordinator, request).await?;
-    for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
-        check_change(partition.error_code, None)?;
-    }
-    Ok(())
-}
-
-async fn alter_start_offsets(
-    caller: &Caller<'_>,
-    change: &str,
-    coordinator: BrokerId,
-    plan: &Plan,
-) -> Result<()> {
-    let partitions = plan.offsets.iter().map(|(partition, offset)| {
-        AlterShareGroupOffsetsRequestPartition::default()
-            .with_partition_index(*partition)
-            .with_start_offset(*offset)
-    });
-    let topic = AlterShareGroupOffsetsRequestTopic::default()
-        .with_topic_name(topic_name(&plan.topic))
-        .with_partitions(partitions.collect());
-    let request = AlterShareGroupOffsetsRequest::default()
-        .with_group_id(text(&plan.group).into())
-        .with_topics(vec![topic]);
-    let response = send(caller, change, coordinator, request).await?;
-    check_change(response.error_code, response.error_message.as_ref())?;
-    for partition in response
-        .responses
-        .iter()
-        .flat_map(|topic| &topic.partitions)
-    {
-        check_change(partition.error_code, partition.error_message.as_ref())?;
-    }
-    Ok(())
 }
 
 /// The group, if the caller may commit for it and no member would overwrite that. AlterShareGroupOffsets needs the same

@@ -6,16 +6,12 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
+use highwater_client::requests::{self, EARLIEST, FETCH_BY_NAME, LATEST};
 use highwater_client::{Client, ClientError};
-use highwater_host::cold::ColdCollect;
-use highwater_storage::BrokerId as NodeId;
+use highwater_storage::BrokerId;
 use highwater_wire::kafka_names;
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{
-    ApiKey, BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
-};
+use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use kafka_protocol::messages::{ApiKey, FetchRequest, FetchResponse};
 
 use crate::caller::Caller;
 use crate::failure::{self, Failure};
@@ -25,15 +21,8 @@ pub type TopicPartitions = Vec<(Arc<str>, i32)>;
 /// What a broker says of each replica: its offsets, or the name of an error.
 pub type Answer = BTreeMap<(Arc<str>, i32), Result<ReplicaOffsets, String>>;
 
-/// The newest version of Fetch that names topics, not their ids.
-const FETCH_BY_NAME: i16 = 12;
-const CONSUMER: BrokerId = BrokerId(-1);
-/// A consumer to whom each replica answers for itself, with its log end offset.
-const DEBUGGING_CONSUMER: BrokerId = BrokerId(-2);
-/// In place of a time: the high watermark.
-pub(crate) const LATEST: i64 = -1;
-/// In place of a time: the log start offset.
-pub(crate) const EARLIEST: i64 = -2;
+/// The replica id of a consumer to whom each replica answers for itself, with its log end offset.
+const DEBUGGING_CONSUMER: i32 = -2;
 
 /// An offset for each partition, or why its leader gave none.
 pub(crate) type Offsets = BTreeMap<(Arc<str>, i32), failure::Result<i64>>;
@@ -55,9 +44,7 @@ pub async fn of_replicas(
     client: &Client,
     partitions: &TopicPartitions,
 ) -> Result<Answer, ClientError> {
-    let ends = client
-        .call(&list_offsets(DEBUGGING_CONSUMER, partitions, LATEST))
-        .await?;
+    let ends = client.call(&list_log_ends(partitions)).await?;
     let mut answer = log_ends(&ends);
     let (_, fetched) = client
         .call_within(FETCH_BY_NAME..=FETCH_BY_NAME, |_| fetch_at_ends(&answer))
@@ -99,9 +86,7 @@ async fn of_leader(
     partitions: &TopicPartitions,
     timestamp: i64,
 ) -> Result<BTreeMap<(Arc<str>, i32), i64>, ClientError> {
-    let offsets = client
-        .call(&list_offsets(CONSUMER, partitions, timestamp))
-        .await?;
+    let offsets = client.call(&list_offsets(partitions, timestamp)).await?;
     let answer = log_ends(&offsets).into_iter();
     Ok(answer
         .filter_map(|(partition, offsets)| Some((partition, offsets.ok()?.log_end_offset)))
@@ -111,10 +96,10 @@ async fn of_leader(
 /// As [`of_replicas`], for any broker.
 pub(crate) async fn of_broker(
     caller: &Caller<'_>,
-    broker: NodeId,
+    broker: BrokerId,
     partitions: &TopicPartitions,
 ) -> failure::Result<Answer> {
-    let ends = list_offsets(DEBUGGING_CONSUMER, partitions, LATEST);
+    let ends = list_log_ends(partitions);
     let mut answer = log_ends(&caller.call(broker, ends).await?);
     let fetched = caller.call(broker, fetch_at_ends(&answer)).await?;
     add_high_watermarks(&mut answer, &fetched);
@@ -128,7 +113,7 @@ pub(crate) async fn at(
     timestamp: i64,
 ) -> Offsets {
     let mut offsets = Offsets::new();
-    let mut led: BTreeMap<NodeId, TopicPartitions> = BTreeMap::new();
+    let mut led: BTreeMap<BrokerId, TopicPartitions> = BTreeMap::new();
     for partition in partitions {
         match caller.leader(&partition.0, partition.1) {
             Ok(leader) => led.entry(leader).or_default().push(partition.clone()),
@@ -137,7 +122,7 @@ pub(crate) async fn at(
     }
     let asked = led.into_iter().map(async |(leader, partitions)| {
         let response = caller
-            .call(leader, list_offsets(CONSUMER, &partitions, timestamp))
+            .call(leader, list_offsets(&partitions, timestamp))
             .await;
         (partitions, response.map(|response| log_ends(&response)))
     });
@@ -250,30 +235,22 @@ pub(crate) async fn locate_from(
         .collect())
 }
 
-fn list_offsets(
-    replica: BrokerId,
-    partitions: &TopicPartitions,
-    timestamp: i64,
-) -> ListOffsetsRequest {
-    let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|of_topic| {
-        let partitions = of_topic.iter().map(|(_, number)| {
-            ListOffsetsPartition::default()
-                .with_partition_index(*number)
-                .with_timestamp(timestamp)
-        });
-        ListOffsetsTopic::default()
-            .with_name(topic_name(&of_topic[0].0))
-            .with_partitions(partitions.collect())
-    });
-    ListOffsetsRequest::default()
-        .with_replica_id(replica)
-        .with_topics(topics.collect())
+fn list_offsets(partitions: &TopicPartitions, timestamp: i64) -> ListOffsetsRequest {
+    let partitions = partitions.iter().map(|(topic, index)| (&**topic, *index));
+    requests::list_offsets(partitions, timestamp)
+}
+
+fn list_log_ends(partitions: &TopicPartitions) -> ListOffsetsRequest {
+    ListOffsetsRequest {
+        replica_id: DEBUGGING_CONSUMER,
+        ..list_offsets(partitions, LATEST)
+    }
 }
 
 fn log_ends(response: &ListOffsetsResponse) -> Answer {
     let mut answer = Answer::new();
     for topic in &response.topics {
-        let name: Arc<str> = topic.name.0.as_str().into();
+        let name: Arc<str> = topic.name.as_str().into();
         for partition in &topic.partitions {
             let offsets = match partition.error_code {
                 0 => Ok(ReplicaOffsets {
@@ -290,30 +267,10 @@ fn log_ends(response: &ListOffsetsResponse) -> Answer {
 
 /// A fetch that waits for nothing and gets nothing but the high watermarks: it begins where the logs end.
 fn fetch_at_ends(answer: &Answer) -> FetchRequest {
-    let mut topics: Vec<FetchTopic> = Vec::new();
-    for ((topic, number), offsets) in answer {
-        let Ok(offsets) = offsets else { continue };
-        let partition = FetchPartition::default()
-            .with_partition(*number)
-            .with_fetch_offset(offsets.log_end_offset)
-            .with_partition_max_bytes(1);
-        match topics.last_mut() {
-            Some(last) if *last.topic.0 == **topic => last.partitions.push(partition),
-            _ => topics.push(
-                FetchTopic::default()
-                    .with_topic(topic_name(topic))
-                    .with_partitions(vec![partition]),
-            ),
-        }
-    }
-    FetchRequest::default()
-        .with_replica_id(CONSUMER)
-        .with_max_wait_ms(0)
-        .with_min_bytes(0)
-        .with_max_bytes(1)
-        // No session.
-        .with_session_epoch(-1)
-        .with_topics(topics)
+    let ends = answer.iter().filter_map(|((topic, index), offsets)| {
+        Some((&**topic, *index, offsets.as_ref().ok()?.log_end_offset))
+    });
+    requests::fetch(ends, 1).with_max_bytes(1)
 }
 
 fn add_high_watermarks(answer: &mut Answer, response: &FetchResponse) {
@@ -339,10 +296,12 @@ pub fn error_name(code: i16) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-    use kafka_protocol::messages::list_offsets_response::{
+    use highwater_wire::strings::topic_name;
+
+    use highwater_wire::messages::list_offsets_response::{
         ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
     };
+    use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 
     use super::*;
 
@@ -362,19 +321,23 @@ mod tests {
             (Arc::clone(&orders), 1),
             ("t".into(), 0),
         ];
-        let asked = list_offsets(DEBUGGING_CONSUMER, &partitions, LATEST);
+        let asked = list_log_ends(&partitions);
         assert_eq!(asked.topics.len(), 2);
         assert_eq!(asked.topics[0].partitions.len(), 2);
-        let partition = |index, error_code, offset| {
-            ListOffsetsPartitionResponse::default()
-                .with_partition_index(index)
-                .with_error_code(error_code)
-                .with_offset(offset)
+        let partition = |partition_index, error_code, offset| ListOffsetsPartitionResponse {
+            partition_index,
+            error_code,
+            offset,
+            ..Default::default()
         };
-        let topic = ListOffsetsTopicResponse::default()
-            .with_name(topic_name("orders"))
-            .with_partitions(vec![partition(0, 0, 7), partition(1, 6, -1)]);
-        let mut answer = log_ends(&ListOffsetsResponse::default().with_topics(vec![topic]));
+        let topic = ListOffsetsTopicResponse {
+            name: "orders".into(),
+            partitions: vec![partition(0, 0, 7), partition(1, 6, -1)],
+        };
+        let mut answer = log_ends(&ListOffsetsResponse {
+            throttle_time_ms: 0,
+            topics: vec![topic],
+        });
         let fetch = fetch_at_ends(&answer);
         assert_eq!(fetch.topics[0].partitions.len(), 1);
         assert_eq!(fetch.topics[0].partitions[0].fetch_offset, 7);

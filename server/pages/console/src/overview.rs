@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use highwater_client::requests::EARLIEST;
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster::{BrokerRegistration, TopicImage};
 use highwater_host::clock;
@@ -19,7 +20,7 @@ use crate::calls::Named;
 use crate::failure::{Failure, Result};
 use crate::health::Health;
 use crate::metadata::{self, Answers, Page};
-use crate::offsets::{self, EARLIEST, TopicPartitions};
+use crate::offsets::{self, TopicPartitions};
 use crate::{groups, transactions};
 
 /// How long what is known of groups and transactions is shown before it is asked for again, by whomever.

@@ -1,10 +1,9 @@
 //! The settings of a topic, a group or a broker, and a broker's log directories.
 
 use highwater_authorizer::Resource;
+use highwater_client::requests;
 use highwater_cluster::ResourceType;
-use highwater_wire::strings::text;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::{ApiKey, DescribeConfigsRequest, DescribeLogDirsRequest};
+use kafka_protocol::messages::{ApiKey, DescribeLogDirsRequest};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -45,11 +44,7 @@ pub(crate) async fn settings(caller: &Caller<'_>, owner: Owner) -> Result {
         ),
     };
     caller.permit(ApiKey::DescribeConfigs, resource)?;
-    let asked = DescribeConfigsResource::default()
-        .with_resource_type(kind.id())
-        .with_resource_name(text(name))
-        .with_configuration_keys(None);
-    let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
+    let request = requests::describe_configs(kind.id(), &[name], None);
     let mut result = only(caller.call(broker, request).await?.results)?;
     check(result.error_code, result.error_message.as_ref())?;
     result

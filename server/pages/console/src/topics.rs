@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_cluster::TopicImage;
 use highwater_host::cold::ColdSort;
 use highwater_storage::BrokerId;
@@ -20,7 +21,7 @@ use crate::groups;
 use crate::health::Health;
 use crate::lag;
 use crate::metadata::{matching, page_of, topic_row};
-use crate::offsets::{self, EARLIEST, LATEST, TopicPartitions};
+use crate::offsets::{self, TopicPartitions};
 
 /// Partitions that are asked for at once.
 const PARTITIONS_PER_ROUND: usize = 10_000;

@@ -4,6 +4,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_client::requests::LATEST;
 use highwater_host::clock;
 use serde::Deserialize;
 use serde_json::json;
@@ -11,7 +12,7 @@ use serde_json::json;
 use crate::caller::Caller;
 use crate::failure::{Failure, Result};
 use crate::metadata::matching;
-use crate::offsets::{self, LATEST, TopicPartitions};
+use crate::offsets::{self, TopicPartitions};
 
 /// With more partitions, a chart would cost the brokers more than it is worth.
 const MAX_PARTITIONS: usize = 20_000;

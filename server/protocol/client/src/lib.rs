@@ -16,6 +16,8 @@ mod login;
 mod peer;
 mod pinned;
 mod request;
+#[doc(hidden)]
+pub mod requests;
 pub mod resolver;
 mod session;
 mod setup;

@@ -6,7 +6,6 @@ use futures_util::future::{BoxFuture, TryFutureExt as _};
 use highwater_config::settings::SecurityLayers;
 use highwater_host::net::Stream;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use kafka_protocol::protocol::StrBytes;
 use tokio::time::{Instant, timeout};
 
 use crate::endpoint::Endpoint;
@@ -15,7 +14,7 @@ use crate::login::Login;
 use crate::request::{api, decode_response};
 use crate::trusted::while_trusted;
 use crate::versions::{api_versions_version, is_unsupported_version};
-use crate::{ApiVersionRanges, ClientConfig, ClientError, Connection, complaints};
+use crate::{ApiVersionRanges, ClientConfig, ClientError, Connection, complaints, requests};
 
 /// A connection that is ready for requests.
 pub(crate) struct Ready {
@@ -107,12 +106,11 @@ pub(crate) async fn api_versions(connection: &Connection) -> Result<ApiVersionRa
     let mut refusal = None;
     loop {
         let version = api_versions_version(refusal.as_ref());
-        let mut request = ApiVersionsRequest::default();
-        if version >= 3 {
-            request = request
-                .with_client_software_name(StrBytes::from_static_str("highwater"))
-                .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        }
+        let request = if version >= 3 {
+            requests::api_versions()
+        } else {
+            ApiVersionsRequest::default()
+        };
         let frame = connection.exchange(&request, version).await?;
         let is_refused = frame
             .get(CORRELATION_ID_BYTES..)

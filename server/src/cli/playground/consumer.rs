@@ -1,18 +1,14 @@
 //! Consuming as a client with `client.rack` does: it asks the leader, and then the replica that the leader names.
 
 use highwater_broker::console::offsets::error_name;
+use highwater_client::requests::{self, FETCH_BY_NAME};
 use highwater_storage::record_batch::Batches;
-use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::FetchRequest;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
-use kafka_protocol::protocol::StrBytes;
 
 use super::plan::{self, Plan};
 use super::producer;
 
-/// The newest version of Fetch that names topics, not their ids.
-const FETCH_BY_NAME: i16 = 12;
 /// How long a fetch waits for its first record.
 const MAX_WAIT_MS: i32 = 6000;
 const MAX_BYTES: i32 = 1 << 20;
@@ -34,18 +30,11 @@ pub(super) async fn consume(
     beside: i32,
     offset: i64,
 ) -> Result<Consumed, String> {
-    let partition = FetchPartition::default()
-        .with_fetch_offset(offset)
-        .with_partition_max_bytes(MAX_BYTES);
-    let topic = FetchTopic::default()
-        .with_topic(topic_name(topic))
-        .with_partitions(vec![partition]);
-    let request = FetchRequest::default()
-        .with_rack_id(StrBytes::from_string(plan::rack(beside)))
+    let request = requests::fetch([(topic, 0, offset)], MAX_BYTES)
+        .with_rack_id(plan::rack(beside).into())
         .with_max_wait_ms(MAX_WAIT_MS)
         .with_min_bytes(1)
-        .with_max_bytes(MAX_BYTES)
-        .with_topics(vec![topic]);
+        .with_max_bytes(MAX_BYTES);
     let mut broker = leader;
     let mut answer = fetch(plan.client_port(broker), request.clone()).await?;
     if answer.preferred_read_replica.0 >= 0 {

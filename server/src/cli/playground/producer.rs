@@ -1,14 +1,13 @@
 //! Producing: one request at a time, without retries, so that each refusal is seen.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use highwater_broker::console::offsets::error_name;
-use highwater_client::{Client, ClientConfig, ClientError, Connection};
+use highwater_client::{Client, ClientConfig, ClientError, Connection, requests};
+use highwater_host::clock;
 use highwater_storage::record_batch::RecordBatchBuilder;
-use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::ProduceRequest;
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -155,24 +154,14 @@ fn reason(error: &ClientError) -> String {
 }
 
 fn request(topic: &str, acks: i16, values: &[String]) -> Result<ProduceRequest, String> {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    let now_ms = i64::try_from(now.as_millis()).unwrap_or(i64::MAX);
+    let now_ms = clock::now_ms();
     let mut batch = RecordBatchBuilder::new();
     for value in values {
         batch.append(now_ms, None, Some(value.as_bytes()));
     }
     let batch = batch.build().map_err(|error| error.to_string())?;
-    let partition = PartitionProduceData::default().with_records(Some(batch));
-    let topic = TopicProduceData::default()
-        .with_name(topic_name(topic))
-        .with_partition_data(vec![partition]);
     let timeout_ms = i32::try_from(PRODUCE_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
-    Ok(ProduceRequest::default()
-        .with_acks(acks)
-        .with_timeout_ms(timeout_ms)
-        .with_topic_data(vec![topic]))
+    Ok(requests::produce(topic, [(0, batch)], acks, timeout_ms))
 }
 
 /// Sends a request that has no answer, over a connection of its own: a broker that refuses it closes the connection, and

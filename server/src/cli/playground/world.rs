@@ -257,7 +257,8 @@ impl World {
         let configs = [
             ("min.insync.replicas", min_isr.to_string()),
             ("unclean.leader.election.enable", "false".to_owned()),
-        ];
+        ]
+        .map(|(key, value)| (key.to_owned(), value));
         admin::create_topic(client, &topic, replicas, &configs).await?;
         let mut state = self.state.lock();
         state.topic.clone_from(&topic);

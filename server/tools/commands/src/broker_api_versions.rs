@@ -5,8 +5,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use clap::Args;
-use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, api_versions_request};
-use highwater_host::cold::ColdCollect;
+use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, requests};
 use highwater_wire::Api;
 use kafka_protocol::messages::ApiVersionsResponse;
 
@@ -28,7 +27,7 @@ pub(super) async fn run(arguments: BrokerApiVersionsArguments, out: &mut dyn Wri
 
 /// Prints the versions of every node.
 pub(crate) async fn print(cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
-    let request = api_versions_request();
+    let request = requests::api_versions();
     for node in cluster.nodes().await? {
         let answer = cluster.try_node(node.id, &request).await;
         let answer =

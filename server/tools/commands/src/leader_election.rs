@@ -6,9 +6,8 @@ use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
-use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
+use highwater_cluster_client::admin::requests::{self, ElectionType};
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
 use crate::cluster_options::connect;
@@ -55,19 +54,10 @@ pub struct LeaderElectionArguments {
     path_to_json_file: Option<PathBuf>,
 }
 
-/// Which replicas may become leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ElectionType {
-    Preferred,
-    Unclean,
-}
-
-impl ElectionType {
-    fn name(self) -> &'static str {
-        match self {
-            ElectionType::Preferred => "PREFERRED",
-            ElectionType::Unclean => "UNCLEAN",
-        }
+fn type_name(election_type: ElectionType) -> &'static str {
+    match election_type {
+        ElectionType::Preferred => "PREFERRED",
+        ElectionType::Unclean => "UNCLEAN",
     }
 }
 
@@ -75,7 +65,7 @@ fn parse_type(text: &str) -> Result<ElectionType, String> {
     let types = [ElectionType::Preferred, ElectionType::Unclean];
     let mut types = types.into_iter();
     types
-        .find(|election_type| election_type.name().eq_ignore_ascii_case(text))
+        .find(|election_type| type_name(*election_type).eq_ignore_ascii_case(text))
         .ok_or_else(|| format!("Value [{text}] is not one of [[PREFERRED,UNCLEAN]]"))
 }
 
@@ -134,18 +124,8 @@ fn parse_partitions(text: &str) -> Result<Wanted> {
 }
 
 fn request(election_type: ElectionType, partitions: Option<&Wanted>) -> ElectLeadersRequest {
-    let topics = partitions.map(|partitions| {
-        let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
-            TopicPartitions::default()
-                .with_topic(topic_name(topic))
-                .with_partitions(indexes)
-        });
-        topics.collect()
-    });
-    ElectLeadersRequest::default()
-        .with_election_type(election_type as i8)
-        .with_topic_partitions(topics)
-        .with_timeout_ms(TIMEOUT_MS)
+    let partitions = partitions.map(|all| Vec::from_iter(all.iter().map(TopicPartition::parts)));
+    requests::elect_leaders(election_type, partitions.as_deref(), TIMEOUT_MS)
 }
 
 /// Has the preferred replicas lead; returns the partitions in which that failed.
@@ -197,7 +177,7 @@ fn print(
         unneeded,
         mut failed,
     } = Outcome::of(response);
-    let election_type = election_type.name();
+    let election_type = type_name(election_type);
     if !elected.is_empty() {
         let partitions = in_javas_order(elected);
         writeln!(
@@ -237,6 +217,8 @@ fn in_javas_order(mut partitions: Vec<TopicPartition>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use highwater_wire::strings::topic_name;
+
     use kafka_protocol::messages::elect_leaders_response::{
         PartitionResult, ReplicaElectionResult,
     };

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
+use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_cluster::image::STREAMS_VERSION_FEATURE;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
@@ -33,7 +34,7 @@ use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};
 use crate::metadata::{page_of, paged};
-use crate::offsets::{self, EARLIEST, LATEST, TopicPartitions};
+use crate::offsets::{self, TopicPartitions};
 
 /// Partitions of all groups whose end is asked for.
 const MAX_ENDS: usize = 20_000;

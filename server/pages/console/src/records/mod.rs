@@ -17,14 +17,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_authorizer::Resource;
+use highwater_client::requests;
 use highwater_config::Budget;
 use highwater_host::{clock, random, task};
 use highwater_storage::BrokerId;
 use highwater_storage::record_batch::Keep;
-use highwater_wire::strings::topic_name;
 use hyper::StatusCode;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::{ApiKey, FetchRequest};
+use kafka_protocol::messages::ApiKey;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::OwnedSemaphorePermit;
@@ -356,20 +355,9 @@ impl<'a> Reader<'a> {
         if let Some(failure) = self.silent.lock().get(&leader) {
             return Err(failure.clone());
         }
-        let asked = FetchPartition::default()
-            .with_partition(partition)
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(max_bytes);
-        let topic = FetchTopic::default()
-            .with_topic(topic_name(&self.topic))
-            .with_partitions(vec![asked]);
-        let request = FetchRequest::default()
-            .with_replica_id((-1).into())
+        let request = requests::fetch([(&*self.topic, partition, offset)], max_bytes)
             .with_isolation_level(isolation_level)
-            .with_max_bytes(max_bytes)
-            // No session.
-            .with_session_epoch(-1)
-            .with_topics(vec![topic]);
+            .with_max_bytes(max_bytes);
         let response = self.caller.call(leader, request).await;
         let response = response
             .inspect_err(|failure| drop(self.silent.lock().insert(leader, failure.clone())))?;

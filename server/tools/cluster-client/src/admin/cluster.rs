@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
-use highwater_client::{Backoff, Client, ClientConfig};
+use highwater_client::{Backoff, Client, ClientConfig, requests};
 use highwater_host::random;
 use highwater_wire::strings::text;
 use kafka_protocol::messages::{
-    ApiVersionsRequest, BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest,
-    MetadataResponse,
+    BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse,
 };
-use kafka_protocol::protocol::{Request, StrBytes};
+use kafka_protocol::protocol::Request;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -53,13 +52,6 @@ pub struct NodeInfo {
     pub port: i32,
     /// `broker.rack`, if it is set.
     pub rack: Option<String>,
-}
-
-/// ApiVersions, with the software's name that nodes insist on.
-pub fn api_versions_request() -> ApiVersionsRequest {
-    ApiVersionsRequest::default()
-        .with_client_software_name(StrBytes::from_static_str("highwater"))
-        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
 /// A node that is known, and the connection to it.
@@ -300,9 +292,7 @@ impl Cluster {
         match self.endpoint {
             Endpoint::Brokers => {
                 // No topics: only the brokers are wanted.
-                let request = MetadataRequest::default()
-                    .with_topics(Some(Vec::new()))
-                    .with_allow_auto_topic_creation(true);
+                let request = requests::metadata(Some(&[])).with_allow_auto_topic_creation(true);
                 self.try_metadata(&request).await.map(drop)
             }
             Endpoint::Controllers => {

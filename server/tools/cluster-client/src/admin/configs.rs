@@ -1,15 +1,10 @@
 //! Configurations of resources, and their changes.
 
-use highwater_wire::strings::text;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use highwater_client::requests;
+use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
 };
-use kafka_protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
-use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
-use kafka_protocol::protocol::StrBytes;
 
 use super::cluster::CONTROLLERS;
 use super::cluster::Cluster;
@@ -17,10 +12,6 @@ use super::error::KafkaError;
 
 /// DEFAULT_CONFIG of `DescribeConfigs`' sources: nobody has set it.
 pub const DEFAULT_SOURCE: i8 = 5;
-
-/// IncrementalAlterConfigs' operations.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
 
 /// The type of a resource, as `DescribeConfigs` numbers it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,21 +54,13 @@ impl Cluster {
         with_synonyms: bool,
     ) -> Result<Vec<Vec<DescribeConfigsResourceResult>>, KafkaError> {
         let mut all = Vec::new();
-        let resource = |name: &str| {
-            DescribeConfigsResource::default()
-                .with_resource_type(kind as i8)
-                .with_resource_name(text(name))
-                .with_configuration_keys(None)
-        };
-        let request = |resources| {
-            DescribeConfigsRequest::default()
-                .with_resources(resources)
-                .with_include_synonyms(with_synonyms)
+        let request = |names: &[&str]| {
+            requests::describe_configs(kind as i8, names, None).with_include_synonyms(with_synonyms)
         };
         let call = "describeConfigs";
         if kind.is_of_nodes() {
             for name in names {
-                let request = request(vec![resource(name)]);
+                let request = request(&[name]);
                 let response = match kind.node(name) {
                     Some(id) => self.call_node(call, id, &request).await?,
                     None => self.call_any(call, &request).await?,
@@ -85,8 +68,7 @@ impl Cluster {
                 all.extend(response.results);
             }
         } else if !names.is_empty() {
-            let resources = names.iter().copied().map(resource).collect();
-            all = self.call_any(call, &request(resources)).await?.results;
+            all = self.call_any(call, &request(names)).await?.results;
         }
         names
             .iter()
@@ -125,33 +107,22 @@ fn alter_requests(
     kind: ResourceType,
     resources: &[(String, ConfigChanges)],
 ) -> Vec<(Option<i32>, IncrementalAlterConfigsRequest)> {
-    let request = |resources| IncrementalAlterConfigsRequest::default().with_resources(resources);
     let mut requests = Vec::new();
     let mut of_controller = Vec::new();
     for (name, changes) in resources {
-        let resource = altered(kind, name, changes);
+        let changes = changes
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_deref()));
+        let resource = requests::altered_resource(kind as i8, name, changes);
         match kind.node(name) {
-            Some(id) => requests.push((Some(id), request(vec![resource]))),
+            Some(id) => requests.push((Some(id), requests::alter_configs(vec![resource]))),
             None => of_controller.push(resource),
         }
     }
     if !of_controller.is_empty() {
-        requests.push((None, request(of_controller)));
+        requests.push((None, requests::alter_configs(of_controller)));
     }
     requests
-}
-
-fn altered(kind: ResourceType, name: &str, changes: &ConfigChanges) -> AlterConfigsResource {
-    let configs = changes.iter().map(|(key, value)| {
-        AlterableConfig::default()
-            .with_name(StrBytes::from_string(key.clone()))
-            .with_config_operation(if value.is_some() { SET } else { DELETE })
-            .with_value(value.clone().map(StrBytes::from_string))
-    });
-    AlterConfigsResource::default()
-        .with_resource_type(kind as i8)
-        .with_resource_name(text(name))
-        .with_configs(configs.collect())
 }
 
 fn entries_of(
@@ -178,27 +149,6 @@ mod tests {
         changes
             .map(|(key, value)| ((*key).to_owned(), value.map(str::to_owned)))
             .collect()
-    }
-
-    #[test]
-    fn a_setting_without_a_value_is_taken_back() {
-        let changes = changes(&[("a", Some("1")), ("b", None)]);
-        let resource = altered(ResourceType::Topic, "t", &changes);
-        assert_eq!(
-            (resource.resource_type, resource.resource_name.as_str()),
-            (2, "t")
-        );
-        let configs = resource.configs.iter();
-        let configs: Vec<_> = configs
-            .map(|config| {
-                (
-                    config.name.as_str(),
-                    config.config_operation,
-                    config.value.as_deref(),
-                )
-            })
-            .collect();
-        assert_eq!(configs, [("a", SET, Some("1")), ("b", DELETE, None)]);
     }
 
     #[test]

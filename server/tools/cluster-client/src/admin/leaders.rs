@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use highwater_host::cold::ColdCollect;
+use highwater_client::requests;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
-use super::metadata::{asked, metadata_request};
 use super::topic_partition::{Results, TopicPartition, by_topic};
 
 /// How long a topic may be unknown: one that was just created may not be known to every broker.
@@ -100,8 +99,8 @@ impl Cluster {
         &self,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<Results<i32>, KafkaError> {
-        let topics = by_topic(partitions).into_keys().map(asked).collect();
-        let request = metadata_request(Some(topics));
+        let topics = Vec::from_iter(by_topic(partitions).into_keys());
+        let request = requests::metadata(Some(&topics));
         let response = self.try_metadata(&request).await?;
         Ok(leaders_of(partitions, &response))
     }

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use highwater_client::requests;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 
 use super::cluster::Cluster;
@@ -16,21 +15,20 @@ impl Cluster {
     /// # Errors
     /// When nobody answers.
     pub async fn metadata(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, KafkaError> {
-        let topics = topics.map(|topics| topics.iter().map(|name| asked(name)).collect());
-        self.metadata_of("metadata", topics).await
+        self.metadata_of("metadata", &requests::metadata(topics))
+            .await
     }
 
-    /// As [`metadata`](Self::metadata), for topics named in any way. `call` is what Java's AdminClient names the call.
+    /// Sends a Metadata request to any node. Retried. `call` is what Java's AdminClient names the call.
     ///
     /// # Errors
     /// When nobody answers.
     pub(super) async fn metadata_of(
         &self,
         call: &str,
-        topics: Option<Vec<MetadataRequestTopic>>,
+        request: &MetadataRequest,
     ) -> Result<MetadataResponse, KafkaError> {
-        let request = metadata_request(topics);
-        self.retry(call, async || self.try_metadata(&request).await)
+        self.retry(call, async || self.try_metadata(request).await)
             .await
     }
 
@@ -64,20 +62,10 @@ fn partitions_of(
     Ok(partitions)
 }
 
-/// Asks for these topics, or for all; one that does not exist is not created.
-pub(super) fn metadata_request(topics: Option<Vec<MetadataRequestTopic>>) -> MetadataRequest {
-    MetadataRequest::default()
-        .with_topics(topics)
-        .with_allow_auto_topic_creation(false)
-}
-
-/// A topic to ask for by its name.
-pub fn asked(name: &str) -> MetadataRequestTopic {
-    MetadataRequestTopic::default().with_name(Some(topic_name(name)))
-}
-
 #[cfg(test)]
 mod tests {
+    use highwater_wire::strings::topic_name;
+
     use kafka_protocol::messages::metadata_response::{
         MetadataResponsePartition, MetadataResponseTopic,
     };

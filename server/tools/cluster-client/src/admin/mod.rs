@@ -18,16 +18,16 @@ mod topic_partition;
 mod topics;
 mod transactions;
 
-pub use cluster::{Cluster, Endpoint, NodeInfo, api_versions_request};
+pub use cluster::{Cluster, Endpoint, NodeInfo};
 pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
 pub use error::KafkaError;
+pub use highwater_client::requests::{self, EARLIEST, LATEST};
 pub use log_dirs::replicas_in;
-pub use metadata::asked as asked_topic;
 pub(crate) use offsets::offsets_of;
-pub use offsets::{Committed, Committer, EARLIEST, LATEST};
+pub use offsets::{Committed, Committer};
 pub use producers::AbortSpec;
 pub use properties::{ClientProperties, read_properties};
-pub use topic_partition::{Results, TopicPartition, by_topic};
+pub use topic_partition::{Results, TopicPartition, by_topic, offset_parts};
 pub use topics::{PartitionInfo, TopicDescription, TopicListing};
 pub use transactions::TransactionDescription;
 

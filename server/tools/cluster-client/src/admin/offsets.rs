@@ -2,26 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use highwater_client::Client;
-use highwater_host::cold::ColdCollect;
+use highwater_client::{Client, requests};
 use highwater_wire::messages::ListOffsetsRequest;
-use highwater_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use highwater_wire::strings::{group_id, text, topic_name};
-use kafka_protocol::messages::offset_commit_request::{
-    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
-use kafka_protocol::protocol::{Message as _, StrBytes};
+use kafka_protocol::protocol::Message as _;
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
-use super::topic_partition::{Results, TopicPartition, by_topic};
-
-/// ListOffsets' timestamp for the offset behind the last record.
-pub const LATEST: i64 = -1;
-/// ListOffsets' timestamp for the first offset.
-pub const EARLIEST: i64 = -2;
+use super::topic_partition::{Results, TopicPartition, by_topic, offset_parts};
 
 /// An offset that a group has committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +44,7 @@ fn first_version_with(timestamp: i64) -> i16 {
 }
 
 impl Cluster {
-    /// The offset at a timestamp, or at [`LATEST`] or [`EARLIEST`], of each partition; -1 where there is none.
+    /// The offset at a timestamp, or at [`LATEST`](super::LATEST) or [`EARLIEST`](super::EARLIEST), of each partition; -1 where there is none.
     ///
     /// # Errors
     /// When no node answers at all.
@@ -203,22 +193,11 @@ fn list_request(
     timestamp: i64,
     isolation_level: i8,
 ) -> ListOffsetsRequest {
-    let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
-        let partition = |partition_index| ListOffsetsPartition {
-            partition_index,
-            current_leader_epoch: -1,
-            timestamp,
-        };
-        ListOffsetsTopic {
-            name: topic_name(topic).0,
-            partitions: indexes.into_iter().map(partition).collect(),
-        }
-    });
+    let mut partitions = Vec::from_iter(partitions.iter().map(TopicPartition::parts));
+    partitions.sort_unstable();
     ListOffsetsRequest {
-        replica_id: -1,
         isolation_level,
-        topics: topics.collect(),
-        ..ListOffsetsRequest::default()
+        ..requests::list_offsets(partitions, timestamp)
     }
 }
 
@@ -252,30 +231,15 @@ fn commit_request(
     committer: &Committer,
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> OffsetCommitRequest {
-    let topics = by_topic(offsets.keys())
-        .into_iter()
-        .map(|(topic, indexes)| {
-            let partitions = indexes.into_iter().map(|index| {
-                OffsetCommitRequestPartition::default()
-                    .with_partition_index(index)
-                    .with_committed_offset(offsets[&TopicPartition::new(topic, index)])
-                    .with_committed_leader_epoch(-1)
-                    .with_committed_metadata(Some(StrBytes::from_static_str("")))
-            });
-            OffsetCommitRequestTopic::default()
-                .with_name(topic_name(topic))
-                .with_partitions(partitions.collect())
-        });
-    OffsetCommitRequest::default()
-        .with_group_id(group_id(&committer.group))
+    requests::commit_offsets(&committer.group, offset_parts(offsets))
         .with_generation_id_or_member_epoch(committer.generation)
         .with_member_id(text(&committer.member_id))
-        .with_retention_time_ms(-1)
-        .with_topics(topics.collect())
 }
 
 #[cfg(test)]
 mod tests {
+    use highwater_client::requests::EARLIEST;
+
     use kafka_protocol::messages::offset_fetch_response::{
         OffsetFetchResponsePartition, OffsetFetchResponseTopic,
     };

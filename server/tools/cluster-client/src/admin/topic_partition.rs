@@ -18,6 +18,11 @@ impl TopicPartition {
             partition,
         }
     }
+
+    /// The form in which [`highwater_client::requests`] takes a partition.
+    pub fn parts(&self) -> (&str, i32) {
+        (&self.topic, self.partition)
+    }
 }
 
 impl fmt::Display for TopicPartition {
@@ -28,6 +33,15 @@ impl fmt::Display for TopicPartition {
 
 /// What there is for each partition: a value, or why there is none.
 pub type Results<T> = BTreeMap<TopicPartition, Result<T, KafkaError>>;
+
+/// The form in which [`highwater_client::requests`] takes an offset in each of some partitions.
+pub fn offset_parts(
+    offsets: &BTreeMap<TopicPartition, i64>,
+) -> impl Iterator<Item = (&str, i32, i64)> {
+    offsets
+        .iter()
+        .map(|(name, offset)| (name.topic.as_str(), name.partition, *offset))
+}
 
 /// Groups partitions by topic, in order.
 pub fn by_topic<'a>(

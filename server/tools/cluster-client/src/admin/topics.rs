@@ -1,5 +1,6 @@
 //! Topics as a client sees them: names, partitions, replicas.
 
+use highwater_client::requests;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
@@ -7,12 +8,11 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponsePartition, MetadataResponseTopic,
 };
-use kafka_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest};
+use kafka_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest, MetadataRequest};
 use uuid::Uuid;
 
 use super::cluster::Cluster;
 use super::error::KafkaError;
-use super::metadata::asked;
 
 /// A topic's name, id and the indexes of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,7 +52,9 @@ impl Cluster {
     /// # Errors
     /// When nobody answers.
     pub async fn list_topics(&self) -> Result<Vec<TopicListing>, KafkaError> {
-        let response = self.metadata_of("listTopics", None).await?;
+        let response = self
+            .metadata_of("listTopics", &requests::metadata(None))
+            .await?;
         let topics = response.topics.iter().filter_map(listing);
         let mut topics: Vec<_> = topics.collect();
         topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
@@ -82,9 +84,7 @@ impl Cluster {
                 .with_cursor(cursor.take());
             let response = match self.call_any("describeTopicPartitions", &request).await {
                 Err(error) if error.is_unsupported() => {
-                    return self
-                        .describe_by(names.into_iter().map(asked).collect())
-                        .await;
+                    return self.describe_by(&requests::metadata(Some(&names))).await;
                 }
                 response => response?,
             };
@@ -128,16 +128,17 @@ impl Cluster {
         let topic = MetadataRequestTopic::default()
             .with_topic_id(id)
             .with_name(None);
-        let topics = self.describe_by(vec![topic]).await?;
+        let request = requests::metadata(None).with_topics(Some(vec![topic]));
+        let topics = self.describe_by(&request).await?;
         let mut topics = topics.into_iter();
         topics.next().ok_or_else(|| KafkaError::new(100, None))
     }
 
     async fn describe_by(
         &self,
-        wanted: Vec<MetadataRequestTopic>,
+        request: &MetadataRequest,
     ) -> Result<Vec<TopicDescription>, KafkaError> {
-        let response = self.metadata_of("describeTopics", Some(wanted)).await?;
+        let response = self.metadata_of("describeTopics", request).await?;
         let topics = response.topics.iter().map(|topic| {
             KafkaError::check(topic.error_code, None)?;
             let mut partitions: Vec<_> = topic.partitions.iter().map(PartitionInfo::from).collect();

@@ -6,8 +6,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use highwater_host::cold::{ColdCollect, ColdSort};
-use kafka_protocol::messages::MetadataRequest;
+use highwater_client::requests;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::config::{ConsumerConfig, Reset};
@@ -18,7 +17,7 @@ use super::member::{Member, STALE_EPOCH};
 use super::position::{ListedOffsets, Position, no_offset};
 use super::protocol::Protocol;
 use super::subscription::{Received, Subscription};
-use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition, asked_topic};
+use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 
 /// How often topics are looked for that were not there, or have more partitions.
 pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
@@ -193,14 +192,10 @@ impl Consumer {
     /// The partitions of the topics that are subscribed to and are there.
     pub(super) async fn partitions(&self) -> Result<Vec<TopicPartition>, KafkaError> {
         let topics = match &self.subscription {
-            Subscription::Topics(topics) => {
-                Some(topics.iter().map(|topic| asked_topic(topic)).collect())
-            }
+            Subscription::Topics(topics) => Some(Vec::from_iter(topics.iter().map(String::as_str))),
             Subscription::Pattern(_) | Subscription::Partition(..) => None,
         };
-        let request = MetadataRequest::default()
-            .with_topics(topics)
-            .with_allow_auto_topic_creation(true);
+        let request = requests::metadata(topics.as_deref()).with_allow_auto_topic_creation(true);
         let cluster = &self.cluster;
         let metadata = cluster.retry("metadata", async || cluster.try_metadata(&request).await);
         let mut partitions = Vec::new();

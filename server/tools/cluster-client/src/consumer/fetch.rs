@@ -5,18 +5,17 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_client::Client;
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
+use highwater_client::{Client, requests};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::{FetchRequest, FetchResponse};
 
 use super::config::ConsumerConfig;
 use super::records;
 use super::records::Fetched;
-use crate::admin::{KafkaError, TopicPartition};
+use crate::admin::{KafkaError, TopicPartition, offset_parts};
 
 /// The versions that name topics; later ones have ids.
-const VERSIONS: RangeInclusive<i16> = 4..=12;
+const VERSIONS: RangeInclusive<i16> = 4..=requests::FETCH_BY_NAME;
 
 /// The offsets from which partitions are fetched.
 pub(super) type Wanted = BTreeMap<TopicPartition, i64>;
@@ -71,31 +70,11 @@ pub(super) async fn fetch(
 }
 
 fn request(wanted: &Wanted, config: &ConsumerConfig) -> FetchRequest {
-    let mut of_topic: BTreeMap<&str, Vec<FetchPartition>> = BTreeMap::new();
-    for (partition, offset) in wanted {
-        let asked = FetchPartition::default()
-            .with_partition(partition.partition)
-            .with_fetch_offset(*offset)
-            .with_current_leader_epoch(-1)
-            .with_last_fetched_epoch(-1)
-            .with_log_start_offset(-1)
-            .with_partition_max_bytes(config.max_partition_fetch_bytes);
-        of_topic.entry(&partition.topic).or_default().push(asked);
-    }
-    let topics = of_topic.into_iter().map(|(topic, partitions)| {
-        FetchTopic::default()
-            .with_topic(topic_name(topic))
-            .with_partitions(partitions)
-    });
-    FetchRequest::default()
-        .with_replica_id(BrokerId(-1))
+    requests::fetch(offset_parts(wanted), config.max_partition_fetch_bytes)
         .with_max_wait_ms(i32::try_from(config.fetch_max_wait.as_millis()).unwrap_or(i32::MAX))
         .with_min_bytes(config.fetch_min_bytes)
         .with_max_bytes(config.fetch_max_bytes)
         .with_isolation_level(i8::from(config.is_read_committed))
-        .with_session_id(0)
-        .with_session_epoch(-1)
-        .with_topics(topics.collect())
 }
 
 fn found(response: FetchResponse, wanted: &Wanted, is_read_committed: bool) -> Vec<Found> {
@@ -131,6 +110,8 @@ fn found(response: FetchResponse, wanted: &Wanted, is_read_committed: bool) -> V
 
 #[cfg(test)]
 mod tests {
+    use highwater_wire::strings::topic_name;
+
     use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 
     use super::*;

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use highwater_client::requests;
 use kafka_protocol::messages::{
-    InitProducerIdRequest, MetadataRequest, ProduceRequest, ProduceResponse, ProducerId as WireId,
+    InitProducerIdRequest, ProduceRequest, ProduceResponse, ProducerId as WireId,
 };
 
 use super::batch::{Batch, ProducerId};
-use crate::admin::{Cluster, KafkaError, asked_topic};
+use crate::admin::{Cluster, KafkaError};
 
 /// The versions that name topics; later ones have ids.
 pub(super) const VERSIONS: RangeInclusive<i16> = 3..=12;
@@ -22,18 +21,9 @@ pub(super) fn produce(
     timeout: Duration,
     batches: &[(i32, Batch)],
 ) -> ProduceRequest {
-    let partitions = batches.iter().map(|(partition, batch)| {
-        PartitionProduceData::default()
-            .with_index(*partition)
-            .with_records(Some(batch.bytes()))
-    });
-    let data = TopicProduceData::default()
-        .with_name(topic_name(topic))
-        .with_partition_data(partitions.collect());
-    ProduceRequest::default()
-        .with_acks(acks)
-        .with_timeout_ms(i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX))
-        .with_topic_data(vec![data])
+    let batches = batches.iter().map(|(index, batch)| (*index, batch.bytes()));
+    let timeout_ms = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
+    requests::produce(topic, batches, acks, timeout_ms)
 }
 
 /// Asks for the leader of each partition, `None` where there is none; the topic may be created by that. One attempt.
@@ -41,9 +31,7 @@ pub(super) async fn leaders(
     cluster: &Cluster,
     topic: &str,
 ) -> Result<BTreeMap<usize, Option<i32>>, KafkaError> {
-    let request = MetadataRequest::default()
-        .with_topics(Some(vec![asked_topic(topic)]))
-        .with_allow_auto_topic_creation(true);
+    let request = requests::metadata(Some(&[topic])).with_allow_auto_topic_creation(true);
     let response = cluster.try_metadata(&request).await?;
     let found = response.topics.into_iter().next();
     let found = found.ok_or_else(|| KafkaError::new(3, None))?;

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
 };
 
 use super::batch::ProducerId;
-use crate::admin::{Cluster, KafkaError, api_versions_request};
+use crate::admin::{Cluster, KafkaError, requests};
 
 /// The current transaction of a transactional id. It begins with its first partition.
 pub(super) struct Transaction {
@@ -30,7 +30,7 @@ impl Transaction {
         id: &str,
         timeout_ms: i32,
     ) -> Result<Self, KafkaError> {
-        let request = api_versions_request();
+        let request = requests::api_versions();
         let response = cluster.call_any("describeFeatures", &request).await?;
         KafkaError::check(response.error_code, None)?;
         let is_version_2 = response.finalized_features.iter().any(|feature| {

@@ -6,7 +6,6 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
-use highwater_wire::strings::text;
 use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
@@ -172,6 +171,7 @@ fn source_name(source: i8) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use highwater_wire::strings::text;
     use kafka_protocol::messages::describe_configs_response::DescribeConfigsSynonym;
 
     use super::*;

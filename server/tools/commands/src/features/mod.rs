@@ -8,8 +8,7 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::image::METADATA_VERSION_FEATURE;
-use highwater_cluster_client::admin::{Cluster, KafkaError, api_versions_request};
-use highwater_host::cold::ColdSort;
+use highwater_cluster_client::admin::{Cluster, KafkaError, requests};
 
 use self::update::{Levels, Operation, update};
 use crate::cluster_options::EitherBootstrap;
@@ -114,7 +113,7 @@ pub(super) async fn run(arguments: FeaturesArguments, out: &mut dyn Write) -> Re
 
 async fn describe(cluster: &Cluster, node_id: Option<i32>, out: &mut dyn Write) -> Result<()> {
     const CALL: &str = "describeFeatures";
-    let request = api_versions_request();
+    let request = requests::api_versions();
     let mut response = match node_id {
         Some(id @ ..0) => {
             bail!("Invalid node id {id}: must be non-negative.");

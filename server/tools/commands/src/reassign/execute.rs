@@ -5,13 +5,9 @@ use std::io::Write;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::alter_partition_reassignments_request::{
-    ReassignablePartition, ReassignableTopic,
-};
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, requests};
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId,
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
 };
 
 use super::arguments::ReassignPartitionsArguments;
@@ -183,22 +179,11 @@ pub(crate) async fn alter(
 }
 
 fn request(wanted: &Wanted, may_change_factor: bool) -> AlterPartitionReassignmentsRequest {
-    let topics = by_topic(wanted.keys()).into_iter().map(|(topic, indexes)| {
-        let partitions = indexes.into_iter().map(|index| {
-            let replicas = wanted[&TopicPartition::new(topic, index)].clone();
-            let replicas = replicas.map(|ids| ids.into_iter().map(BrokerId).collect());
-            ReassignablePartition::default()
-                .with_partition_index(index)
-                .with_replicas(replicas)
-        });
-        ReassignableTopic::default()
-            .with_name(topic_name(topic))
-            .with_partitions(partitions.collect())
-    });
-    AlterPartitionReassignmentsRequest::default()
-        .with_topics(topics.collect())
+    let partitions = wanted
+        .iter()
+        .map(|(name, replicas)| (name.topic.as_str(), name.partition, replicas.as_deref()));
+    requests::reassign(partitions, TIMEOUT_MS)
         .with_allow_replication_factor_change(may_change_factor)
-        .with_timeout_ms(TIMEOUT_MS)
 }
 
 fn refused(response: &AlterPartitionReassignmentsResponse) -> BTreeMap<TopicPartition, KafkaError> {
@@ -216,6 +201,8 @@ fn refused(response: &AlterPartitionReassignmentsResponse) -> BTreeMap<TopicPart
 
 #[cfg(test)]
 mod tests {
+    use kafka_protocol::messages::BrokerId;
+
     use super::*;
 
     #[test]

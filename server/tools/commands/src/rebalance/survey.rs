@@ -5,14 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Result, ensure};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
-use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType, TopicPartition};
-use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, ResourceType, TopicPartition, requests,
+};
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-use highwater_wire::strings::text;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::MetadataResponse;
 
 use super::plan::{Broker, BrokerState, Partition};
 use super::throttles::Leftovers;
@@ -178,16 +176,9 @@ pub(super) fn replica_sizes(
 /// The observers and the throttled replicas of those topics that still exist.
 pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result<TopicSettings> {
     let keys = [OBSERVER_REPLICAS, LEADER_REPLICAS, FOLLOWER_REPLICAS];
-    let resource = |topic: &&str| {
-        DescribeConfigsResource::default()
-            .with_resource_type(ResourceType::Topic as i8)
-            .with_resource_name(text(topic))
-            .with_configuration_keys(Some(keys.map(StrBytes::from_static_str).into()))
-    };
     let mut settings = TopicSettings::new();
     for some in topics.chunks(PER_REQUEST) {
-        let resources = some.iter().map(resource).collect();
-        let request = DescribeConfigsRequest::default().with_resources(resources);
+        let request = requests::describe_configs(ResourceType::Topic as i8, some, Some(&keys));
         let results = cluster.call_any("describeConfigs", &request).await?.results;
         for result in results.iter().filter(|it| it.error_code != UNKNOWN_TOPIC) {
             KafkaError::check(result.error_code, result.error_message.as_deref())?;
@@ -206,6 +197,7 @@ mod tests {
         DescribeLogDirsResult, DescribeLogDirsTopic,
     };
     use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+    use kafka_protocol::protocol::StrBytes;
 
     use super::*;
 

@@ -2,20 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition, by_topic};
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, NodeInfo, TopicPartition, offset_parts, requests,
+};
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
 };
 use highwater_wire::strings::{group_id, topic_name};
-use kafka_protocol::messages::alter_share_group_offsets_request::{
-    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
-};
 use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
-use kafka_protocol::messages::{
-    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest,
-};
+use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest};
 
 use crate::error::warn;
 use crate::group_admin::{Offsets, node};
@@ -97,21 +94,7 @@ pub(super) async fn alter(
     id: &str,
     offsets: &Offsets,
 ) -> Result<(), KafkaError> {
-    let topics = by_topic(offsets.keys())
-        .into_iter()
-        .map(|(topic, indexes)| {
-            let partition = |index| {
-                AlterShareGroupOffsetsRequestPartition::default()
-                    .with_partition_index(index)
-                    .with_start_offset(offsets[&TopicPartition::new(topic, index)])
-            };
-            AlterShareGroupOffsetsRequestTopic::default()
-                .with_topic_name(topic_name(topic))
-                .with_partitions(indexes.into_iter().map(partition).collect())
-        });
-    let request = AlterShareGroupOffsetsRequest::default()
-        .with_group_id(group_id(id))
-        .with_topics(topics.collect());
+    let request = requests::alter_share_offsets(id, offset_parts(offsets));
     let response = cluster
         .call_coordinator("alterShareGroupOffsets", id, &request, |it| it.error_code)
         .await?;

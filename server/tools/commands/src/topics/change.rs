@@ -1,13 +1,9 @@
 //! More partitions, and the end of topics.
 
 use anyhow::Result;
-use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing};
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::create_partitions_request::{
-    CreatePartitionsAssignment, CreatePartitionsTopic,
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing, requests,
 };
-use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
-use kafka_protocol::messages::{BrokerId, CreatePartitionsRequest, DeleteTopicsRequest};
 
 use super::arguments::TopicsArguments;
 use super::create::parse_assignment;
@@ -22,10 +18,10 @@ pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Res
         return Ok(());
     }
     let count = arguments.partitions.unwrap_or_default();
-    let topics = topics.iter().map(|topic| grown(topic, count, &assignment));
-    let request = CreatePartitionsRequest::default()
-        .with_topics(topics.collect())
-        .with_timeout_ms(REQUEST_TIMEOUT_MS);
+    let topics = topics
+        .iter()
+        .map(|topic| (topic.name.as_str(), new_replicas(topic, &assignment)));
+    let request = requests::create_partitions(&Vec::from_iter(topics), count, REQUEST_TIMEOUT_MS);
     let response = cluster
         .call_controller("createPartitions", &request)
         .await?;
@@ -35,19 +31,10 @@ pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Res
     Ok(())
 }
 
-/// The request for one topic. The assignment is of all its partitions; those that it has already are left out.
-fn grown(topic: &TopicListing, count: i32, assignment: &[Vec<i32>]) -> CreatePartitionsTopic {
-    let new = assignment
-        .iter()
-        .skip(topic.partitions.len())
-        .map(|replicas| {
-            let ids = replicas.iter().copied().map(BrokerId);
-            CreatePartitionsAssignment::default().with_broker_ids(ids.collect())
-        });
-    CreatePartitionsTopic::default()
-        .with_name(topic_name(&topic.name))
-        .with_count(count)
-        .with_assignments((!assignment.is_empty()).then(|| new.collect()))
+/// The replicas of the partitions that `topic` lacks, out of an assignment of all its partitions. `None` without one.
+fn new_replicas<'a>(topic: &TopicListing, assignment: &'a [Vec<i32>]) -> Option<&'a [Vec<i32>]> {
+    let new = assignment.get(topic.partitions.len()..).unwrap_or_default();
+    (!assignment.is_empty()).then_some(new)
 }
 
 pub(super) async fn delete(arguments: &TopicsArguments, cluster: &Cluster) -> Result<()> {
@@ -66,10 +53,7 @@ pub(crate) async fn delete_named(
     cluster: &Cluster,
     names: impl Iterator<Item = &str>,
 ) -> Result<Vec<(String, KafkaError)>, KafkaError> {
-    let topics = names.map(|name| DeleteTopicState::default().with_name(Some(topic_name(name))));
-    let request = DeleteTopicsRequest::default()
-        .with_topics(topics.collect())
-        .with_timeout_ms(REQUEST_TIMEOUT_MS);
+    let request = requests::delete_topics(&Vec::from_iter(names), REQUEST_TIMEOUT_MS);
     let response = cluster.call_controller("deleteTopics", &request).await?;
     let refusals = response.responses.into_iter().filter_map(|result| {
         let error = KafkaError::check(result.error_code, result.error_message.as_deref()).err()?;
@@ -89,14 +73,8 @@ mod tests {
             id: uuid::Uuid::nil(),
             partitions: vec![0],
         };
-        let request = grown(&topic, 2, &[vec![1], vec![2]]);
-        let assignments = request.assignments.expect("one");
-        assert_eq!(assignments.len(), 1);
-        assert_eq!(assignments[0].broker_ids, [BrokerId(2)]);
-        assert_eq!(
-            grown(&topic, 2, &[]).assignments,
-            None,
-            "the broker's choice"
-        );
+        let assignment = [vec![1], vec![2]];
+        assert_eq!(new_replicas(&topic, &assignment), Some(&assignment[1..]));
+        assert_eq!(new_replicas(&topic, &[]), None, "the broker's choice");
     }
 }

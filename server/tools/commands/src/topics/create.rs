@@ -4,22 +4,16 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use highwater_cluster_client::admin::requests::{self, NewTopic};
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
-use highwater_wire::strings::topic_name;
 use indexmap::IndexMap;
-use kafka_protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
-};
-use kafka_protocol::messages::{BrokerId, CreateTopicsRequest};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::CreateTopicsRequest;
 
 use super::arguments::TopicsArguments;
 use crate::lists::{java_int, joined};
 
 /// TOPIC_ALREADY_EXISTS
 const EXISTS: i16 = 36;
-/// What leaves a count to the broker.
-const BROKERS_DEFAULT: i32 = -1;
 
 /// Creates the topic and says so.
 pub(super) async fn create(
@@ -28,7 +22,7 @@ pub(super) async fn create(
     out: &mut dyn Write,
 ) -> Result<()> {
     let name = arguments.topic.as_deref().unwrap_or_default();
-    let topic = new_topic(name, arguments)?;
+    let request = request(name, arguments)?;
     if name.contains(['.', '_']) {
         writeln!(
             out,
@@ -36,9 +30,6 @@ pub(super) async fn create(
              collide. To avoid issues it is best to use either, but not both."
         )?;
     }
-    let request = CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(REQUEST_TIMEOUT_MS);
     let response = cluster.call_controller("createTopics", &request).await?;
     for topic in &response.topics {
         match KafkaError::check(topic.error_code, topic.error_message.as_deref()) {
@@ -50,7 +41,7 @@ pub(super) async fn create(
     Ok(())
 }
 
-fn new_topic(name: &str, arguments: &TopicsArguments) -> Result<CreatableTopic> {
+fn request(name: &str, arguments: &TopicsArguments) -> Result<CreateTopicsRequest> {
     let assignment = arguments.replica_assignment.as_deref().unwrap_or_default();
     let assignment = parse_assignment(assignment)?;
     let configs = parse_configs(&arguments.config)?;
@@ -61,23 +52,14 @@ fn new_topic(name: &str, arguments: &TopicsArguments) -> Result<CreatableTopic> 
     if arguments.partitions.is_some_and(|count| count < 1) {
         bail!("The partitions must be greater than 0");
     }
-    let replication_factor = factor.unwrap_or(BROKERS_DEFAULT);
-    let assignments = (0..).zip(assignment).map(|(index, replicas)| {
-        CreatableReplicaAssignment::default()
-            .with_partition_index(index)
-            .with_broker_ids(replicas.into_iter().map(BrokerId).collect())
-    });
-    let configs = configs.into_iter().map(|(name, value)| {
-        CreatableTopicConfig::default()
-            .with_name(StrBytes::from_string(name))
-            .with_value(Some(StrBytes::from_string(value)))
-    });
-    Ok(CreatableTopic::default()
-        .with_name(topic_name(name))
-        .with_num_partitions(arguments.partitions.unwrap_or(BROKERS_DEFAULT))
-        .with_replication_factor(i16::try_from(replication_factor).unwrap_or(i16::MAX))
-        .with_assignments(assignments.collect())
-        .with_configs(configs.collect()))
+    let topic = NewTopic {
+        name,
+        partitions: arguments.partitions,
+        replication_factor: factor.map(i16::try_from).transpose()?,
+        assignment: &assignment,
+        configs: &Vec::from_iter(configs),
+    };
+    Ok(requests::create_topic(&topic, REQUEST_TIMEOUT_MS))
 }
 
 /// Reads `1:2,2:3`: the replicas of each partition.
@@ -126,6 +108,8 @@ fn parse_configs(texts: &[String]) -> Result<IndexMap<String, String>> {
 
 #[cfg(test)]
 mod tests {
+    use kafka_protocol::messages::BrokerId;
+
     use super::super::tests::parse;
     use super::*;
 
@@ -133,7 +117,7 @@ mod tests {
     fn the_options_become_a_topic() {
         let arguments =
             parse("--create --topic t --partitions 3 --config a=b --config=c=d --config a=e");
-        let topic = new_topic("t", &arguments).expect("a topic");
+        let topic = &request("t", &arguments).expect("a topic").topics[0];
         assert_eq!((topic.num_partitions, topic.replication_factor), (3, -1));
         let configs = topic.configs.iter();
         let configs: Vec<_> = configs
@@ -141,7 +125,7 @@ mod tests {
             .collect();
         assert_eq!(configs, [("a", Some("e")), ("c", Some("d"))]);
         let arguments = parse("--create --topic t --replica-assignment 1:2,3:1");
-        let topic = new_topic("t", &arguments).expect("a topic");
+        let topic = &request("t", &arguments).expect("a topic").topics[0];
         assert_eq!((topic.num_partitions, topic.replication_factor), (-1, -1));
         assert_eq!(topic.assignments[1].partition_index, 1);
         assert_eq!(topic.assignments[1].broker_ids, [BrokerId(3), BrokerId(1)]);
@@ -150,7 +134,7 @@ mod tests {
     #[test]
     fn what_is_wrong_is_said_in_kafkas_words() {
         let error = |line: &str| {
-            let error = new_topic("t", &parse(line)).expect_err(line);
+            let error = request("t", &parse(line)).expect_err(line);
             error.to_string()
         };
         let lines = [

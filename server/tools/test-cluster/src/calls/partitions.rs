@@ -3,22 +3,14 @@
 use std::sync::Arc;
 
 use highwater_broker::broker::Broker;
+use highwater_client::requests::{self, ElectionType, NewTopic};
 use highwater_controller::{Decision, replication_defaults};
 use highwater_replication::cluster::shrink_isr::without_follower;
 use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use highwater_wire::kafka_names::error_name;
-use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::alter_partition_reassignments_request::{
-    ReassignablePartition, ReassignableTopic,
-};
-use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, CreateTopicsRequest, ElectLeadersRequest,
-};
 use kafka_protocol::protocol::StrBytes;
 
 use super::{partition_of, topic_of};
@@ -85,19 +77,14 @@ impl Cluster {
                 return Err(CallError::invalid(field, "at least 1 is expected"));
             }
         }
-        let configs = settings.into_iter().map(|(key, value)| {
-            CreatableTopicConfig::default()
-                .with_name(key.into())
-                .with_value(Some(value.into()))
-        });
-        let topic = CreatableTopic::default()
-            .with_name(topic_name(name))
-            .with_num_partitions(partitions.unwrap_or(-1))
-            .with_replication_factor(replicas.unwrap_or(-1))
-            .with_configs(configs.collect());
-        let request = CreateTopicsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(TIMEOUT_MS);
+        let topic = NewTopic {
+            name,
+            partitions,
+            replication_factor: replicas,
+            assignment: &[],
+            configs: &settings,
+        };
+        let request = requests::create_topic(&topic, TIMEOUT_MS);
         for result in self.ask_controller(request).await?.topics {
             let reason = reason(result.error_code, result.error_message);
             let field = match ResponseError::try_from_code(result.error_code) {
@@ -152,12 +139,8 @@ impl Cluster {
             return Err(error);
         }
 
-        let wanted = TopicPartitions::default()
-            .with_topic(topic_name(topic))
-            .with_partitions(vec![index]);
-        let request = ElectLeadersRequest::default()
-            .with_topic_partitions(Some(vec![wanted]))
-            .with_timeout_ms(TIMEOUT_MS);
+        let request =
+            requests::elect_leaders(ElectionType::Preferred, Some(&[(topic, index)]), TIMEOUT_MS);
         let response = self.ask_controller(request).await?;
         check(response.error_code, None)?;
         for result in response
@@ -176,15 +159,8 @@ impl Cluster {
 
     /// Begins a reassignment, or with `None` cancels it.
     async fn reassign(&self, topic: &str, index: i32, replicas: Option<&[BrokerId]>) -> Result {
-        let wanted = ReassignablePartition::default()
-            .with_partition_index(index)
-            .with_replicas(replicas.map(|ids| ids.iter().map(|id| id.0.into()).collect()));
-        let wanted = ReassignableTopic::default()
-            .with_name(topic_name(topic))
-            .with_partitions(vec![wanted]);
-        let request = AlterPartitionReassignmentsRequest::default()
-            .with_topics(vec![wanted])
-            .with_timeout_ms(TIMEOUT_MS);
+        let replicas = replicas.map(|ids| Vec::from_iter(ids.iter().map(|id| id.0)));
+        let request = requests::reassign([(topic, index, replicas.as_deref())], TIMEOUT_MS);
         let response = self.ask_controller(request).await?;
         check(response.error_code, response.error_message)?;
         let mut results = response

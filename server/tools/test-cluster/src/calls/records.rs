@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use highwater_client::requests::{self, LATEST};
 use highwater_host::clock::now_ms;
 use highwater_host::cold::ColdCollect;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
@@ -15,12 +16,7 @@ use highwater_storage::record_batch::{
     AbortedTransactions, BatchFate, Batches, Field, Keep, RecordBatchBuilder, RecordReader,
 };
 use highwater_wire::java::partition_of_key;
-use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
 use kafka_protocol::protocol::Request;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
@@ -36,8 +32,6 @@ use crate::payload::Payload;
 /// What the records of one answer may take. Each record and each header counts [`OVERHEAD_BYTES`] beside its own bytes.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 64;
-/// In place of a time in ListOffsets.
-const LATEST: i64 = -1;
 const FETCH_BYTES: i32 = 1 << 20;
 /// How often a group's offsets are asked for.
 const GROUP_INTERVAL: Duration = Duration::from_millis(10);
@@ -87,17 +81,7 @@ impl Cluster {
         let batch = batch
             .build()
             .map_err(|error| CallError::invalid("value", error))?;
-        let data = PartitionProduceData::default()
-            .with_index(partition)
-            .with_records(Some(batch));
-        let data = TopicProduceData::default()
-            .with_name(topic_name(topic))
-            .with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
-            .with_transactional_id(None)
-            .with_acks(-1)
-            .with_timeout_ms(i32::MAX)
-            .with_topic_data(vec![data]);
+        let request = requests::produce(topic, [(partition, batch)], -1, i32::MAX);
         let response = self.ask_leader(topic, partition, request).await?;
         let written = only(only(response.responses)?.partition_responses)?;
         check(written.error_code, written.error_message)?;
@@ -305,15 +289,7 @@ impl Cluster {
         let image = self.image()?;
         self.until_committed_everywhere(name, partition_of(&image, &name.topic, name.partition)?)
             .await?;
-        let asked = ListOffsetsPartition::default()
-            .with_partition_index(name.partition)
-            .with_timestamp(LATEST);
-        let asked = ListOffsetsTopic::default()
-            .with_name(topic_name(&name.topic))
-            .with_partitions(vec![asked]);
-        let request = ListOffsetsRequest::default()
-            .with_replica_id((-1).into())
-            .with_topics(vec![asked]);
+        let request = requests::list_offsets([(&*name.topic, name.partition)], LATEST);
         let response = self
             .ask_leader(&name.topic, name.partition, request)
             .await?;
@@ -339,19 +315,9 @@ impl Cluster {
     ) -> Result<i64> {
         let mut stable_end = offsets.end;
         while !offsets.is_empty() {
-            let asked = FetchPartition::default()
-                .with_partition(name.partition)
-                .with_fetch_offset(offsets.start)
-                .with_partition_max_bytes(FETCH_BYTES);
-            let asked = FetchTopic::default()
-                .with_topic(topic_name(&name.topic))
-                .with_partitions(vec![asked]);
-            let request = FetchRequest::default()
-                .with_replica_id((-1).into())
-                .with_isolation_level((!is_uncommitted).into())
-                // No session.
-                .with_session_epoch(-1)
-                .with_topics(vec![asked]);
+            let request =
+                requests::fetch([(&*name.topic, name.partition, offsets.start)], FETCH_BYTES)
+                    .with_isolation_level((!is_uncommitted).into());
             let response = self
                 .ask_leader(&name.topic, name.partition, request)
                 .await?;

@@ -6,7 +6,8 @@ use std::rc::Rc;
 
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use highwater_client::requests;
+use kafka_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::PartitionId;
@@ -14,7 +15,7 @@ use super::acknowledgements::{Acknowledgement, Run, sort_out};
 use super::config::ShareConsumerConfig;
 use super::member::{self, Beat, Member};
 use super::session::{Found, Request, Session};
-use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition, asked_topic};
+use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 use crate::consumer::client::{CLOSE_TIMEOUT, METADATA_INTERVAL};
 use crate::consumer::{Received, records};
 use crate::warnings::warn;
@@ -184,8 +185,7 @@ impl ShareConsumer {
         }
         self.next_look_up = None;
         let cluster = Rc::clone(&self.cluster);
-        let request = MetadataRequest::default()
-            .with_topics(Some(vec![asked_topic(&self.topic)]))
+        let request = requests::metadata(Some(&[&self.topic]))
             .with_allow_auto_topic_creation(!self.has_asked);
         self.in_flight.push(Box::pin(async move {
             Answer::Metadata(cluster.try_metadata(&request).await)

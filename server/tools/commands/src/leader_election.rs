@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
 use highwater_cluster_client::admin::requests::{self, ElectionType};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
 use crate::cluster_options::connect;
@@ -15,8 +16,6 @@ use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
 use crate::json;
 use crate::lists::duplicates;
 
-/// ELECTION_NOT_NEEDED
-const NOT_NEEDED: i16 = 84;
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 30_000;
 
@@ -158,7 +157,9 @@ impl Outcome {
                 let partition = TopicPartition::new(topic.topic.0.as_str(), result.partition_id);
                 match KafkaError::check(result.error_code, result.error_message.as_deref()) {
                     Ok(()) => outcome.elected.push(partition),
-                    Err(error) if error.code == NOT_NEEDED => outcome.unneeded.push(partition),
+                    Err(error) if error.is(ResponseError::ElectionNotNeeded) => {
+                        outcome.unneeded.push(partition)
+                    }
                     Err(error) => outcome.failed.push((partition, error)),
                 }
             }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use highwater_client::{Backoff, Client, ClientConfig, requests};
 use highwater_host::random;
 use highwater_wire::strings::text;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse,
 };
@@ -414,9 +415,12 @@ impl Cluster {
     ) -> Result<R::Response, KafkaError> {
         self.ask_coordinator(call, group, async |id| {
             let response = self.try_node(id, request).await?;
-            match error_code(&response) {
-                // COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR
-                code @ 14..=16 => Err(KafkaError::new(code, None)),
+            match ResponseError::try_from_code(error_code(&response)) {
+                Some(
+                    error @ (ResponseError::CoordinatorLoadInProgress
+                    | ResponseError::CoordinatorNotAvailable
+                    | ResponseError::NotCoordinator),
+                ) => Err(error.into()),
                 _ => Ok(response),
             }
         })

@@ -33,6 +33,24 @@ impl KafkaError {
         }
     }
 
+    /// One of the protocol's errors, with a text in place of Kafka's usual one.
+    pub fn with_text(error: ResponseError, text: &str) -> Self {
+        Self::new(error.code(), Some(text))
+    }
+
+    /// The protocol's error; `None` where the error is the client's own.
+    pub fn kind(&self) -> Option<ResponseError> {
+        ResponseError::try_from_code(self.code)
+    }
+
+    pub fn is(&self, error: ResponseError) -> bool {
+        self.code == error.code()
+    }
+
+    pub fn is_any(&self, errors: &[ResponseError]) -> bool {
+        errors.iter().any(|error| self.is(*error))
+    }
+
     /// `Ok` for code 0, else the error.
     ///
     /// # Errors
@@ -80,7 +98,7 @@ impl KafkaError {
     }
 
     fn reworded(mut self, error: ResponseError, message: impl FnOnce() -> String) -> Self {
-        if self.code == error.code() {
+        if self.is(error) {
             self.message = message();
         }
         self
@@ -106,6 +124,12 @@ impl KafkaError {
             _ => "org.apache.kafka.common.errors",
         };
         format!("{package}.{}", self.class)
+    }
+}
+
+impl From<ResponseError> for KafkaError {
+    fn from(error: ResponseError) -> Self {
+        Self::new(error.code(), None)
     }
 }
 

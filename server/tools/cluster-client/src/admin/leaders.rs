@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use highwater_client::requests;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::Instant;
 
@@ -13,10 +14,10 @@ use super::topic_partition::{Results, TopicPartition, by_topic};
 
 /// How long a topic may be unknown: one that was just created may not be known to every broker.
 const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
-/// UNKNOWN_TOPIC_OR_PARTITION
-const UNKNOWN: i16 = 3;
-/// LEADER_NOT_AVAILABLE, LISTENER_NOT_FOUND
-const NO_LEADER: [i16; 2] = [5, 72];
+const NO_LEADER: [ResponseError; 2] = [
+    ResponseError::LeaderNotAvailable,
+    ResponseError::ListenerNotFound,
+];
 
 impl Cluster {
     /// Asks the leaders of these partitions. `ask` gets a leader and its partitions; those that fail with an error
@@ -41,7 +42,9 @@ impl Cluster {
                 let mut settle =
                     |partition: TopicPartition, result: Result<T, KafkaError>| match result {
                         Err(error)
-                            if error.is_retriable && (is_patient || error.code != UNKNOWN) =>
+                            if error.is_retriable
+                                && (is_patient
+                                    || !error.is(ResponseError::UnknownTopicOrPartition)) =>
                         {
                             why_open.insert(partition, error);
                         }
@@ -128,7 +131,7 @@ fn leaderless(leaders: Results<i32>) -> BTreeSet<TopicPartition> {
     leaders
         .filter(|(_, leader)| match leader {
             Ok(leader) => *leader < 0,
-            Err(error) => NO_LEADER.contains(&error.code),
+            Err(error) => error.is_any(&NO_LEADER),
         })
         .map(|(partition, _)| partition)
         .cold_collect()
@@ -144,7 +147,7 @@ fn leaders_of(partitions: &BTreeSet<TopicPartition>, response: &MetadataResponse
         found.extend(partitions.map(|partition| ((name, partition.partition_index), partition)));
     }
     let leader = |wanted: &TopicPartition| {
-        let unknown = || KafkaError::new(UNKNOWN, None);
+        let unknown = || KafkaError::from(ResponseError::UnknownTopicOrPartition);
         let name = wanted.topic.as_str();
         KafkaError::check(*topics.get(name).ok_or_else(unknown)?, None)?;
         let found = found.get(&(name, wanted.partition)).ok_or_else(unknown)?;

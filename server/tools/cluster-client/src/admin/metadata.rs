@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use highwater_client::requests;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 
 use super::cluster::Cluster;
@@ -49,8 +50,7 @@ fn partitions_of(
     response: &MetadataResponse,
 ) -> Result<BTreeSet<TopicPartition>, KafkaError> {
     if response.topics.len() < topics.len() {
-        // UNKNOWN_TOPIC_OR_PARTITION
-        return Err(KafkaError::new(3, None));
+        return Err(ResponseError::UnknownTopicOrPartition.into());
     }
     let mut partitions = BTreeSet::new();
     for topic in &response.topics {

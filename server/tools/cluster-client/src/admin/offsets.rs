@@ -141,10 +141,7 @@ impl Cluster {
             let (_, response) = client.call_within(2..=9, request).await?;
             let topics = response.topics.iter();
             let mut codes = topics.flat_map(|topic| topic.partitions.iter());
-            match codes.find(|partition| partition.error_code != 0) {
-                Some(partition) => Err(KafkaError::new(partition.error_code, None)),
-                None => Ok(()),
-            }
+            codes.try_for_each(|partition| KafkaError::check(partition.error_code, None))
         })
         .await
     }

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use highwater_wire::strings::topic_name;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::write_txn_markers_request::{
@@ -97,7 +98,8 @@ impl Cluster {
                 let response = self.try_node(leader, &request).await?;
                 let topics = response.markers.iter().flat_map(|marker| &marker.topics);
                 let answer = topics.flat_map(|topic| &topic.partitions).next();
-                let result = KafkaError::check(answer.map_or(-1, |answer| answer.error_code), None);
+                let missing = ResponseError::UnknownServerError.code();
+                let result = KafkaError::check(answer.map_or(missing, |it| it.error_code), None);
                 Ok(Results::from([(spec.partition.clone(), result)]))
             },
         );

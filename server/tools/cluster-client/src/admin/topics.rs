@@ -2,6 +2,7 @@
 
 use highwater_client::requests;
 use highwater_wire::strings::topic_name;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -131,7 +132,9 @@ impl Cluster {
         let request = requests::metadata(None).with_topics(Some(vec![topic]));
         let topics = self.describe_by(&request).await?;
         let mut topics = topics.into_iter();
-        topics.next().ok_or_else(|| KafkaError::new(100, None))
+        topics
+            .next()
+            .ok_or_else(|| KafkaError::from(ResponseError::UnknownTopicId))
     }
 
     async fn describe_by(

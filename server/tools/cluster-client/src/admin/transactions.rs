@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use highwater_wire::strings::transactional_id;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, ProducerId,
     describe_transactions_response, list_transactions_response,
@@ -64,15 +65,15 @@ impl Cluster {
         &self,
         id: &str,
     ) -> Result<Option<TransactionDescription>, KafkaError> {
-        /// TRANSACTIONAL_ID_NOT_FOUND
-        const NOT_FOUND: i16 = 105;
         let request = DescribeTransactionsRequest::default()
             .with_transactional_ids(vec![transactional_id(id)]);
         self.retry("describeTransactions", async || {
             let coordinator = self.find_coordinator(TRANSACTION_KEY, id).await?;
             let mut response = self.try_node(coordinator, &request).await?;
             match response.transaction_states.pop() {
-                Some(state) if state.error_code != NOT_FOUND => {
+                Some(state)
+                    if state.error_code != ResponseError::TransactionalIdNotFound.code() =>
+                {
                     KafkaError::check(state.error_code, None)?;
                     Ok(Some(TransactionDescription { coordinator, state }))
                 }

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_client::requests;
+use kafka_protocol::ResponseError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::config::{ConsumerConfig, Reset};
 use super::fetch;
 use super::fetch::Wanted;
-use super::group::{EVICTED, Membership, REBALANCING};
-use super::member::{Member, STALE_EPOCH};
+use super::group::{EVICTED, Membership};
+use super::member::Member;
 use super::position::{ListedOffsets, Position, no_offset};
 use super::protocol::Protocol;
 use super::subscription::{Received, Subscription};
@@ -24,9 +25,6 @@ pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What a request to join may take longer than the other members may.
 const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
-
-/// OFFSET_OUT_OF_RANGE
-const OUT_OF_RANGE: i16 = 1;
 
 /// How long closing may take, as in Kafka.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -207,13 +205,18 @@ impl Consumer {
                 Subscription::Pattern(pattern) => pattern.is_match(&name) && !topic.is_internal,
                 Subscription::Topics(_) | Subscription::Partition(..) => true,
             };
-            // INVALID_TOPIC_EXCEPTION, TOPIC_AUTHORIZATION_FAILED
-            if is_wanted && matches!(topic.error_code, 17 | 29) {
-                return Err(KafkaError::new(topic.error_code, None).about_topic(&name));
-            }
-            if is_wanted && topic.error_code == 0 {
-                let indexes = topic.partitions.iter().map(|found| found.partition_index);
-                partitions.extend(indexes.map(|index| TopicPartition::new(name.as_str(), index)));
+            match ResponseError::try_from_code(topic.error_code) {
+                _ if !is_wanted => {}
+                Some(
+                    error @ (ResponseError::InvalidTopicException
+                    | ResponseError::TopicAuthorizationFailed),
+                ) => return Err(KafkaError::from(error).about_topic(&name)),
+                Some(_) => {}
+                None => {
+                    let indexes = topic.partitions.iter().map(|found| found.partition_index);
+                    partitions
+                        .extend(indexes.map(|index| TopicPartition::new(name.as_str(), index)));
+                }
             }
         }
         partitions.cold_sort();
@@ -246,8 +249,9 @@ impl Consumer {
             return Ok(());
         }
         match self.cluster.commit(&membership.committer(), &offsets).await {
-            Err(error) if matches!(error.code, REBALANCING | STALE_EPOCH) => Ok(()),
-            Err(error) if EVICTED.contains(&error.code) => Ok(()),
+            Err(error) if error.is(ResponseError::RebalanceInProgress) => Ok(()),
+            Err(error) if error.is(ResponseError::StaleMemberEpoch) => Ok(()),
+            Err(error) if error.is_any(&EVICTED) => Ok(()),
             result => result.map_err(|error| {
                 let topics: BTreeSet<_> = offsets.keys().map(|it| it.topic.as_str()).cold_collect();
                 error.about_topic(&Vec::from_iter(topics).join(", "))
@@ -294,7 +298,7 @@ impl Consumer {
                             fetched,
                         }));
                 }
-                Err(error) if error.code == OUT_OF_RANGE => {
+                Err(error) if error.is(ResponseError::OffsetOutOfRange) => {
                     if self.config.reset == Reset::None {
                         return Err(no_offset(&[found.partition]));
                     }

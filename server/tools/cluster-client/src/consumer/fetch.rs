@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_client::{Client, requests};
+use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
 
@@ -48,8 +49,8 @@ pub(super) async fn fetch(
             .map(|(_, response)| response)
             .inspect(|response| client.on_throttle(response.throttle_time_ms))
             .map_err(KafkaError::from),
-        // NOT_LEADER_OR_FOLLOWER: the leader has to be found.
-        None => Err(KafkaError::new(6, None)),
+        // This error has the leader looked up again.
+        None => Err(ResponseError::NotLeaderOrFollower.into()),
     };
     let response = response
         .and_then(|response| KafkaError::check(response.error_code, None).map(|()| response));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use highwater_wire::strings::{group_id, topic_name};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition as Assigned;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -26,12 +27,11 @@ const PROTOCOL_VERSION: i16 = 1;
 const LAST_PROTOCOL_VERSION: i16 = 3;
 const ASSIGNOR: &str = "range";
 
-/// ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID: the group goes on without this member.
-pub(super) const EVICTED: [i16; 2] = [22, 25];
-/// REBALANCE_IN_PROGRESS
-pub(super) const REBALANCING: i16 = 27;
-/// MEMBER_ID_REQUIRED
-const ID_REQUIRED: i16 = 79;
+/// The errors which say that the group goes on without this member.
+pub(super) const EVICTED: [ResponseError; 2] = [
+    ResponseError::IllegalGeneration,
+    ResponseError::UnknownMemberId,
+];
 
 pub(super) struct Membership {
     /// Its requests may take as long as the other members take to join.
@@ -99,8 +99,10 @@ impl Membership {
                     self.next_heartbeat = Instant::now() + self.heartbeat_interval;
                     return Ok(partitions);
                 }
-                Err(error) if error.code == REBALANCING || error.code == ID_REQUIRED => {}
-                Err(error) if EVICTED.contains(&error.code) => self.forget(),
+                Err(error)
+                    if error.is(ResponseError::RebalanceInProgress)
+                        || error.is(ResponseError::MemberIdRequired) => {}
+                Err(error) if error.is_any(&EVICTED) => self.forget(),
                 Err(error) if error.is_retriable => {
                     sleep(self.retry_backoff).await;
                 }
@@ -127,7 +129,7 @@ impl Membership {
             .with_protocol_type(StrBytes::from_static_str("consumer"))
             .with_protocols(vec![protocol]);
         let joined = self.cluster.try_node(coordinator, &request).await?;
-        if joined.error_code == ID_REQUIRED {
+        if joined.error_code == ResponseError::MemberIdRequired.code() {
             self.member_id = joined.member_id.clone();
         }
         KafkaError::check(joined.error_code, None)?;
@@ -213,8 +215,10 @@ impl Membership {
             KafkaError::check(response.error_code, None)
         };
         match sent.await {
-            Err(error) if error.code == REBALANCING => Ok(HeartbeatOutcome::Rebalance),
-            Err(error) if EVICTED.contains(&error.code) => {
+            Err(error) if error.is(ResponseError::RebalanceInProgress) => {
+                Ok(HeartbeatOutcome::Rebalance)
+            }
+            Err(error) if error.is_any(&EVICTED) => {
                 self.forget();
                 Ok(HeartbeatOutcome::Evicted)
             }

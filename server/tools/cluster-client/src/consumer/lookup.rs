@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_host::cold::{ColdCollect, ColdFromIterator};
+use kafka_protocol::ResponseError;
 use tokio::time::Instant;
 
 use super::client::{Answer, Consumer};
@@ -71,8 +71,8 @@ impl Consumer {
                     Some(client) => {
                         offsets_of(&client, &partitions, timestamp, isolation_level).await
                     }
-                    // NOT_LEADER_OR_FOLLOWER: the leader has to be found.
-                    None => Err(KafkaError::new(6, None)),
+                    // This error has the leader looked up again.
+                    None => Err(ResponseError::NotLeaderOrFollower.into()),
                 };
                 Answer::Offsets(ListedOffsets {
                     leader,

@@ -25,10 +25,11 @@ use crate::admin::{Cluster, Committer, KafkaError, TopicPartition};
 pub(super) const JOINING: i32 = 0;
 /// The epoch with which a member leaves.
 pub(super) const LEAVING: i32 = -1;
-/// UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH: the group goes on without this member.
-pub(super) const FENCED: [i16; 2] = [25, 110];
-/// STALE_MEMBER_EPOCH
-pub(super) const STALE_EPOCH: i16 = 113;
+/// The errors which say that the group goes on without this member.
+pub(super) const FENCED: [ResponseError; 2] = [
+    ResponseError::UnknownMemberId,
+    ResponseError::FencedMemberEpoch,
+];
 
 /// Partitions, each with the id of its topic.
 pub(super) type Partitions = BTreeMap<TopicPartition, Uuid>;
@@ -115,7 +116,7 @@ impl Member {
             return Ok(None);
         }
         match self.try_beat().await {
-            Err(error) if FENCED.contains(&error.code) => {
+            Err(error) if error.is_any(&FENCED) => {
                 self.epoch = JOINING;
                 self.owned.clear();
                 self.next_heartbeat = Instant::now() + self.retry_backoff;
@@ -125,11 +126,9 @@ impl Member {
                 self.next_heartbeat = Instant::now() + self.retry_backoff;
                 Ok(None)
             }
-            Err(error) if error.is_unsupported() => Err(KafkaError::new(
-                ResponseError::UnsupportedVersion.code(),
-                Some(
-                    "The cluster does not serve the consumer group protocol. Set group.protocol=classic, or raise the feature group.version to 1.",
-                ),
+            Err(error) if error.is_unsupported() => Err(KafkaError::with_text(
+                ResponseError::UnsupportedVersion,
+                "The cluster does not serve the consumer group protocol. Set group.protocol=classic, or raise the feature group.version to 1.",
             )),
             result => result,
         }
@@ -226,7 +225,7 @@ impl Member {
             return Ok(());
         }
         match self.send(&self.request(LEAVING)).await {
-            Err(error) if !FENCED.contains(&error.code) => Err(error),
+            Err(error) if !error.is_any(&FENCED) => Err(error),
             _ => Ok(()),
         }
     }

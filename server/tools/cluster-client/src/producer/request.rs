@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use highwater_client::requests;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     InitProducerIdRequest, ProduceRequest, ProduceResponse, ProducerId as WireId,
 };
@@ -34,7 +35,7 @@ pub(super) async fn leaders(
     let request = requests::metadata(Some(&[topic])).with_allow_auto_topic_creation(true);
     let response = cluster.try_metadata(&request).await?;
     let found = response.topics.into_iter().next();
-    let found = found.ok_or_else(|| KafkaError::new(3, None))?;
+    let found = found.ok_or(ResponseError::UnknownTopicOrPartition)?;
     KafkaError::check(found.error_code, None).map_err(|error| error.about_topic(topic))?;
     let partitions = found.partitions.into_iter();
     let leaders = partitions.filter_map(|partition| {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use highwater_client::{Client, ClientError};
+use kafka_protocol::ResponseError;
 use tokio::time::Instant;
 
 use super::accumulator::Expired;
@@ -14,13 +15,6 @@ use super::request;
 use super::transaction::Transaction;
 use crate::admin::KafkaError;
 use crate::warnings::warn;
-
-/// OUT_OF_ORDER_SEQUENCE_NUMBER
-const OUT_OF_ORDER: i16 = 45;
-/// DUPLICATE_SEQUENCE_NUMBER: it is stored already.
-const DUPLICATE: i16 = 46;
-/// UNKNOWN_PRODUCER_ID
-const UNKNOWN_PRODUCER: i16 = 59;
 
 impl Producer {
     /// Gives up what has waited too long and asks for whatever may be asked for now.
@@ -264,7 +258,8 @@ impl Producer {
         for (partition, batch) in batches {
             match errors.get(&partition) {
                 None => self.complete(partition, &batch, None, now),
-                Some(error) if error.code == DUPLICATE => {
+                // An earlier attempt has stored the batch.
+                Some(error) if error.is(ResponseError::DuplicateSequenceNumber) => {
                     self.complete(partition, &batch, None, now);
                 }
                 Some(error) => self.on_failure(partition, batch, error, now),
@@ -273,7 +268,8 @@ impl Producer {
     }
 
     fn on_failure(&mut self, partition: i32, batch: Batch, error: &KafkaError, now: Instant) {
-        let is_lost_sequence = matches!(error.code, OUT_OF_ORDER | UNKNOWN_PRODUCER);
+        let is_lost_sequence = error.is(ResponseError::OutOfOrderSequenceNumber)
+            || error.is(ResponseError::UnknownProducerId);
         if is_lost_sequence && !self.accumulator.is_retrying(partition) {
             if self.transaction.is_some() {
                 // Sequences cannot begin again inside a transaction.

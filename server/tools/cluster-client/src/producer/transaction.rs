@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use highwater_wire::strings::{topic_name, transactional_id};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, EndTxnRequest, TransactionalId,
@@ -78,7 +79,8 @@ impl Transaction {
             let error_code = |response: &AddPartitionsToTxnResponse| {
                 let topic = response.results_by_topic_v3_and_below.first();
                 let result = topic.and_then(|topic| topic.results_by_partition.first());
-                result.map_or(-1, |result| result.partition_error_code)
+                let missing = ResponseError::UnknownServerError.code();
+                result.map_or(missing, |result| result.partition_error_code)
             };
             cluster
                 .call_transaction_coordinator(

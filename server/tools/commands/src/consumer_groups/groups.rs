@@ -3,10 +3,11 @@
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition};
 use highwater_cluster_client::consumer::decode_assignment;
 use highwater_wire::strings::group_id;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
-use crate::group_admin::{GroupOptions, NOT_FOUND, node};
+use crate::group_admin::{GroupOptions, node};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listed {
@@ -73,11 +74,13 @@ pub(super) async fn list(
 pub(super) async fn describe(cluster: &Cluster, id: &str) -> Result<Description, KafkaError> {
     match describe_new(cluster, id).await {
         Err(error) if error.is_unsupported() => describe_classic(cluster, id).await,
-        Err(error) if error.code == NOT_FOUND => match describe_classic(cluster, id).await {
-            // Of a share group or a Streams group, the first answer says that it is no consumer group.
-            Err(second) if second.code == NOT_FOUND => Err(error),
-            result => result,
-        },
+        Err(error) if error.is(ResponseError::GroupIdNotFound) => {
+            match describe_classic(cluster, id).await {
+                // Of a share group or a Streams group, the first answer says that it is no consumer group.
+                Err(second) if second.is(ResponseError::GroupIdNotFound) => Err(error),
+                result => result,
+            }
+        }
         result => result,
     }
 }
@@ -88,7 +91,7 @@ async fn describe_new(cluster: &Cluster, id: &str) -> Result<Description, KafkaE
         .ask_coordinator("describeConsumerGroups", id, async |coordinator| {
             let response = cluster.try_node(coordinator, &request).await?;
             let group = response.groups.into_iter().next();
-            let group = group.ok_or_else(|| KafkaError::new(-1, None))?;
+            let group = group.ok_or(ResponseError::UnknownServerError)?;
             KafkaError::check(group.error_code, group.error_message.as_deref())?;
             let members = group.members.into_iter().map(|member| Member {
                 id: member.member_id.to_string(),
@@ -133,7 +136,7 @@ async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, Ka
         .ask_coordinator("describeConsumerGroups", id, async |coordinator| {
             let response = cluster.try_node(coordinator, &request).await?;
             let group = response.groups.into_iter().next();
-            let group = group.ok_or_else(|| KafkaError::new(-1, None))?;
+            let group = group.ok_or(ResponseError::UnknownServerError)?;
             KafkaError::check(group.error_code, group.error_message.as_deref())?;
             let protocol = group.protocol_type.as_str();
             if !protocol.is_empty() && protocol != "consumer" {

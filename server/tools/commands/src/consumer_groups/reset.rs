@@ -5,12 +5,12 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::Cluster;
-use highwater_host::cold::ColdCollect;
+use kafka_protocol::ResponseError;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::groups;
 use crate::group_admin::reset::Reset;
-use crate::group_admin::{NOT_FOUND, Offsets, committed};
+use crate::group_admin::{Offsets, committed};
 
 /// Works out the new offsets of each group, sets them with `--execute`, and prints them.
 pub(super) async fn run(
@@ -27,7 +27,7 @@ pub(super) async fn run(
     for group in wanted {
         let state = match groups::describe(cluster, &group).await {
             Ok(description) => description.state,
-            Err(error) if error.code == NOT_FOUND => "Dead".to_owned(),
+            Err(error) if error.is(ResponseError::GroupIdNotFound) => "Dead".to_owned(),
             Err(error) => return Err(error.into()),
         };
         if !committed::is_inactive(&group, &state, out)? {

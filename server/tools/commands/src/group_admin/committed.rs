@@ -6,6 +6,7 @@ use std::io::Write;
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic};
 use highwater_wire::strings::{group_id, topic_name};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
@@ -13,9 +14,16 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::reset::parse_partitions;
 use super::tables::or_missing;
-use super::{Offsets, print_error};
+use super::{GROUP_ERRORS, Offsets, print_error};
 use crate::printable::cell;
 use crate::table::Table;
+
+/// The refusals of a deletion that are about one partition.
+const PARTITION_ERRORS: [ResponseError; 3] = [
+    ResponseError::GroupSubscribedToTopic,
+    ResponseError::TopicAuthorizationFailed,
+    ResponseError::UnknownTopicOrPartition,
+];
 
 /// Whether the offsets of a group in this state can be set; says so if not.
 pub(crate) fn is_inactive(group: &str, state: &str, out: &mut dyn Write) -> Result<bool> {
@@ -82,12 +90,8 @@ pub(crate) async fn delete(
             out,
             "Request succeeded for deleting offsets from group {group}."
         )?,
-        // INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED, NON_EMPTY_GROUP
-        Some(error) if matches!(error.code, 24 | 69 | 30 | 68) => {
-            print_error(out, &error.message)?;
-        }
-        // GROUP_SUBSCRIBED_TO_TOPIC, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION
-        Some(error) if matches!(error.code, 86 | 29 | 3) => print_error(
+        Some(error) if error.is_any(&GROUP_ERRORS) => print_error(out, &error.message)?,
+        Some(error) if error.is_any(&PARTITION_ERRORS) => print_error(
             out,
             "Encountered some partition-level error, see the follow-up details.",
         )?,

@@ -14,6 +14,7 @@ use anyhow::{Error, Result};
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
 use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use highwater_wire::strings::group_id;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 
 pub(crate) use self::csv::Offsets;
@@ -22,10 +23,15 @@ use crate::error::in_full;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
-/// GROUP_ID_NOT_FOUND
-pub(crate) const NOT_FOUND: i16 = 69;
-/// GROUP_DELETION_FAILED
-const DELETION_FAILED: i16 = 134;
+/// The refusals of `--delete-offsets` that are about the whole group.
+pub(crate) const GROUP_ERRORS: [ResponseError; 4] = [
+    ResponseError::InvalidGroupId,
+    ResponseError::GroupIdNotFound,
+    ResponseError::GroupAuthorizationFailed,
+    ResponseError::NonEmptyGroup,
+];
+/// kafka-protocol has no name for this error.
+const GROUP_DELETION_FAILED: i16 = 134;
 
 /// A failure that Kafka's tool reports like an error of the cluster, but without a class.
 #[derive(Debug, thiserror::Error)]
@@ -70,8 +76,9 @@ pub(crate) fn report_failure(kind: &str, result: Result<()>, out: &mut dyn Write
 
 /// A coordinator that has just answered.
 pub(crate) fn node(cluster: &Cluster, id: i32) -> Result<NodeInfo, KafkaError> {
-    // COORDINATOR_NOT_AVAILABLE
-    cluster.info(id).ok_or_else(|| KafkaError::new(15, None))
+    cluster
+        .info(id)
+        .ok_or_else(|| KafkaError::from(ResponseError::CoordinatorNotAvailable))
 }
 
 /// The groups of this kind in these states, or all of it, in the order of Kafka's tools.
@@ -94,14 +101,16 @@ pub(crate) async fn delete(cluster: &Cluster, call: &str, id: &str) -> Result<()
     let request = DeleteGroupsRequest {
         groups_names: vec![group_id(id).0],
     };
-    let code =
-        |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
+    let missing = ResponseError::UnknownServerError.code();
+    let code = |response: &DeleteGroupsResponse| {
+        response.results.first().map_or(missing, |it| it.error_code)
+    };
     let response = cluster.call_coordinator(call, id, &request, code).await?;
     // Kafka's tools print the usual text of each code, but that of this one only points at the broker's.
     let explained = response
         .results
         .iter()
-        .find(|it| it.error_code == DELETION_FAILED);
+        .find(|it| it.error_code == GROUP_DELETION_FAILED);
     KafkaError::check(
         code(&response),
         explained.and_then(|it| it.error_message.as_deref()),

@@ -212,7 +212,7 @@ async fn check_topics(
     for topic in by_topic(offsets.keys()).into_keys() {
         let found = cluster.partitions_of(&[topic]).await;
         if let (Err(error), Some(line)) = (&found, plan.topic_lines.get(topic))
-            && error.code == ResponseError::UnknownTopicOrPartition.code()
+            && error.is(ResponseError::UnknownTopicOrPartition)
         {
             let reason = format!("there is no topic {topic}");
             warn(&TextError::at(file, (*line, reason)).to_string());

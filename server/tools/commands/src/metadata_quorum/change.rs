@@ -92,9 +92,8 @@ pub(super) async fn remove(
         let response = cluster.call_controller("removeRaftVoter", &request).await;
         let removed =
             response.and_then(|it| KafkaError::check(it.error_code, it.error_message.as_deref()));
-        let is_no_voter = |error: &KafkaError| {
-            error.is_unsupported() || error.code == ResponseError::VoterNotFound.code()
-        };
+        let is_no_voter =
+            |error: &KafkaError| error.is_unsupported() || error.is(ResponseError::VoterNotFound);
         removed.map_err(|error| {
             if unregister && is_no_voter(&error) {
                 still_registered("remove KRaft voter", id, &error)

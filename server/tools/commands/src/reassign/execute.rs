@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, requests};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
 };
@@ -97,7 +98,10 @@ async fn current(cluster: &Cluster, proposed: &Assignment) -> Result<Assignment,
     let missing = Vec::from_iter(missing.map(ToString::to_string)).join(", ");
     if !missing.is_empty() {
         let text = format!("Unable to find partition: {missing}");
-        return Err(KafkaError::new(3, Some(&text)));
+        return Err(KafkaError::with_text(
+            ResponseError::UnknownTopicOrPartition,
+            &text,
+        ));
     }
     Ok(current)
 }

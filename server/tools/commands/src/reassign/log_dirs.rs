@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, bail};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, replicas_in};
 use highwater_wire::strings::{text, topic_name};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::AlterReplicaLogDirsRequest;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
@@ -17,8 +18,6 @@ use super::Terse;
 use super::plan::{Assignment, Directories, Replica};
 use crate::lists::joined;
 
-/// REPLICA_NOT_AVAILABLE: the replica is not on its new broker yet.
-const NOT_YET_THERE: i16 = 9;
 /// The backoff between two attempts to start moves.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
@@ -152,7 +151,8 @@ async fn start(cluster: &Cluster, moves: &Directories) -> Result<BTreeSet<Replic
                     Ok(()) => {
                         begun.insert(replica);
                     }
-                    Err(error) if error.code == NOT_YET_THERE => {}
+                    // The replica is not on its new broker yet.
+                    Err(error) if error.is(ResponseError::ReplicaNotAvailable) => {}
                     Err(error) => return Err(failed(&replica, &error)),
                 }
             }

@@ -145,7 +145,7 @@ impl<'a> Run<'a> {
     /// Cancels the tool's moves, which would otherwise go on without a throttle, and removes the throttles.
     async fn stop(&mut self) -> Result<()> {
         let wanted = Wanted::from_iter(self.own().iter().map(|it| (it.name.clone(), None)));
-        let ended = ResponseError::NoReassignmentInProgress.code();
+        let ended = ResponseError::NoReassignmentInProgress;
         reassign(self.cluster, &wanted, true, &[UNKNOWN_TOPIC, ended]).await?;
         self.throttles.cover(&[]).await
     }
@@ -167,12 +167,12 @@ async fn start(cluster: &Cluster, moves: &[&Move]) -> Result<()> {
     .await
 }
 
-/// Asks for new replicas. Only the `harmless` error codes pass.
+/// Asks for new replicas. Only the `harmless` errors pass.
 async fn reassign(
     cluster: &Cluster,
     wanted: &Wanted,
     may_change_factor: bool,
-    harmless: &[i16],
+    harmless: &[ResponseError],
 ) -> Result<()> {
     if wanted.is_empty() {
         return Ok(());
@@ -185,10 +185,7 @@ async fn reassign(
     let refused = cluster
         .retry("alterPartitionReassignments", attempt)
         .await?;
-    match refused
-        .iter()
-        .find(|(_, error)| !harmless.contains(&error.code))
-    {
+    match refused.iter().find(|(_, error)| !error.is_any(harmless)) {
         Some((partition, error)) => bail!("Cannot reassign {partition}: {}", error.message),
         None => Ok(()),
     }
@@ -249,7 +246,7 @@ async fn finish(
     for some in to_elect.chunks(PER_REQUEST) {
         let partitions = some.iter().copied().cloned().collect();
         for (partition, error) in elect_preferred(cluster, &partitions).await? {
-            if error.code != UNKNOWN_TOPIC {
+            if !error.is(UNKNOWN_TOPIC) {
                 warn(&format!(
                     "{partition} keeps its leader for now: {}",
                     error.message
@@ -294,10 +291,7 @@ async fn until_shown(
                     one.name
                 );
                 // Retriable, since a broker learns of a change after the controller.
-                Err(KafkaError::new(
-                    ResponseError::RequestTimedOut.code(),
-                    Some(&text),
-                ))
+                Err(KafkaError::with_text(ResponseError::RequestTimedOut, &text))
             }
         }
     };

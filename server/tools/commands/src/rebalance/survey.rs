@@ -19,8 +19,8 @@ use crate::topics::{Reassignment, list_reassignments};
 
 /// How many topics or partitions one request names.
 pub(super) const PER_REQUEST: usize = 1000;
-/// The code for a topic that has been deleted meanwhile.
-pub(super) const UNKNOWN_TOPIC: i16 = ResponseError::UnknownTopicOrPartition.code();
+/// The error for a topic that has been deleted meanwhile.
+pub(super) const UNKNOWN_TOPIC: ResponseError = ResponseError::UnknownTopicOrPartition;
 
 /// Settings by topic, then by key.
 pub(super) type TopicSettings = BTreeMap<String, BTreeMap<String, String>>;
@@ -180,7 +180,10 @@ pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result
     for some in topics.chunks(PER_REQUEST) {
         let request = requests::describe_configs(ResourceType::Topic as i8, some, Some(&keys));
         let results = cluster.call_any("describeConfigs", &request).await?.results;
-        for result in results.iter().filter(|it| it.error_code != UNKNOWN_TOPIC) {
+        for result in results
+            .iter()
+            .filter(|it| it.error_code != UNKNOWN_TOPIC.code())
+        {
             KafkaError::check(result.error_code, result.error_message.as_deref())?;
             let configs = result.configs.iter();
             let values = configs

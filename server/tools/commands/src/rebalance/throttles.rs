@@ -214,7 +214,7 @@ impl<'a> Throttles<'a> {
             .alter_configs(ResourceType::Topic, &changes)
             .await
         {
-            Err(error) if error.code == UNKNOWN_TOPIC => {}
+            Err(error) if error.is(UNKNOWN_TOPIC) => {}
             altered => altered?,
         }
         self.topics = moving;

@@ -17,7 +17,7 @@ use self::arguments::Action;
 use crate::error::warn;
 use crate::group_admin::reset::Reset;
 use crate::group_admin::{
-    self, Failure, GroupOptions, NOT_FOUND, bare, print_error, report_deletions, report_failure,
+    self, Failure, GROUP_ERRORS, GroupOptions, bare, print_error, report_deletions, report_failure,
 };
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
@@ -115,14 +115,17 @@ async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) 
     hash_map_order(&mut wanted, DEFAULT_CAPACITY, |id| id);
     let mut results = Vec::new();
     for id in wanted {
-        let refuse = |code, text: String| Err(KafkaError::new(code, Some(&cell(&text))));
+        let refuse = |error, text: String| Err(KafkaError::with_text(error, &cell(&text)));
         let result = match states.get(&id).map(String::as_str) {
             Some("Empty") => group_admin::delete(cluster, "deleteShareGroups", &id).await,
             Some(_) => refuse(
-                ResponseError::NonEmptyGroup.code(),
+                ResponseError::NonEmptyGroup,
                 format!("Share group '{id}' is not EMPTY."),
             ),
-            None => refuse(NOT_FOUND, format!("Group '{id}' is not a share group.")),
+            None => refuse(
+                ResponseError::GroupIdNotFound,
+                format!("Group '{id}' is not a share group."),
+            ),
         };
         results.push((id, result));
     }
@@ -147,7 +150,7 @@ async fn reset_offsets(
         Ok((group, _)) if !matches!(group.group_state.as_str(), "Empty" | "Dead") => {
             bail!("Share group '{id}' is not empty.")
         }
-        Err(error) if error.code != NOT_FOUND => bail!("{}", error.message),
+        Err(error) if !error.is(ResponseError::GroupIdNotFound) => bail!("{}", error.message),
         _ => {}
     }
     let mut reset = Reset::new(options)?;
@@ -185,11 +188,12 @@ async fn delete_offsets(
     });
     let results = Vec::from_iter(results);
     if let Some(error) = results.iter().find_map(|(_, error)| *error) {
-        match error.code {
-            // INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED, NON_EMPTY_GROUP
-            24 | 69 | 30 | 68 => print_error(out, &error.message)?,
-            // TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION: the table says it.
-            29 | 3 => {}
+        match error.kind() {
+            _ if error.is_any(&GROUP_ERRORS) => print_error(out, &error.message)?,
+            // The table shows these.
+            Some(
+                ResponseError::TopicAuthorizationFailed | ResponseError::UnknownTopicOrPartition,
+            ) => {}
             _ => print_error(
                 out,
                 &format!("Encounter some unknown error: {}", error.in_full()),

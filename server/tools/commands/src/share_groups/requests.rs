@@ -10,6 +10,7 @@ use highwater_wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
 };
 use highwater_wire::strings::{group_id, topic_name};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest};
@@ -38,7 +39,7 @@ pub(super) async fn describe(
         .ask_coordinator("describeShareGroups", id, async |coordinator| {
             let response = cluster.try_node(coordinator, &request).await?;
             let group = response.groups.into_iter().next();
-            let group = group.ok_or_else(|| KafkaError::new(-1, None))?;
+            let group = group.ok_or(ResponseError::UnknownServerError)?;
             KafkaError::check(group.error_code, group.error_message.as_deref())?;
             Ok((group, node(cluster, coordinator)?))
         })
@@ -57,13 +58,17 @@ pub(super) async fn progress(
         }],
     };
     let code = |response: &DescribeShareGroupOffsetsResponse| {
-        response.groups.first().map_or(-1, |group| group.error_code)
+        let missing = ResponseError::UnknownServerError.code();
+        response
+            .groups
+            .first()
+            .map_or(missing, |group| group.error_code)
     };
     let response = cluster
         .call_coordinator("describeShareGroupOffsets", id, &request, code)
         .await?;
     let group = response.groups.first();
-    let group = group.ok_or_else(|| KafkaError::new(-1, None))?;
+    let group = group.ok_or(ResponseError::UnknownServerError)?;
     KafkaError::check(group.error_code, group.error_message.as_deref())?;
     let mut all = BTreeMap::new();
     for topic in &group.topics {

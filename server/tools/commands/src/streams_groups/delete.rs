@@ -87,9 +87,9 @@ fn check_empty(id: &str, state: Option<&str>) -> Result<(), KafkaError> {
             "IllegalStateException",
             format!("Streams group '{id}' group state is DEAD."),
         ),
-        Some(_) => KafkaError::new(
-            ResponseError::NonEmptyGroup.code(),
-            Some(&format!("Streams group '{id}' is not EMPTY.")),
+        Some(_) => KafkaError::with_text(
+            ResponseError::NonEmptyGroup,
+            &format!("Streams group '{id}' is not EMPTY."),
         ),
         None => KafkaError::of_client(
             "IllegalArgumentException",

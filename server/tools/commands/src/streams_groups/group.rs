@@ -8,6 +8,7 @@ use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use highwater_wire::messages::StreamsGroupDescribeRequest;
 use highwater_wire::messages::streams_group_describe_response::{DescribedGroup, Subtopology};
 use highwater_wire::strings::group_id;
+use kafka_protocol::ResponseError;
 
 use crate::group_admin::node;
 
@@ -36,7 +37,7 @@ impl Group {
             .ask_coordinator("describeStreamsGroups", id, async |coordinator| {
                 let response = cluster.try_node(coordinator, &request).await?;
                 let described = response.groups.into_iter().next();
-                let described = described.ok_or_else(|| KafkaError::new(-1, None))?;
+                let described = described.ok_or(ResponseError::UnknownServerError)?;
                 KafkaError::check(described.error_code, described.error_message.as_deref())?;
                 if described.topology.is_none() {
                     let text = "Topology information is missing";

@@ -13,7 +13,7 @@ use super::group::Group;
 use super::{internal_topics, wanted};
 use crate::group_admin::reset::Reset;
 use crate::group_admin::tables::{Padding, new_offsets};
-use crate::group_admin::{NOT_FOUND, Offsets, committed, print_error, wrapped};
+use crate::group_admin::{Offsets, committed, print_error, wrapped};
 use crate::printable::cell;
 use crate::topics::delete_named;
 
@@ -34,7 +34,7 @@ pub(super) async fn run(
     let mut groups = BTreeMap::new();
     for id in wanted {
         match Group::describe(cluster, &id, false).await {
-            Err(error) if error.code != NOT_FOUND => bail!(wrapped(error)),
+            Err(error) if !error.is(ResponseError::GroupIdNotFound) => bail!(wrapped(error)),
             found => groups.insert(id, found),
         };
     }
@@ -149,8 +149,8 @@ async fn delete_internal_topics(
         |all| all.into_iter().map(|(_, it)| it).collect(),
     );
     // That one topic is gone already must not hide that another is still there.
-    let unknown = ResponseError::UnknownTopicOrPartition.code();
-    let reason = match errors.iter().find(|error| error.code != unknown) {
+    let unknown = ResponseError::UnknownTopicOrPartition;
+    let reason = match errors.iter().find(|error| !error.is(unknown)) {
         Some(error) => format!("due to {}", error.in_full()),
         None if errors.is_empty() => return Ok(()),
         None => "because the topics do not exist.".to_owned(),

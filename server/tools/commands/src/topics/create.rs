@@ -7,13 +7,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::requests::{self, NewTopic};
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
 use indexmap::IndexMap;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::CreateTopicsRequest;
 
 use super::arguments::TopicsArguments;
 use crate::lists::{java_int, joined};
-
-/// TOPIC_ALREADY_EXISTS
-const EXISTS: i16 = 36;
 
 /// Creates the topic and says so.
 pub(super) async fn create(
@@ -34,7 +32,8 @@ pub(super) async fn create(
     for topic in &response.topics {
         match KafkaError::check(topic.error_code, topic.error_message.as_deref()) {
             Ok(()) => writeln!(out, "Created topic {name}.")?,
-            Err(error) if error.code == EXISTS && arguments.if_not_exists => {}
+            Err(error)
+                if error.is(ResponseError::TopicAlreadyExists) && arguments.if_not_exists => {}
             Err(error) => return Err(error.into()),
         }
     }

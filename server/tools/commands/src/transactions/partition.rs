@@ -35,7 +35,7 @@ impl Target {
         let results = cluster
             .describe_producers(&[self.partition()], broker)
             .await?;
-        let missing = || KafkaError::new(ResponseError::UnknownTopicOrPartition.code(), None);
+        let missing = || KafkaError::from(ResponseError::UnknownTopicOrPartition);
         results.into_values().next().ok_or_else(missing)?
     }
 }

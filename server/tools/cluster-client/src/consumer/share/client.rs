@@ -7,6 +7,7 @@ use std::rc::Rc;
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_client::requests;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -19,15 +20,6 @@ use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 use crate::consumer::client::{CLOSE_TIMEOUT, METADATA_INTERVAL};
 use crate::consumer::{Received, records};
 use crate::warnings::warn;
-
-/// UNKNOWN_SERVER_ERROR, which Apache Kafka also answers for a partition that has no state yet.
-const UNKNOWN: i16 = -1;
-/// CORRUPT_MESSAGE, which for a reader does not pass.
-const CORRUPT: i16 = 2;
-/// SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH
-const SESSION_LOST: [i16; 2] = [122, 123];
-/// SHARE_SESSION_LIMIT_REACHED
-const NO_SESSION_FREE: i16 = 133;
 
 /// A record that the consumer holds until it acknowledges it, closes, or its lock runs out.
 #[derive(Debug, Clone)]
@@ -245,10 +237,13 @@ impl ShareConsumer {
 
     /// Passes on an error that lasts. Of the others, those are told that are no part of a cluster's ordinary life.
     fn bear(&mut self, error: KafkaError) -> Result<(), KafkaError> {
-        let is_notable = match error.code {
-            UNKNOWN | NO_SESSION_FREE => true,
-            code if SESSION_LOST.contains(&code) => false,
-            code if error.is_retriable && code != CORRUPT => code == 0,
+        use ResponseError::*;
+        let is_notable = match error.kind() {
+            // Apache Kafka answers UNKNOWN_SERVER_ERROR also for a partition that has no state yet.
+            Some(UnknownServerError | ShareSessionLimitReached) => true,
+            Some(ShareSessionNotFound | InvalidShareSessionEpoch) => false,
+            // CORRUPT_MESSAGE is retriable for a producer, but a reader would get the same bytes again.
+            kind if error.is_retriable && kind != Some(CorruptMessage) => kind.is_none(),
             _ => {
                 let error = error.about_group(&self.config.group);
                 return Err(error.about_topic(&self.topic));

@@ -67,15 +67,15 @@ impl Member {
                 let interval = response.heartbeat_interval_ms.max(1).unsigned_abs();
                 Ok(Duration::from_millis(interval.into()))
             }
-            Err(mut error) if FENCED.contains(&error.code) => {
+            Err(mut error) if error.is_any(&FENCED) => {
                 self.epoch = JOINING;
                 self.assigned.clear();
                 error.is_retriable = true;
                 Err(error)
             }
-            Err(error) if error.is_unsupported() => Err(KafkaError::new(
-                ResponseError::UnsupportedVersion.code(),
-                Some("The cluster does not serve share groups, or its feature share.version is 0."),
+            Err(error) if error.is_unsupported() => Err(KafkaError::with_text(
+                ResponseError::UnsupportedVersion,
+                "The cluster does not serve share groups, or its feature share.version is 0.",
             )),
             Err(error) => Err(error),
         }
@@ -90,7 +90,7 @@ impl Member {
             return Ok(());
         }
         match send(cluster, &self.request(LEAVING)).await {
-            Err(error) if !FENCED.contains(&error.code) => Err(error),
+            Err(error) if !error.is_any(&FENCED) => Err(error),
             _ => Ok(()),
         }
     }

@@ -364,6 +364,16 @@ impl Cluster {
         self.find_coordinator(GROUP_KEY, group).await
     }
 
+    /// Finds the coordinator of a group and sends it a request. One attempt.
+    pub(crate) async fn try_group<R: Request>(
+        &self,
+        group: &str,
+        request: &R,
+    ) -> Result<R::Response, KafkaError> {
+        self.try_node(self.try_coordinator(group).await?, request)
+            .await
+    }
+
     pub(super) async fn find_coordinator(
         &self,
         key_type: i8,

@@ -27,7 +27,7 @@ pub(crate) use offsets::offsets_of;
 pub use offsets::{Committed, Committer};
 pub use producers::AbortSpec;
 pub use properties::{ClientProperties, read_properties};
-pub use topic_partition::{Results, TopicPartition, by_topic, offset_parts};
+pub use topic_partition::{Results, TopicPartition, by_topic, flatten, offset_parts};
 pub use topics::{PartitionInfo, TopicDescription, TopicListing};
 pub use transactions::TransactionDescription;
 

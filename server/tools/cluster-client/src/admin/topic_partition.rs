@@ -43,6 +43,19 @@ pub fn offset_parts(
         .map(|(name, offset)| (name.topic.as_str(), name.partition, *offset))
 }
 
+/// The reverse of [`by_topic`]: each partition of these topics.
+pub fn flatten<'a>(topics: impl Iterator<Item = (&'a str, &'a Vec<i32>)>) -> Vec<TopicPartition> {
+    let mut partitions = Vec::new();
+    for (topic, indexes) in topics {
+        partitions.extend(
+            indexes
+                .iter()
+                .map(|index| TopicPartition::new(topic, *index)),
+        );
+    }
+    partitions
+}
+
 /// Groups partitions by topic, in order.
 pub fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a TopicPartition>,

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::assignor;
 use super::config::ConsumerConfig;
-use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic};
+use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic, flatten};
 
 /// The version of subscriptions and assignments that is written.
 const PROTOCOL_VERSION: i16 = 1;
@@ -210,8 +210,7 @@ impl Membership {
             .with_generation_id(self.generation)
             .with_member_id(self.member_id.clone());
         let sent = async {
-            let coordinator = self.cluster.try_coordinator(&self.group).await?;
-            let response = self.cluster.try_node(coordinator, &request).await?;
+            let response = self.cluster.try_group(&self.group, &request).await?;
             KafkaError::check(response.error_code, None)
         };
         match sent.await {
@@ -306,12 +305,9 @@ pub fn decode_assignment(mut bytes: Bytes) -> Result<Vec<TopicPartition>, KafkaE
     let version = version(&mut bytes)?;
     let message = ConsumerProtocolAssignment::decode(&mut bytes, version).map_err(malformed)?;
     let topics = message.assigned_partitions.iter();
-    Ok(topics
-        .flat_map(|topic| {
-            let indexes = topic.partitions.iter();
-            indexes.map(|index| TopicPartition::new(topic.topic.0.as_str(), *index))
-        })
-        .collect())
+    Ok(flatten(
+        topics.map(|it| (it.topic.as_str(), &it.partitions)),
+    ))
 }
 
 fn version(bytes: &mut Bytes) -> Result<i16, KafkaError> {

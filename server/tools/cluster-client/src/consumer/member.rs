@@ -210,8 +210,7 @@ impl Member {
         &self,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, KafkaError> {
-        let coordinator = self.cluster.try_coordinator(&self.group).await?;
-        let response = self.cluster.try_node(coordinator, request).await?;
+        let response = self.cluster.try_group(&self.group, request).await?;
         KafkaError::check(response.error_code, response.error_message.as_deref())?;
         Ok(response)
     }

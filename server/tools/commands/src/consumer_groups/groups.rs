@@ -1,13 +1,13 @@
 //! The requests about whole groups.
 
-use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition};
+use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition, flatten};
 use highwater_cluster_client::consumer::decode_assignment;
 use highwater_wire::strings::group_id;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
-use crate::group_admin::{GroupOptions, node};
+use crate::group_admin::{self, GroupOptions};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listed {
@@ -87,84 +87,81 @@ pub(super) async fn describe(cluster: &Cluster, id: &str) -> Result<Description,
 
 async fn describe_new(cluster: &Cluster, id: &str) -> Result<Description, KafkaError> {
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id(id)]);
-    cluster
-        .ask_coordinator("describeConsumerGroups", id, async |coordinator| {
-            let response = cluster.try_node(coordinator, &request).await?;
-            let group = response.groups.into_iter().next();
-            let group = group.ok_or(ResponseError::UnknownServerError)?;
-            KafkaError::check(group.error_code, group.error_message.as_deref())?;
-            let members = group.members.into_iter().map(|member| Member {
-                id: member.member_id.to_string(),
-                instance_id: member.instance_id.map(|id| id.to_string()),
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                assignment: partitions(&member.assignment),
-                target_assignment: partitions(&member.target_assignment),
-                epoch: Some(member.member_epoch),
-                is_upgraded: match member.member_type {
-                    0 => Some(false),
-                    1 => Some(true),
-                    _ => None,
-                },
-            });
-            Ok(Description {
-                id: id.to_owned(),
-                state: group.group_state.to_string(),
-                assignor: group.assignor_name.to_string(),
-                group_epoch: Some(group.group_epoch),
-                assignment_epoch: Some(group.assignment_epoch),
-                members: members.collect(),
-                coordinator: node(cluster, coordinator)?,
-            })
-        })
-        .await
+    let (group, coordinator) = group_admin::describe(
+        cluster,
+        "describeConsumerGroups",
+        id,
+        &request,
+        |response| response.groups,
+        |group| (group.error_code, group.error_message.as_deref()),
+    )
+    .await?;
+    let members = group.members.into_iter().map(|member| Member {
+        id: member.member_id.to_string(),
+        instance_id: member.instance_id.map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        assignment: partitions(&member.assignment),
+        target_assignment: partitions(&member.target_assignment),
+        epoch: Some(member.member_epoch),
+        is_upgraded: match member.member_type {
+            0 => Some(false),
+            1 => Some(true),
+            _ => None,
+        },
+    });
+    Ok(Description {
+        id: id.to_owned(),
+        state: group.group_state.to_string(),
+        assignor: group.assignor_name.to_string(),
+        group_epoch: Some(group.group_epoch),
+        assignment_epoch: Some(group.assignment_epoch),
+        members: members.collect(),
+        coordinator,
+    })
 }
 
 fn partitions(assignment: &Assignment) -> Vec<TopicPartition> {
     let topics = assignment.topic_partitions.iter();
-    topics
-        .flat_map(|topic| {
-            let indexes = topic.partitions.iter();
-            indexes.map(|index| TopicPartition::new(topic.topic_name.0.as_str(), *index))
-        })
-        .collect()
+    flatten(topics.map(|topic| (topic.topic_name.as_str(), &topic.partitions)))
 }
 
 async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, KafkaError> {
     let request = DescribeGroupsRequest::default().with_groups(vec![group_id(id)]);
-    cluster
-        .ask_coordinator("describeConsumerGroups", id, async |coordinator| {
-            let response = cluster.try_node(coordinator, &request).await?;
-            let group = response.groups.into_iter().next();
-            let group = group.ok_or(ResponseError::UnknownServerError)?;
-            KafkaError::check(group.error_code, group.error_message.as_deref())?;
-            let protocol = group.protocol_type.as_str();
-            if !protocol.is_empty() && protocol != "consumer" {
-                let text = format!("GroupId {id} is not a consumer group ({protocol}).");
-                return Err(KafkaError::of_client("IllegalArgumentException", text));
-            }
-            let members = group.members.into_iter().map(|member| Member {
-                id: member.member_id.to_string(),
-                instance_id: member.group_instance_id.map(|id| id.to_string()),
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                // What cannot be read is another assignor's own.
-                assignment: decode_assignment(member.member_assignment).unwrap_or_default(),
-                target_assignment: Vec::new(),
-                epoch: None,
-                is_upgraded: None,
-            });
-            Ok(Description {
-                id: id.to_owned(),
-                state: group.group_state.to_string(),
-                assignor: group.protocol_data.to_string(),
-                group_epoch: None,
-                assignment_epoch: None,
-                members: members.collect(),
-                coordinator: node(cluster, coordinator)?,
-            })
-        })
-        .await
+    let (group, coordinator) = group_admin::describe(
+        cluster,
+        "describeConsumerGroups",
+        id,
+        &request,
+        |response| response.groups,
+        |group| (group.error_code, group.error_message.as_deref()),
+    )
+    .await?;
+    let protocol = group.protocol_type.as_str();
+    if !protocol.is_empty() && protocol != "consumer" {
+        let text = format!("GroupId {id} is not a consumer group ({protocol}).");
+        return Err(KafkaError::of_client("IllegalArgumentException", text));
+    }
+    let members = group.members.into_iter().map(|member| Member {
+        id: member.member_id.to_string(),
+        instance_id: member.group_instance_id.map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        // What cannot be read is another assignor's own.
+        assignment: decode_assignment(member.member_assignment).unwrap_or_default(),
+        target_assignment: Vec::new(),
+        epoch: None,
+        is_upgraded: None,
+    });
+    Ok(Description {
+        id: id.to_owned(),
+        state: group.group_state.to_string(),
+        assignor: group.protocol_data.to_string(),
+        group_epoch: None,
+        assignment_epoch: None,
+        members: members.collect(),
+        coordinator,
+    })
 }
 
 /// The groups that are named, or all.

@@ -16,9 +16,10 @@ use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use highwater_wire::strings::group_id;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
+use kafka_protocol::protocol::Request;
 
 pub(crate) use self::csv::Offsets;
-pub(crate) use self::options::{GroupOptions, RelativeReset, SCENARIOS, choose};
+pub(crate) use self::options::{Action, GroupOptions, RelativeReset, SCENARIOS, choose};
 use crate::error::in_full;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
@@ -74,11 +75,29 @@ pub(crate) fn report_failure(kind: &str, result: Result<()>, out: &mut dyn Write
     }
 }
 
-/// A coordinator that has just answered.
-pub(crate) fn node(cluster: &Cluster, id: i32) -> Result<NodeInfo, KafkaError> {
-    cluster
-        .info(id)
-        .ok_or_else(|| KafkaError::from(ResponseError::CoordinatorNotAvailable))
+/// Sends a request that describes the group `id` to its coordinator, and returns the description with that node.
+///
+/// Each type of group has an API of its own. `groups` takes the descriptions out of its response, and `error` the code
+/// and the message out of one of them. `call` is what Java's AdminClient names the call.
+pub(crate) async fn describe<R: Request, G>(
+    cluster: &Cluster,
+    call: &str,
+    id: &str,
+    request: &R,
+    groups: fn(R::Response) -> Vec<G>,
+    error: fn(&G) -> (i16, Option<&str>),
+) -> Result<(G, NodeInfo), KafkaError> {
+    let ask = async |coordinator| {
+        let group = groups(cluster.try_node(coordinator, request).await?)
+            .into_iter()
+            .next();
+        let group = group.ok_or(ResponseError::UnknownServerError)?;
+        let (code, message) = error(&group);
+        KafkaError::check(code, message)?;
+        let node = cluster.info(coordinator);
+        Ok((group, node.ok_or(ResponseError::CoordinatorNotAvailable)?))
+    };
+    cluster.ask_coordinator(call, id, ask).await
 }
 
 /// The groups of this kind in these states, or all of it, in the order of Kafka's tools.
@@ -91,6 +110,26 @@ pub(crate) async fn list(
     groups.retain(|group| group.group_type.eq_ignore_ascii_case(kind));
     hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
     Ok(groups)
+}
+
+/// `--list` for share groups and Streams groups, which can be in the `valid_states`. `failure` words an error as Kafka's
+/// tool for this kind does when no states are asked for.
+pub(crate) async fn print_list(
+    options: &GroupOptions,
+    cluster: &Cluster,
+    kind: &str,
+    valid_states: &[&str],
+    failure: fn(KafkaError) -> Failure,
+    out: &mut dyn Write,
+) -> Result<()> {
+    if options.state.is_some() {
+        let groups = list(cluster, kind, &options.states(valid_states)?).await?;
+        return Ok(write!(out, "{}", tables::listing(&groups))?);
+    }
+    for group in list(cluster, kind, &[]).await.map_err(failure)? {
+        writeln!(out, "{}", cell(&group.group_id))?;
+    }
+    Ok(())
 }
 
 /// Deletes a group of any type. `call` is what Java's AdminClient names the call.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster};
 use highwater_host::cold::ColdSort;
@@ -20,6 +20,16 @@ pub(crate) const SCENARIOS: [&str; 8] = [
     "shift-by",
     "from-file",
 ];
+
+/// The one thing that a tool for groups is to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    List,
+    Describe,
+    Delete,
+    ResetOffsets,
+    DeleteOffsets,
+}
 
 /// The resets that share groups do not have.
 #[derive(Debug, Clone, Default, Args)]
@@ -138,6 +148,17 @@ pub(crate) struct GroupOptions {
 }
 
 impl GroupOptions {
+    /// Each action, with whether it is asked for.
+    pub(crate) fn actions(&self) -> [(bool, Action); 5] {
+        [
+            (self.list, Action::List),
+            (self.describe, Action::Describe),
+            (self.delete, Action::Delete),
+            (self.reset_offsets, Action::ResetOffsets),
+            (self.delete_offsets, Action::DeleteOffsets),
+        ]
+    }
+
     /// Refuses what does not go with `--describe`.
     pub(crate) fn check_describe(&self) -> Result<()> {
         let forms = [self.members, self.offsets, self.state.is_some()];
@@ -157,6 +178,16 @@ impl GroupOptions {
         if self.dry_run && self.execute {
             bail!("Option [reset-offsets] only accepts one of [execute] and [dry-run]");
         }
+        Ok(())
+    }
+
+    /// Refuses a reset that does not say whether it is to be tried or to be done.
+    pub(crate) fn require_one_mode(&self) -> Result<()> {
+        self.check_one_mode()?;
+        ensure!(
+            self.dry_run || self.execute,
+            "Option [reset-offsets] takes the option: [execute] or [dry-run]"
+        );
         Ok(())
     }
 

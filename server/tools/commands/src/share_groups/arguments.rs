@@ -4,7 +4,7 @@ use anyhow::{Result, bail, ensure};
 use clap::Args;
 use highwater_host::cold::ColdSort;
 
-use crate::group_admin::GroupOptions;
+use crate::group_admin::{Action, GroupOptions};
 use crate::options::{Given, only_action};
 
 /// Options of the tool.
@@ -17,31 +17,14 @@ pub struct ShareGroupsArguments {
     pub(super) options: GroupOptions,
 }
 
-/// The one thing that is to be done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
-    List,
-    Describe,
-    Delete,
-    ResetOffsets,
-    DeleteOffsets,
-}
-
 impl ShareGroupsArguments {
     /// The action; refuses options that do not go together.
     pub(super) fn checked(&self) -> Result<Action> {
         use Action::{Describe, List};
         let (given, options) = (&self.given, &self.options);
         given.require("bootstrap-server")?;
-        let actions = [
-            (options.list, List),
-            (options.describe, Describe),
-            (options.delete, Action::Delete),
-            (options.reset_offsets, Action::ResetOffsets),
-            (options.delete_offsets, Action::DeleteOffsets),
-        ];
         let names = "--list, --describe, --delete, --reset-offsets, --delete-offsets.";
-        let action = only_action(&actions, names)?;
+        let action = only_action(&options.actions(), names)?;
         let goes_with: &[(&str, &[Action])] = &[
             ("members", &[Describe]),
             ("offsets", &[Describe]),
@@ -84,11 +67,7 @@ impl ShareGroupsArguments {
 
     fn check_reset(&self) -> Result<()> {
         let (given, options) = (&self.given, &self.options);
-        options.check_one_mode()?;
-        ensure!(
-            options.dry_run || options.execute,
-            "Option [reset-offsets] takes the option: [execute] or [dry-run]"
-        );
+        options.require_one_mode()?;
         ensure!(
             !options.group.is_empty(),
             "Option [reset-offsets] takes the option: [group]"

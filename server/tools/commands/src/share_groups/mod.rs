@@ -13,11 +13,11 @@ use highwater_cluster_client::admin::{Cluster, KafkaError};
 use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use kafka_protocol::ResponseError;
 
-use self::arguments::Action;
 use crate::error::warn;
 use crate::group_admin::reset::Reset;
 use crate::group_admin::{
-    self, Failure, GROUP_ERRORS, GroupOptions, bare, print_error, report_deletions, report_failure,
+    self, Action, Failure, GROUP_ERRORS, GroupOptions, bare, print_error, report_deletions,
+    report_failure,
 };
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
@@ -31,7 +31,7 @@ pub(super) async fn run(arguments: ShareGroupsArguments, out: &mut dyn Write) ->
     let options = &arguments.options;
     let cluster = options.cluster()?;
     let result = match action {
-        Action::List => list(options, &cluster, out).await,
+        Action::List => group_admin::print_list(options, &cluster, KIND, &STATES, bare, out).await,
         Action::Describe => describe(options, &cluster, out).await,
         Action::Delete => delete(options, &cluster, out).await,
         Action::ResetOffsets => reset_offsets(options, &cluster, out).await,
@@ -49,17 +49,6 @@ async fn states(cluster: &Cluster) -> Result<BTreeMap<String, String>, Failure> 
     Ok(groups
         .map(|it| (it.group_id.to_string(), it.group_state.to_string()))
         .cold_collect())
-}
-
-async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
-    if options.state.is_some() {
-        let groups = group_admin::list(cluster, KIND, &options.states(&STATES)?).await?;
-        return Ok(write!(out, "{}", group_admin::tables::listing(&groups))?);
-    }
-    for group in group_admin::list(cluster, KIND, &[]).await.map_err(bare)? {
-        writeln!(out, "{}", cell(&group.group_id))?;
-    }
-    Ok(())
 }
 
 async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {

@@ -16,7 +16,7 @@ use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest};
 
 use crate::error::warn;
-use crate::group_admin::{Offsets, node};
+use crate::group_admin::{self, Offsets};
 
 /// Where a group is in a partition; what is not known is negative.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,15 +35,15 @@ pub(super) async fn describe(
     id: &str,
 ) -> Result<(DescribedGroup, NodeInfo), KafkaError> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(id)]);
-    cluster
-        .ask_coordinator("describeShareGroups", id, async |coordinator| {
-            let response = cluster.try_node(coordinator, &request).await?;
-            let group = response.groups.into_iter().next();
-            let group = group.ok_or(ResponseError::UnknownServerError)?;
-            KafkaError::check(group.error_code, group.error_message.as_deref())?;
-            Ok((group, node(cluster, coordinator)?))
-        })
-        .await
+    group_admin::describe(
+        cluster,
+        "describeShareGroups",
+        id,
+        &request,
+        |response| response.groups,
+        |group| (group.error_code, group.error_message.as_deref()),
+    )
+    .await
 }
 
 /// The partitions in which a group has state. One that cannot be described is left out, with a warning.

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use highwater_cluster_client::admin::{KafkaError, NodeInfo, TopicPartition};
-use highwater_host::cold::ColdSort;
+use highwater_cluster_client::admin::{KafkaError, NodeInfo, TopicPartition, flatten};
 use kafka_protocol::messages::share_group_describe_response::{DescribedGroup, Member};
 
 use super::requests::Progress;
@@ -35,13 +34,8 @@ pub(super) fn offsets(
 }
 
 fn partitions(member: &Member) -> Vec<TopicPartition> {
-    let mut partitions = Vec::new();
-    for topic in &member.assignment.topic_partitions {
-        let indexes = topic.partitions.iter();
-        partitions
-            .extend(indexes.map(|index| TopicPartition::new(topic.topic_name.as_str(), *index)));
-    }
-    partitions
+    let topics = member.assignment.topic_partitions.iter();
+    flatten(topics.map(|topic| (topic.topic_name.as_str(), &topic.partitions)))
 }
 
 pub(super) fn members(group: &DescribedGroup, is_verbose: bool) -> String {

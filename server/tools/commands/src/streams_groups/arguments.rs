@@ -3,7 +3,7 @@
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 
-use crate::group_admin::{GroupOptions, RelativeReset, SCENARIOS};
+use crate::group_admin::{Action, GroupOptions, RelativeReset, SCENARIOS};
 use crate::options::{Given, only_action};
 
 /// Options of the tool. Those for topics have other names here, and the ids that they have in the other tools.
@@ -38,16 +38,6 @@ pub struct StreamsGroupsArguments {
     /// With --delete, or --reset-offsets --execute: delete the changelog and repartition topics of the group
     #[arg(long)]
     pub(super) delete_all_internal_topics: bool,
-}
-
-/// The one thing that is to be done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
-    List,
-    Describe,
-    Delete,
-    ResetOffsets,
-    DeleteOffsets,
 }
 
 const GROUPS: [&str; 2] = ["all-groups", "group"];
@@ -87,15 +77,8 @@ impl StreamsGroupsArguments {
                 "Option \"[input-topic]\" can't be used with option \"[{other}]\""
             );
         }
-        let actions = [
-            (options.list, Action::List),
-            (options.describe, Action::Describe),
-            (options.delete, Action::Delete),
-            (options.reset_offsets, Action::ResetOffsets),
-            (options.delete_offsets, Action::DeleteOffsets),
-        ];
         let names = "--list, --describe, --delete, --reset-offsets, or --delete-offsets.";
-        only_action(&actions, names)
+        only_action(&options.actions(), names)
     }
 
     /// Whether `--input-topic` or `--all-input-topics` is given.
@@ -141,11 +124,7 @@ impl StreamsGroupsArguments {
     }
 
     fn check_reset(&self) -> Result<()> {
-        self.options.check_one_mode()?;
-        ensure!(
-            self.options.dry_run || self.options.execute,
-            "Option [reset-offsets] takes the option: [execute] or [dry-run]"
-        );
+        self.options.require_one_mode()?;
         self.given.require_any("reset-offsets", &GROUPS)?;
         self.given.at_most_one(&SCENARIOS)
     }

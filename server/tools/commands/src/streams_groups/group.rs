@@ -8,9 +8,8 @@ use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use highwater_wire::messages::StreamsGroupDescribeRequest;
 use highwater_wire::messages::streams_group_describe_response::{DescribedGroup, Subtopology};
 use highwater_wire::strings::group_id;
-use kafka_protocol::ResponseError;
 
-use crate::group_admin::node;
+use crate::group_admin;
 
 #[derive(Debug, Clone)]
 pub(super) struct Group {
@@ -33,23 +32,23 @@ impl Group {
             include_authorized_operations: false,
             include_topology_description: with_processors,
         };
-        cluster
-            .ask_coordinator("describeStreamsGroups", id, async |coordinator| {
-                let response = cluster.try_node(coordinator, &request).await?;
-                let described = response.groups.into_iter().next();
-                let described = described.ok_or(ResponseError::UnknownServerError)?;
-                KafkaError::check(described.error_code, described.error_message.as_deref())?;
-                if described.topology.is_none() {
-                    let text = "Topology information is missing";
-                    return Err(KafkaError::of_client("IllegalStateException", text));
-                }
-                let coordinator = node(cluster, coordinator)?;
-                Ok(Group {
-                    described,
-                    coordinator,
-                })
-            })
-            .await
+        let (described, coordinator) = group_admin::describe(
+            cluster,
+            "describeStreamsGroups",
+            id,
+            &request,
+            |response| response.groups,
+            |group| (group.error_code, group.error_message.as_deref()),
+        )
+        .await?;
+        if described.topology.is_none() {
+            let text = "Topology information is missing";
+            return Err(KafkaError::of_client("IllegalStateException", text));
+        }
+        Ok(Group {
+            described,
+            coordinator,
+        })
     }
 
     pub(super) fn id(&self) -> &str {

@@ -16,12 +16,12 @@ pub(crate) use arguments::StreamsGroupsArguments;
 use highwater_cluster_client::admin::{Cluster, EARLIEST, LATEST};
 use highwater_host::cold::ColdCollect;
 
-use self::arguments::Action;
 use self::group::Group;
 use self::tables::Progress;
 use crate::error::Exit;
 use crate::group_admin::{
-    self, Failure, GroupOptions, committed, is_failure, print_error, report_failure, wrapped,
+    self, Action, Failure, GroupOptions, committed, is_failure, print_error, report_failure,
+    wrapped,
 };
 use crate::printable::cell;
 
@@ -41,7 +41,9 @@ pub(super) async fn run(arguments: StreamsGroupsArguments, out: &mut dyn Write) 
     let options = &arguments.options;
     let cluster = options.cluster()?;
     let result = match action {
-        Action::List => list(options, &cluster, out).await,
+        Action::List => {
+            group_admin::print_list(options, &cluster, KIND, &STATES, wrapped, out).await
+        }
         Action::Describe => describe(&arguments, &cluster, out).await,
         Action::Delete => delete::run(&arguments, &cluster, out).await,
         Action::ResetOffsets => reset::run(&arguments, &cluster, out).await,
@@ -62,24 +64,13 @@ fn fail_if(has_failed: bool) -> Result<()> {
 
 /// The groups that are named, or all.
 async fn wanted(options: &GroupOptions, cluster: &Cluster) -> Result<Vec<String>, Failure> {
-    if !options.all_groups && !options.list {
+    if !options.all_groups {
         return Ok(options.group.clone());
     }
     let listed = group_admin::list(cluster, KIND, &[])
         .await
         .map_err(wrapped)?;
     Ok(listed.iter().map(|it| it.group_id.to_string()).collect())
-}
-
-async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
-    if options.state.is_some() {
-        let groups = group_admin::list(cluster, KIND, &options.states(&STATES)?).await?;
-        return Ok(write!(out, "{}", group_admin::tables::listing(&groups))?);
-    }
-    for id in wanted(options, cluster).await? {
-        writeln!(out, "{}", cell(&id))?;
-    }
-    Ok(())
 }
 
 async fn describe(

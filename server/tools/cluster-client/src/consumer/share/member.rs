@@ -98,8 +98,7 @@ impl Member {
 
 /// Sends a heartbeat to the group's coordinator. One attempt.
 pub(super) async fn send(cluster: &Cluster, request: &ShareGroupHeartbeatRequest) -> Beat {
-    let coordinator = cluster.try_coordinator(&request.group_id).await?;
-    let response = cluster.try_node(coordinator, request).await?;
+    let response = cluster.try_group(&request.group_id, request).await?;
     KafkaError::check(response.error_code, response.error_message.as_deref())?;
     Ok(response)
 }

@@ -1,7 +1,7 @@
 //! acks=all against min.insync.replicas=2, with 3, 2, 1 and no in-sync replicas that are there.
 
-use super::super::action::Action;
 use super::{Check, Lesson, Seen, Step, nobody_leads, only_first_is_in_sync, produce, when};
+use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "min-isr",
@@ -133,9 +133,9 @@ fn acknowledged_with(seen: &Seen<'_>, isr: usize) -> Check {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::producer::{Outcome, Produced};
-    use super::super::super::view::tests::{elect, healthy};
     use super::*;
+    use crate::producer::{Outcome, Produced};
+    use crate::view::tests::{elect, healthy};
 
     fn produced(acks: i16, outcome: Outcome) -> Produced {
         Produced {

@@ -1,7 +1,7 @@
 //! m2 is not lost: a follower that comes back truncates its log where the leader epochs diverge, not at its high watermark.
 
-use super::super::action::Action;
 use super::{Check, Lesson, Seen, Step, hold, produce, when};
+use crate::action::Action;
 
 const RECORD: &str = "m2";
 
@@ -114,8 +114,8 @@ fn m2_everywhere(seen: &Seen<'_>) -> Check {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::view::tests::{elect, healthy};
     use super::*;
+    use crate::view::tests::{elect, healthy};
 
     #[test]
     fn m2_counts_only_at_its_offset_and_in_its_epoch() {

@@ -1,8 +1,8 @@
 //! A consumer reads from the replica in its own rack (KIP-392), and only up to that replica's high watermark.
 
-use super::super::action::Action;
-use super::super::consumer::Consumed;
 use super::{Lesson, Seen, Step, hold, produce, when};
+use crate::action::Action;
+use crate::consumer::Consumed;
 
 /// The follower in the consumer's rack.
 const NEAR: i32 = 3;

@@ -6,11 +6,11 @@ use highwater_test_cluster::network::Links;
 use highwater_web::rows::Rows;
 use serde_json::{Value, json};
 
-use super::plan::{BROKERS, NODES};
+use crate::plan::{BROKERS, NODES};
 
 /// The state of a broker's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Process {
+pub(crate) enum Process {
     /// There is none.
     Down,
     /// It has begun and is not ready.
@@ -21,7 +21,7 @@ pub(super) enum Process {
 }
 
 impl Process {
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Process::Down => "down",
             Process::Starting => "starting",
@@ -33,43 +33,43 @@ impl Process {
 
 /// What a broker believes of the partition, as its metadata say.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Belief {
-    pub(super) leader: Option<i32>,
-    pub(super) leader_epoch: i32,
-    pub(super) isr: Vec<i32>,
-    pub(super) replicas: Vec<i32>,
+pub(crate) struct Belief {
+    pub(crate) leader: Option<i32>,
+    pub(crate) leader_epoch: i32,
+    pub(crate) isr: Vec<i32>,
+    pub(crate) replicas: Vec<i32>,
 }
 
 /// A record as it lies in a broker's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct TailRecord {
-    pub(super) offset: i64,
-    pub(super) leader_epoch: i32,
-    pub(super) value: String,
+pub(crate) struct TailRecord {
+    pub(crate) offset: i64,
+    pub(crate) leader_epoch: i32,
+    pub(crate) value: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BrokerView {
-    pub(super) id: i32,
-    pub(super) process: Process,
+pub(crate) struct BrokerView {
+    pub(crate) id: i32,
+    pub(crate) process: Process,
     /// `None` when it did not answer, or knows of no such topic.
-    pub(super) belief: Option<Belief>,
+    pub(crate) belief: Option<Belief>,
     /// As it says itself; as its log says when it does not run.
-    pub(super) log_end_offset: Option<i64>,
-    pub(super) high_watermark: Option<i64>,
+    pub(crate) log_end_offset: Option<i64>,
+    pub(crate) high_watermark: Option<i64>,
     /// It does not say, and this is what it said last.
-    pub(super) is_high_watermark_old: bool,
+    pub(crate) is_high_watermark_old: bool,
     /// The last records of its log, as they lie on disk.
-    pub(super) tail: Vec<TailRecord>,
+    pub(crate) tail: Vec<TailRecord>,
     /// Leader epochs and where they begin, as on disk.
-    pub(super) epochs: Vec<(i32, i64)>,
+    pub(crate) epochs: Vec<(i32, i64)>,
     /// Whether it is cut off from the controller.
-    pub(super) is_cut_off: bool,
+    pub(crate) is_cut_off: bool,
 }
 
 impl BrokerView {
     /// A broker of which nothing is known.
-    pub(super) fn unknown(id: i32, process: Process) -> Self {
+    pub(crate) fn unknown(id: i32, process: Process) -> Self {
         BrokerView {
             id,
             process,
@@ -84,25 +84,25 @@ impl BrokerView {
     }
 
     /// Whether a record with this value is in the tail of its log.
-    pub(super) fn has(&self, value: &str) -> bool {
+    pub(crate) fn has(&self, value: &str) -> bool {
         self.tail.iter().any(|record| record.value == value)
     }
 }
 
 /// Topic, brokers and links at one time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct View {
-    pub(super) topic: String,
-    pub(super) brokers: Vec<BrokerView>,
+pub(crate) struct View {
+    pub(crate) topic: String,
+    pub(crate) brokers: Vec<BrokerView>,
     /// The eligible leader replicas, as the controller has them.
-    pub(super) eligible: Vec<i32>,
+    pub(crate) eligible: Vec<i32>,
     /// The latest decision that was known before: who knows of it may be dead or silent now.
-    pub(super) known_before: Option<Belief>,
+    pub(crate) known_before: Option<Belief>,
 }
 
 impl View {
     /// A view before anything was seen.
-    pub(super) fn empty(topic: &str) -> Self {
+    pub(crate) fn empty(topic: &str) -> Self {
         View {
             topic: topic.to_owned(),
             brokers: BROKERS
@@ -115,7 +115,7 @@ impl View {
 
     /// Lets brokers that do not say how much is committed keep what they said in an earlier view, and keeps what was
     /// decided by then.
-    pub(super) fn remember(&mut self, earlier: &View) {
+    pub(crate) fn remember(&mut self, earlier: &View) {
         if self.topic != earlier.topic {
             return;
         }
@@ -128,14 +128,14 @@ impl View {
         }
     }
 
-    pub(super) fn broker(&self, id: i32) -> Option<&BrokerView> {
+    pub(crate) fn broker(&self, id: i32) -> Option<&BrokerView> {
         self.brokers.iter().find(|broker| broker.id == id)
     }
 
     /// What the controller has decided, as far as a broker that answers has heard: of the latest leader epoch, and not
     /// from a broker that is cut off where there is another. A broker that has missed what was known before does not
     /// undo it.
-    pub(super) fn decided(&self) -> Option<&Belief> {
+    pub(crate) fn decided(&self) -> Option<&Belief> {
         let known = self.brokers.iter();
         let known = known.filter_map(|broker| Some((broker, broker.belief.as_ref()?)));
         let latest = known.max_by_key(|(broker, belief)| {
@@ -153,25 +153,27 @@ impl View {
         self.decided().or(self.known_before.as_ref())
     }
 
-    pub(super) fn leader(&self) -> Option<&BrokerView> {
+    /// The leader, if there is one.
+    pub(crate) fn leader(&self) -> Option<&BrokerView> {
         self.broker(self.decided()?.leader?)
     }
 
     /// The leader epoch; -1 when it is not known.
-    pub(super) fn leader_epoch(&self) -> i32 {
+    pub(crate) fn leader_epoch(&self) -> i32 {
         self.decided().map_or(-1, |decided| decided.leader_epoch)
     }
 
     /// The in-sync replicas; none when they are not known.
-    pub(super) fn isr(&self) -> &[i32] {
+    pub(crate) fn isr(&self) -> &[i32] {
         self.decided().map_or(&[], |decided| &decided.isr)
     }
 
-    pub(super) fn leader_end(&self) -> Option<i64> {
+    /// The leader's log end offset.
+    pub(crate) fn leader_end(&self) -> Option<i64> {
         self.leader()?.log_end_offset
     }
 
-    pub(super) fn leader_high_watermark(&self) -> Option<i64> {
+    pub(crate) fn leader_high_watermark(&self) -> Option<i64> {
         let leader = self.leader()?;
         leader
             .high_watermark
@@ -179,14 +181,14 @@ impl View {
     }
 
     /// Whether the logs of these brokers end with the same records.
-    pub(super) fn same_logs(&self, ids: &[i32]) -> bool {
+    pub(crate) fn same_logs(&self, ids: &[i32]) -> bool {
         let mut tails = ids.iter().map(|id| self.broker(*id).map(|b| &b.tail));
         let first = tails.next().flatten();
         first.is_some() && tails.all(|tail| tail == first)
     }
 
     /// The rows of brokers, their links and the partition.
-    pub(super) fn rows(&self, links: &Links, consoles: &BTreeMap<i32, u16>) -> Rows {
+    pub(crate) fn rows(&self, links: &Links, consoles: &BTreeMap<i32, u16>) -> Rows {
         let mut rows = Rows::new();
         let decided = self.decided();
         for broker in &self.brokers {
@@ -259,11 +261,11 @@ impl View {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// A view in which all brokers run, broker 1 leads in epoch 0 and all have what `ends` says, committed to `hw`.
-    pub(in crate::cli::playground) fn healthy(ends: [i64; 3], hw: i64) -> View {
+    pub(crate) fn healthy(ends: [i64; 3], hw: i64) -> View {
         let mut view = View::empty("lesson-1");
         for (broker, end) in view.brokers.iter_mut().zip(ends) {
             broker.process = Process::Running;
@@ -287,13 +289,7 @@ pub(super) mod tests {
     }
 
     /// Lets all but `old` believe in another leader and in-sync replicas.
-    pub(in crate::cli::playground) fn elect(
-        view: &mut View,
-        old: i32,
-        leader: Option<i32>,
-        epoch: i32,
-        isr: &[i32],
-    ) {
+    pub(crate) fn elect(view: &mut View, old: i32, leader: Option<i32>, epoch: i32, isr: &[i32]) {
         for broker in view.brokers.iter_mut().filter(|broker| broker.id != old) {
             if let Some(belief) = &mut broker.belief {
                 belief.leader = leader;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::plan::{BROKERS, CONTROLLER};
+use crate::plan::{BROKERS, CONTROLLER};
 
 /// The most records of one request, and the most a second.
 const MAX_COUNT: u32 = 500;
@@ -11,7 +11,7 @@ const MAX_RATE: u32 = 200;
 /// One thing to do. As JSON: `{"do": "kill", "broker": 1}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) enum Action {
+pub(crate) enum Action {
     /// Ends a broker as a crash does.
     Kill {
         broker: i32,
@@ -104,7 +104,7 @@ impl Action {
     ///
     /// # Errors
     /// A sentence that says what is wrong.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), String> {
         let broker = |id: i32| {
             if BROKERS.contains(&id) {
                 Ok(())

@@ -4,15 +4,16 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 
 use highwater_host::random;
-pub(super) use highwater_test_cluster::plan::CONTROLLER;
+pub(crate) use highwater_test_cluster::plan::CONTROLLER;
 use highwater_test_cluster::plan::{self, Settings};
 
-pub(super) const BROKERS: [i32; 3] = [1, 2, 3];
-pub(super) const NODES: [i32; 4] = [1, 2, 3, CONTROLLER];
+pub(crate) const BROKERS: [i32; 3] = [1, 2, 3];
+/// All nodes.
+pub(crate) const NODES: [i32; 4] = [1, 2, 3, CONTROLLER];
 /// Ports from the first one on: the page, three for clients, three for brokers, the controller, three consoles.
-pub(super) const PORTS: u16 = 11;
+pub(crate) const PORTS: u16 = 11;
 /// How long a broker may be silent before the controller fences it, in ms.
-pub(super) const SESSION_TIMEOUT_MS: u32 = 3000;
+pub(crate) const SESSION_TIMEOUT_MS: u32 = 3000;
 /// Where a free block is looked for: below the ports that outgoing connections take theirs from.
 const FREE_PORTS: std::ops::Range<u16> = 10_000..32_000;
 /// How often a free block of ports is looked for.
@@ -20,22 +21,24 @@ const ATTEMPTS: usize = 50;
 
 /// Where everything is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     /// Port of the page.
-    pub(super) first_port: u16,
+    pub(crate) first_port: u16,
 }
 
 impl Plan {
-    pub(super) fn client_port(&self, broker: i32) -> u16 {
+    /// Port for clients of a broker.
+    pub(crate) fn client_port(&self, broker: i32) -> u16 {
         self.first_port + offset(broker)
     }
 
-    pub(super) fn console_port(&self, broker: i32) -> u16 {
+    /// Port of a broker's console.
+    pub(crate) fn console_port(&self, broker: i32) -> u16 {
         self.first_port + 7 + offset(broker)
     }
 
     /// The cluster, with its data in this folder.
-    pub(super) fn cluster(&self, data_dir: PathBuf) -> plan::Plan {
+    pub(crate) fn cluster(&self, data_dir: PathBuf) -> plan::Plan {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         plan::Plan {
             brokers: BROKERS.len() as i32,
@@ -54,7 +57,7 @@ impl Plan {
     }
 
     /// The settings of one broker; a follower of it leaves the ISR when it lags for `lag_ms`.
-    pub(super) fn own_settings(&self, broker: i32, lag_ms: u32) -> Settings {
+    pub(crate) fn own_settings(&self, broker: i32, lag_ms: u32) -> Settings {
         // Where there is much time, a fetch waits at the leader while a lesson holds what comes behind it.
         let fetch_wait_ms = if lag_ms > 60_000 { 2500 } else { 1000 };
         settings([
@@ -74,7 +77,7 @@ fn settings<const N: usize>(entries: [(&str, String); N]) -> Settings {
 }
 
 /// Each broker is in a rack of its own.
-pub(super) fn rack(broker: i32) -> String {
+pub(crate) fn rack(broker: i32) -> String {
     format!("zone-{broker}")
 }
 
@@ -93,12 +96,12 @@ fn purpose(at: u16) -> &'static str {
     }
 }
 
-/// Checks that all ports are free, or finds such a block when `first_port` is 0. Returns the first, with the socket of the
-/// page.
+/// Checks that all ports are free, or finds such a block when `first_port` is 0. Returns the socket of the page,
+/// which has the first port.
 ///
 /// # Errors
 /// A sentence that names the port that is in use.
-pub(super) fn take_ports(first_port: u16) -> Result<(u16, TcpListener), String> {
+pub fn take_ports(first_port: u16) -> Result<TcpListener, String> {
     if first_port != 0 {
         return check_ports(first_port);
     }
@@ -114,7 +117,7 @@ pub(super) fn take_ports(first_port: u16) -> Result<(u16, TcpListener), String> 
     Err(last)
 }
 
-fn check_ports(first_port: u16) -> Result<(u16, TcpListener), String> {
+fn check_ports(first_port: u16) -> Result<TcpListener, String> {
     if first_port.checked_add(PORTS - 1).is_none() {
         return Err(format!(
             "{PORTS} ports from {first_port} on do not fit below 65536"
@@ -131,8 +134,7 @@ fn check_ports(first_port: u16) -> Result<(u16, TcpListener), String> {
         });
         sockets.push(bound?);
     }
-    let page = sockets.swap_remove(0);
-    Ok((first_port, page))
+    Ok(sockets.swap_remove(0))
 }
 
 #[cfg(test)]
@@ -141,7 +143,8 @@ mod tests {
 
     #[test]
     fn a_port_in_use_is_named_with_its_purpose() {
-        let (first, _page) = take_ports(0).expect("free ports");
+        let page = take_ports(0).expect("free ports");
+        let first = page.local_addr().expect("bound").port();
         // This fails only if another test has taken the port meanwhile, which does as well.
         let other = TcpListener::bind((Ipv4Addr::LOCALHOST, first + 7));
         let error = take_ports(first).expect_err("in use");

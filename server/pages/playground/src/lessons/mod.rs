@@ -14,48 +14,49 @@ mod unclean_recovery;
 
 use serde_json::{Value, json};
 
-use super::action::Action;
-use super::consumer::Consumed;
-use super::producer::Produced;
-use super::view::View;
+use crate::action::Action;
+use crate::consumer::Consumed;
+use crate::producer::Produced;
+use crate::view::View;
 
 /// A guided script.
 #[derive(Debug)]
-pub(super) struct Lesson {
+pub(crate) struct Lesson {
     /// Its name in the page's address and in requests.
-    pub(super) name: &'static str,
-    pub(super) title: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) title: &'static str,
     /// What it shows, in a sentence or two.
-    pub(super) about: &'static str,
+    pub(crate) about: &'static str,
     /// `replica.lag.time.max.ms` of its brokers.
-    pub(super) lag_ms: u32,
+    pub(crate) lag_ms: u32,
     /// Replicas of its topic; the first leads.
-    pub(super) replicas: &'static [i32],
-    pub(super) min_isr: i32,
-    pub(super) steps: &'static [Step],
+    pub(crate) replicas: &'static [i32],
+    pub(crate) min_isr: i32,
+    pub(crate) steps: &'static [Step],
 }
 
 #[derive(Debug)]
-pub(super) struct Step {
-    pub(super) title: &'static str,
+pub(crate) struct Step {
+    pub(crate) title: &'static str,
     /// What happens, and what to look at.
-    pub(super) text: &'static str,
-    pub(super) acts: fn() -> Vec<Action>,
+    pub(crate) text: &'static str,
+    /// What is done.
+    pub(crate) acts: fn() -> Vec<Action>,
     /// Whether what the text says is so.
-    pub(super) check: fn(&Seen<'_>) -> Check,
+    pub(crate) check: fn(&Seen<'_>) -> Check,
 }
 
 /// What a step is judged by.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Seen<'a> {
+pub(crate) struct Seen<'a> {
     /// The cluster now.
-    pub(super) now: &'a View,
+    pub(crate) now: &'a View,
     /// The cluster when the step began.
-    pub(super) before: &'a View,
+    pub(crate) before: &'a View,
     /// What was produced since the step began.
-    pub(super) produced: &'a [Produced],
+    pub(crate) produced: &'a [Produced],
     /// What was last consumed since the step began.
-    pub(super) consumed: Option<Consumed>,
+    pub(crate) consumed: Option<Consumed>,
 }
 
 #[cfg(test)]
@@ -72,7 +73,7 @@ impl<'a> Seen<'a> {
 
 /// How a step stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Check {
+pub(crate) enum Check {
     /// Not yet; this is waited for.
     Wait(String),
     /// It is so; this was seen.
@@ -135,7 +136,7 @@ fn let_through(from: i32, to: i32) -> Action {
 }
 
 /// All of them, in the order in which they are best taken.
-pub(super) static LESSONS: [&Lesson; 10] = [
+pub(crate) static LESSONS: [&Lesson; 10] = [
     &high_watermark::LESSON,
     &slow_follower::LESSON,
     &leader_crash::LESSON,
@@ -148,13 +149,14 @@ pub(super) static LESSONS: [&Lesson; 10] = [
     &follower_fetch::LESSON,
 ];
 
-pub(super) fn find(name: &str) -> Option<&'static Lesson> {
+/// The lesson of this name.
+pub(crate) fn find(name: &str) -> Option<&'static Lesson> {
     LESSONS.iter().copied().find(|lesson| lesson.name == name)
 }
 
 /// How far a lesson is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     /// The cluster is made ready.
     Preparing,
     /// It is not; the text says why.
@@ -169,17 +171,17 @@ pub(super) enum Stage {
 
 /// A lesson that is being taken.
 #[derive(Debug)]
-pub(super) struct Progress {
+pub(crate) struct Progress {
     /// Number of the lesson among all that were begun: what still comes of one that was left is not for this.
-    pub(super) run: u64,
-    pub(super) lesson: &'static Lesson,
+    pub(crate) run: u64,
+    pub(crate) lesson: &'static Lesson,
     /// What was seen at each step that is done.
-    pub(super) seen: Vec<String>,
-    pub(super) stage: Stage,
+    pub(crate) seen: Vec<String>,
+    pub(crate) stage: Stage,
 }
 
 impl Progress {
-    pub(super) fn new(run: u64, lesson: &'static Lesson) -> Self {
+    pub(crate) fn new(run: u64, lesson: &'static Lesson) -> Self {
         Progress {
             run,
             lesson,
@@ -189,12 +191,12 @@ impl Progress {
     }
 
     /// The step that is next or being done; `None` after the last.
-    pub(super) fn step(&self) -> Option<&'static Step> {
+    pub(crate) fn step(&self) -> Option<&'static Step> {
         self.lesson.steps.get(self.seen.len())
     }
 
     /// Begins the next step, or the same again after it failed. Gives it, unless another is being done.
-    pub(super) fn begin_step(&mut self) -> Option<&'static Step> {
+    pub(crate) fn begin_step(&mut self) -> Option<&'static Step> {
         if !matches!(self.stage, Stage::Ready | Stage::Failed(_)) {
             return None;
         }
@@ -204,14 +206,14 @@ impl Progress {
     }
 
     /// The cluster is ready, or not, and why.
-    pub(super) fn on_prepared(&mut self, prepared: Result<(), String>) {
+    pub(crate) fn on_prepared(&mut self, prepared: Result<(), String>) {
         if self.stage == Stage::Preparing {
             self.stage = prepared.map_or_else(Stage::NotReady, |()| Stage::Ready);
         }
     }
 
     /// Takes note of how the step stands; `is_late` gives it up when it is not done.
-    pub(super) fn on_check(&mut self, check: Check, is_late: bool) {
+    pub(crate) fn on_check(&mut self, check: Check, is_late: bool) {
         if !matches!(self.stage, Stage::Running(_)) {
             return;
         }
@@ -226,7 +228,7 @@ impl Progress {
     }
 
     /// The row of the page.
-    pub(super) fn to_row(&self) -> Value {
+    pub(crate) fn to_row(&self) -> Value {
         let at = self.seen.len();
         let steps: Vec<Value> = (0..)
             .zip(self.lesson.steps)
@@ -264,8 +266,8 @@ impl Progress {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::view::tests::healthy;
     use super::*;
+    use crate::view::tests::healthy;
 
     #[test]
     fn lessons_have_names_of_their_own_and_actions_that_can_be_done() {

@@ -1,7 +1,7 @@
 //! When no replica is known to have every committed record, the controller compares the logs before it elects.
 
-use super::super::action::Action;
 use super::{Lesson, Step, nobody_leads, only_first_is_in_sync, produce, when};
+use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "unclean-recovery",

@@ -1,7 +1,7 @@
 //! A slow follower leaves the ISR after a time, however many records it lacks, holds nobody up any more, and comes back.
 
-use super::super::action::Action;
 use super::{Lesson, Step, when};
+use crate::action::Action;
 
 const SLOW: i32 = 3;
 /// Records that make it plain that the high watermark goes on.
@@ -116,9 +116,9 @@ pub(super) static LESSON: Lesson = Lesson {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::view::tests::{elect, healthy};
-    use super::super::{Check, Seen};
     use super::*;
+    use crate::lessons::{Check, Seen};
+    use crate::view::tests::{elect, healthy};
 
     fn is_done(step: usize, seen: &Seen<'_>) -> bool {
         matches!((LESSON.steps[step].check)(seen), Check::Done(_))

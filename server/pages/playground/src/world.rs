@@ -14,14 +14,14 @@ use serde_json::json;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::admin;
-use super::consumer::Consumed;
-use super::lessons::Progress;
-use super::log_tail::LogTail;
-use super::narrator::{self, Event, Kind};
-use super::plan::{BROKERS, CONTROLLER, Plan};
-use super::producer::{self, Produced};
-use super::view::{Process, View};
+use crate::admin;
+use crate::consumer::Consumed;
+use crate::lessons::Progress;
+use crate::log_tail::LogTail;
+use crate::narrator::{self, Event, Kind};
+use crate::plan::{BROKERS, CONTROLLER, Plan};
+use crate::producer::{self, Produced};
+use crate::view::{Process, View};
 
 /// Pages that may be open at the same time.
 const MAX_WATCHERS: usize = 6;
@@ -35,48 +35,48 @@ const TOLD_AGAIN: Duration = Duration::from_secs(3);
 /// How often something that changes soon is looked at.
 const LOOK: Duration = Duration::from_millis(100);
 /// `replica.lag.time.max.ms` outside of lessons.
-pub(super) const LAG_MS: u32 = 10_000;
+pub(crate) const LAG_MS: u32 = 10_000;
 
-/// The part of the playground that changes while it runs.
-pub(super) struct State {
-    pub(super) view: View,
+/// What changes.
+pub(crate) struct State {
+    pub(crate) view: View,
     /// `replica.lag.time.max.ms` that each broker was started with.
-    pub(super) lag_ms: BTreeMap<i32, u32>,
-    pub(super) topic: String,
-    pub(super) topics_made: u32,
-    pub(super) acks: i16,
-    pub(super) min_isr: i32,
-    pub(super) unclean: bool,
-    pub(super) produced: VecDeque<Produced>,
-    pub(super) produced_in_all: u64,
-    pub(super) values_made: u64,
-    pub(super) consumed: Option<Consumed>,
-    pub(super) lesson: Option<Progress>,
-    pub(super) lessons_begun: u64,
+    pub(crate) lag_ms: BTreeMap<i32, u32>,
+    pub(crate) topic: String,
+    pub(crate) topics_made: u32,
+    pub(crate) acks: i16,
+    pub(crate) min_isr: i32,
+    pub(crate) unclean: bool,
+    pub(crate) produced: VecDeque<Produced>,
+    pub(crate) produced_in_all: u64,
+    pub(crate) values_made: u64,
+    pub(crate) consumed: Option<Consumed>,
+    pub(crate) lesson: Option<Progress>,
+    pub(crate) lessons_begun: u64,
     /// The cluster is made ready, for a lesson or at the start.
-    pub(super) is_preparing: bool,
+    pub(crate) is_preparing: bool,
     events: VecDeque<(u64, Instant, Event)>,
     events_in_all: u64,
 }
 
-/// The playground's plan, cluster and state, shared by its tasks.
-pub(super) struct World {
-    pub(super) plan: Plan,
-    pub(super) cluster: Arc<Cluster>,
-    pub(super) state: Mutex<State>,
-    pub(super) tails: Mutex<BTreeMap<i32, LogTail>>,
-    pub(super) clients: BTreeMap<i32, Client>,
-    pub(super) rate: watch::Sender<u32>,
-    pub(super) watchers: Arc<Semaphore>,
+/// All of it, shared.
+pub(crate) struct World {
+    pub(crate) plan: Plan,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) state: Mutex<State>,
+    pub(crate) tails: Mutex<BTreeMap<i32, LogTail>>,
+    pub(crate) clients: BTreeMap<i32, Client>,
+    pub(crate) rate: watch::Sender<u32>,
+    pub(crate) watchers: Arc<Semaphore>,
     /// Somebody has come to look.
-    pub(super) interest: Notify,
+    pub(crate) interest: Notify,
     /// Held while the cluster is made ready, which two must not do at once.
-    pub(super) preparing: tokio::sync::Mutex<()>,
+    pub(crate) preparing: tokio::sync::Mutex<()>,
     began: Instant,
 }
 
 impl World {
-    pub(super) fn new(plan: Plan, cluster: Arc<Cluster>) -> Self {
+    pub(crate) fn new(plan: Plan, cluster: Arc<Cluster>) -> Self {
         let clients = BROKERS.map(|id| (id, producer::client(plan.client_port(id))));
         World {
             state: Mutex::new(State {
@@ -110,13 +110,13 @@ impl World {
     }
 
     /// Whether anybody looks, or something is done that depends on what is seen.
-    pub(super) fn is_watched(&self) -> bool {
+    pub(crate) fn is_watched(&self) -> bool {
         let state = self.state.lock();
         let is_needed = state.is_preparing || *self.rate.borrow() > 0 || state.lesson.is_some();
         is_needed || self.watchers.available_permits() < MAX_WATCHERS
     }
 
-    pub(super) fn process(&self, broker: i32) -> Process {
+    pub(crate) fn process(&self, broker: i32) -> Process {
         match self.cluster.broker_state(broker) {
             BrokerState::Starting => Process::Starting,
             BrokerState::Running => Process::Running,
@@ -126,11 +126,12 @@ impl World {
     }
 
     /// Folder of a broker's replica of the topic.
-    pub(super) fn replica_dir(&self, broker: i32, topic: &str) -> PathBuf {
+    pub(crate) fn replica_dir(&self, broker: i32, topic: &str) -> PathBuf {
         self.cluster.plan.log_dir(broker).join(format!("{topic}-0"))
     }
 
-    pub(super) fn add_event(&self, event: Event) {
+    /// Adds a line.
+    pub(crate) fn add_event(&self, event: Event) {
         let mut state = self.state.lock();
         let now = Instant::now();
         if let Some((_, when, last)) = state.events.back_mut()
@@ -156,7 +157,7 @@ impl World {
     }
 
     /// Takes in a line of a node's log.
-    pub(super) fn on_log(&self, node: &str, line: &str) {
+    pub(crate) fn on_log(&self, node: &str, line: &str) {
         let name = match node.strip_prefix("broker-") {
             Some(broker) => format!("Broker {broker}"),
             None => "The controller".to_owned(),
@@ -171,7 +172,7 @@ impl World {
     }
 
     /// Takes in a change that the controller has committed.
-    pub(super) fn on_decision(&self, before: &ClusterImage, after: &ClusterImage) {
+    pub(crate) fn on_decision(&self, before: &ClusterImage, after: &ClusterImage) {
         let topic = self.state.lock().topic.clone();
         for event in narrator::of_decision(before, after, &topic) {
             self.add_event(event);
@@ -179,14 +180,14 @@ impl World {
     }
 
     /// Gives a broker `replica.lag.time.max.ms`, which it reads when it starts.
-    pub(super) fn set_lag(&self, broker: i32, lag_ms: u32) {
+    pub(crate) fn set_lag(&self, broker: i32, lag_ms: u32) {
         self.cluster
             .set_own_settings(broker, self.plan.own_settings(broker, lag_ms));
         self.state.lock().lag_ms.insert(broker, lag_ms);
     }
 
     /// Kills a broker and waits until it is gone.
-    pub(super) async fn kill(&self, broker: i32) -> Result<(), String> {
+    pub(crate) async fn kill(&self, broker: i32) -> Result<(), String> {
         let killed = self
             .cluster
             .between_resets(self.cluster.kill_broker(broker))
@@ -195,7 +196,7 @@ impl World {
     }
 
     /// Starts a broker that is down and waits until it serves.
-    pub(super) async fn start(&self, broker: i32, lag_ms: u32) -> Result<(), String> {
+    pub(crate) async fn start(&self, broker: i32, lag_ms: u32) -> Result<(), String> {
         self.set_lag(broker, lag_ms);
         let started = self
             .cluster
@@ -205,13 +206,13 @@ impl World {
     }
 
     /// Freezes a broker, or lets it go on.
-    pub(super) fn set_frozen(&self, broker: i32, is_frozen: bool) -> Result<(), String> {
+    pub(crate) fn set_frozen(&self, broker: i32, is_frozen: bool) -> Result<(), String> {
         let done = self.cluster.set_paused(broker, is_frozen);
         done.map_err(|error| error.to_string())
     }
 
     /// Waits until something is so.
-    pub(super) async fn until(
+    pub(crate) async fn until(
         &self,
         time_limit: Duration,
         is_so: impl Fn() -> bool,
@@ -225,7 +226,7 @@ impl World {
     }
 
     /// A broker that answers and is not cut off, to ask the cluster for something.
-    pub(super) fn any_client(&self) -> Result<&Client, String> {
+    pub(crate) fn any_client(&self) -> Result<&Client, String> {
         let links = self.cluster.network.links();
         let is_usable = |id: &i32| {
             self.process(*id) == Process::Running && !links.is_cut_between(*id, CONTROLLER)
@@ -236,7 +237,7 @@ impl World {
     }
 
     /// Makes a new topic in place of an old one.
-    pub(super) async fn new_topic(
+    pub(crate) async fn new_topic(
         &self,
         old: &str,
         replicas: &[i32],
@@ -271,7 +272,7 @@ impl World {
     }
 
     /// What the page shows.
-    pub(super) fn rows(&self) -> Rows {
+    pub(crate) fn rows(&self) -> Rows {
         let links = self.cluster.network.links();
         let consoles = BROKERS.map(|id| (id, self.plan.console_port(id)));
         let state = self.state.lock();
@@ -311,7 +312,8 @@ impl World {
         rows
     }
 
-    pub(super) fn on_produced(&self, produced: Produced) {
+    /// Takes note of a request to produce.
+    pub(crate) fn on_produced(&self, produced: Produced) {
         let mut state = self.state.lock();
         state.produced.push_back(produced);
         if state.produced.len() > MAX_PRODUCED {
@@ -322,8 +324,8 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use super::super::lessons::{self, Stage};
     use super::*;
+    use crate::lessons::{self, Stage};
 
     fn world(data_dir: PathBuf) -> World {
         let plan = Plan { first_port: 9640 };

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_broker::console::offsets;
+use highwater_console::offsets;
 use tokio::time::{sleep, timeout};
 
-use super::plan::{BROKERS, CONTROLLER};
-use super::view::{BrokerView, Process, View};
-use super::world::World;
-use super::{admin, log_tail, narrator};
+use crate::plan::{BROKERS, CONTROLLER};
+use crate::view::{BrokerView, Process, View};
+use crate::world::World;
+use crate::{admin, log_tail, narrator};
 
 /// How often the cluster is looked at.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -19,7 +19,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_millis(800);
 
 /// Looks again and again; nothing is asked while nobody watches.
-pub(super) async fn observe(world: Arc<World>) {
+pub(crate) async fn observe(world: Arc<World>) {
     loop {
         if !world.is_watched() {
             world.interest.notified().await;

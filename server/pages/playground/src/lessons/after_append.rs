@@ -1,7 +1,7 @@
 //! The second window in which acks=all fails: the record is in the leader's log, and the producer gets an error.
 
-use super::super::action::Action;
 use super::{Lesson, Seen, Step, hold, produce, when};
+use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "after-append",

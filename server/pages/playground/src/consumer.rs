@@ -1,13 +1,13 @@
 //! Consuming as a client with `client.rack` does: it asks the leader, and then the replica that the leader names.
 
-use highwater_broker::console::offsets::error_name;
 use highwater_client::requests::{self, FETCH_BY_NAME};
+use highwater_console::offsets::error_name;
 use highwater_storage::record_batch::Batches;
 use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_response::PartitionData;
 
-use super::plan::{self, Plan};
-use super::producer;
+use crate::plan::{self, Plan};
+use crate::producer;
 
 /// How long a fetch waits for its first record.
 const MAX_WAIT_MS: i32 = 6000;
@@ -15,15 +15,15 @@ const MAX_BYTES: i32 = 1 << 20;
 
 /// What a consumer has read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Consumed {
+pub(crate) struct Consumed {
     /// The broker that served it.
-    pub(super) broker: i32,
+    pub(crate) broker: i32,
     /// The offset after the last record.
-    pub(super) end_offset: i64,
+    pub(crate) end_offset: i64,
 }
 
 /// Reads partition 0 from `offset` on, from the rack of broker `beside`.
-pub(super) async fn consume(
+pub(crate) async fn consume(
     plan: &Plan,
     leader: i32,
     topic: &str,

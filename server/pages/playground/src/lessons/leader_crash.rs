@@ -1,7 +1,7 @@
 //! The leader crashes: another in-sync replica leads in the next leader epoch, the old one comes back as a follower.
 
-use super::super::action::Action;
 use super::{Lesson, Step, when};
+use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "leader-crash",
@@ -118,9 +118,9 @@ pub(super) static LESSON: Lesson = Lesson {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::view::tests::{elect, healthy};
-    use super::super::{Check, Seen};
     use super::*;
+    use crate::lessons::{Check, Seen};
+    use crate::view::tests::{elect, healthy};
 
     #[test]
     fn a_new_leader_without_a_new_epoch_is_none() {

@@ -1,7 +1,7 @@
 //! An isolated leader takes writes that nobody else has; they are gone when it is back, without a new write.
 
-use super::super::action::Action;
 use super::{Lesson, Step, produce, produce_named, when};
+use crate::action::Action;
 
 const OLD: i32 = 1;
 const DIRTY: &str = "dirty";
@@ -128,7 +128,7 @@ pub(super) static LESSON: Lesson = Lesson {
     ],
 };
 
-fn is_dirty(broker: &super::super::view::BrokerView) -> bool {
+fn is_dirty(broker: &crate::view::BrokerView) -> bool {
     broker
         .tail
         .iter()
@@ -137,9 +137,9 @@ fn is_dirty(broker: &super::super::view::BrokerView) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::view::tests::healthy;
-    use super::super::{Check, Seen};
     use super::*;
+    use crate::lessons::{Check, Seen};
+    use crate::view::tests::healthy;
 
     #[test]
     fn healed_means_that_no_dirty_record_is_left() {

@@ -8,15 +8,15 @@ use highwater_test_cluster::network::Links;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, interval, sleep};
 
-use super::action::Action;
-use super::admin;
-use super::consumer::{self, Consumed};
-use super::lessons::{self, Check, Progress, Seen, Stage, Step};
-use super::narrator::{Event, Kind, set};
-use super::plan::{self, BROKERS, CONTROLLER, NODES};
-use super::producer::{self, Outcome, Produced};
-use super::view::Process;
-use super::world::{LAG_MS, World};
+use crate::action::Action;
+use crate::admin;
+use crate::consumer::{self, Consumed};
+use crate::lessons::{self, Check, Progress, Seen, Stage, Step};
+use crate::narrator::{Event, Kind, set};
+use crate::plan::{self, BROKERS, CONTROLLER, NODES};
+use crate::producer::{self, Outcome, Produced};
+use crate::view::Process;
+use crate::world::{LAG_MS, World};
 
 /// Bytes a second that a slow broker fetches.
 const SLOW_BYTES_PER_SECOND: u32 = 200;
@@ -34,7 +34,7 @@ impl World {
     ///
     /// # Errors
     /// A sentence that says why it cannot be done.
-    pub(super) async fn act(self: &Arc<Self>, action: Action) -> Result<(), String> {
+    pub(crate) async fn act(self: &Arc<Self>, action: Action) -> Result<(), String> {
         action.check()?;
         match action {
             Action::Lesson { name } => self.begin_lesson(&name),
@@ -297,7 +297,7 @@ impl World {
     }
 
     /// Produces at the rate that is set, one record a request.
-    pub(super) async fn produce_at_rate(self: Arc<Self>) {
+    pub(crate) async fn produce_at_rate(self: Arc<Self>) {
         let mut rate = self.rate.subscribe();
         let places = Arc::new(Semaphore::new(MAX_ON_THEIR_WAY));
         loop {
@@ -347,7 +347,7 @@ impl World {
     }
 
     /// Makes the cluster whole, with a new topic, so that what a lesson tells is what happens.
-    pub(super) async fn prepare(
+    pub(crate) async fn prepare(
         self: &Arc<Self>,
         lag_ms: u32,
         replicas: &[i32],
@@ -473,7 +473,7 @@ impl World {
     }
 
     /// Changes lesson number `run`; `false` when it was left.
-    pub(super) fn in_lesson(&self, run: u64, change: impl FnOnce(&mut Progress)) -> bool {
+    pub(crate) fn in_lesson(&self, run: u64, change: impl FnOnce(&mut Progress)) -> bool {
         let mut state = self.state.lock();
         let progress = state.lesson.as_mut();
         progress

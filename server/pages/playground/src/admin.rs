@@ -3,16 +3,16 @@
 
 use std::time::Duration;
 
-use highwater_broker::console::offsets::error_name;
 use highwater_client::Client;
 use highwater_client::requests::{self, ElectionType, NewTopic};
+use highwater_console::offsets::error_name;
 use highwater_replication::cluster::ResourceType;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::BrokerId;
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::timeout;
 
-use super::view::Belief;
+use crate::view::Belief;
 
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 8000;
@@ -39,7 +39,7 @@ async fn within<T>(
 }
 
 /// Makes a topic of one partition on these brokers, the first of which is to lead.
-pub(super) async fn create_topic(
+pub(crate) async fn create_topic(
     client: &Client,
     topic: &str,
     replicas: &[i32],
@@ -57,14 +57,15 @@ pub(super) async fn create_topic(
     check(created.error_code, created.error_message.as_ref())
 }
 
-pub(super) async fn delete_topic(client: &Client, topic: &str) -> Result<(), String> {
+pub(crate) async fn delete_topic(client: &Client, topic: &str) -> Result<(), String> {
     let answer = client.call_within(6..=6, |_| requests::delete_topics(&[topic], TIMEOUT_MS));
     let (_, response) = within(answer).await?;
     let deleted = response.responses.first().ok_or("an empty answer")?;
     check(deleted.error_code, deleted.error_message.as_ref())
 }
 
-pub(super) async fn set_config(
+/// Sets one key of a topic's configuration.
+pub(crate) async fn set_config(
     client: &Client,
     topic: &str,
     key: &str,
@@ -78,7 +79,8 @@ pub(super) async fn set_config(
     check(altered.error_code, altered.error_message.as_ref())
 }
 
-pub(super) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), String> {
+/// Lets the preferred replica lead.
+pub(crate) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), String> {
     let request = requests::elect_leaders(ElectionType::Preferred, Some(&[(topic, 0)]), TIMEOUT_MS);
     let response = within(client.call(&request)).await?;
     check(response.error_code, None)?;
@@ -94,7 +96,7 @@ pub(super) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), 
 }
 
 /// What a broker believes of the partition; `None` when it knows of no such topic.
-pub(super) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief>, String> {
+pub(crate) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief>, String> {
     let request = requests::metadata(Some(&[topic]));
     let response = client
         .call(&request)
@@ -112,7 +114,7 @@ pub(super) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief
 }
 
 /// How many brokers the controller lets lead.
-pub(super) async fn active_brokers(client: &Client) -> Result<usize, String> {
+pub(crate) async fn active_brokers(client: &Client) -> Result<usize, String> {
     let request = requests::metadata(Some(&[]));
     let response = within(client.call(&request)).await?;
     Ok(response.brokers.len())

@@ -9,11 +9,11 @@ use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use serde_json::Value;
 
-use super::view::View;
+use crate::view::View;
 
 /// What an event is about; the page marks each with a sign and a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// Somebody did it here.
     Control,
     Leader,
@@ -25,7 +25,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Kind::Control => "control",
             Kind::Leader => "leader",
@@ -39,17 +39,17 @@ impl Kind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Event {
-    pub(super) kind: Kind,
-    pub(super) text: String,
+pub(crate) struct Event {
+    pub(crate) kind: Kind,
+    pub(crate) text: String,
     /// The rule that did it; empty where nothing but a person did.
-    pub(super) rule: &'static str,
+    pub(crate) rule: &'static str,
     /// A move of the high watermark from here; moves in a row are one line.
-    pub(super) moved_from: Option<i64>,
+    pub(crate) moved_from: Option<i64>,
 }
 
 impl Event {
-    pub(super) fn new(kind: Kind, text: impl Into<String>, rule: &'static str) -> Self {
+    pub(crate) fn new(kind: Kind, text: impl Into<String>, rule: &'static str) -> Self {
         Event {
             kind,
             text: text.into(),
@@ -59,7 +59,7 @@ impl Event {
     }
 
     /// This line in place of `before`, when both are moves of the high watermark.
-    pub(super) fn merged(&self, before: &Event) -> Option<Event> {
+    pub(crate) fn merged(&self, before: &Event) -> Option<Event> {
         let from = before.moved_from?;
         let own_from = self.moved_from?;
         let text = self
@@ -75,7 +75,7 @@ impl Event {
 
 /// What one commit of the controller has changed in the topic's partition. The metadata before and after it hold the
 /// cause, which two looks at the brokers do not: any number of decisions may lie between those.
-pub(super) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &str) -> Vec<Event> {
+pub(crate) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &str) -> Vec<Event> {
     let (Some(was), Some(is)) = (before.partition(topic, 0), after.partition(topic, 0)) else {
         return Vec::new();
     };
@@ -208,7 +208,7 @@ fn changed_set(name: &str, was: &[BrokerId], is: &[BrokerId]) -> Option<String> 
 }
 
 /// How the high watermark of one leader has moved between two looks at the cluster.
-pub(super) fn of_views(before: &View, now: &View) -> Option<Event> {
+pub(crate) fn of_views(before: &View, now: &View) -> Option<Event> {
     let (from, to) = (
         before.leader_high_watermark()?,
         now.leader_high_watermark()?,
@@ -227,17 +227,13 @@ fn who(leader: Option<BrokerId>) -> String {
 }
 
 /// `{1, 2}`.
-pub(super) fn set(ids: &[i32]) -> String {
-    let ids = Vec::from_iter(
-        BTreeSet::cold_from_iter(ids)
-            .into_iter()
-            .map(i32::to_string),
-    );
+pub(crate) fn set(ids: &[i32]) -> String {
+    let ids = Vec::from_iter(BTreeSet::from_iter(ids).into_iter().map(i32::to_string));
     format!("{{{}}}", ids.join(", "))
 }
 
 /// What a line of a node's log, as JSON, means for the topic; `None` for what is of no interest here.
-pub(super) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
+pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
     let line: Value = serde_json::from_str(line).ok()?;
     let field = |name: &str| match line.get(name) {
         Some(Value::String(text)) => text.clone(),
@@ -363,8 +359,8 @@ fn numbers(text: &str) -> Vec<i32> {
 mod tests {
     use highwater_storage::{LeaderEpoch, PartitionEpoch};
 
-    use super::super::view::tests::healthy;
     use super::*;
+    use crate::view::tests::healthy;
 
     fn partition(leader: Option<i32>, epoch: i32, isr: &[i32], eligible: &[i32]) -> PartitionImage {
         let ids = |ids: &[i32]| Vec::from_iter(ids.iter().copied().map(BrokerId));

@@ -1,8 +1,8 @@
 //! A replica that left the ISR while the high watermark stood still has every committed record, and may lead (KIP-966).
 
-use super::super::action::Action;
-use super::super::narrator::set;
 use super::{Lesson, Step, produce, when};
+use crate::action::Action;
+use crate::narrator::set;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "eligible-replicas",

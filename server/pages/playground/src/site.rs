@@ -15,10 +15,10 @@ use hyper::body::Incoming;
 use hyper::header::HeaderMap;
 use hyper::{Method, Request, Response, StatusCode};
 
-use super::action::Action;
-use super::page;
-use super::plan::BROKERS;
-use super::world::{LAG_MS, World};
+use crate::action::Action;
+use crate::page;
+use crate::plan::BROKERS;
+use crate::world::{LAG_MS, World};
 
 const TOKEN_HEADER: &str = "x-playground-token";
 /// The longest action.
@@ -27,13 +27,13 @@ const MAX_BODY_BYTES: usize = 4096;
 const WATCH_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Answers the requests to the playground's port.
-pub(super) struct PlaygroundSite {
+pub(crate) struct PlaygroundSite {
     world: Arc<World>,
     gate: Gate,
 }
 
 impl PlaygroundSite {
-    pub(super) fn new(world: Arc<World>, gate: Gate) -> Self {
+    pub(crate) fn new(world: Arc<World>, gate: Gate) -> Self {
         PlaygroundSite { world, gate }
     }
 
@@ -121,13 +121,13 @@ async fn control(world: Arc<World>, request: Request<Incoming>) -> Response<Body
 
 /// Who is let in.
 #[derive(Debug, Clone)]
-pub(super) struct Gate {
+pub(crate) struct Gate {
     token: String,
     port: u16,
 }
 
 impl Gate {
-    pub(super) fn new(token: String, port: u16) -> Self {
+    pub(crate) fn new(token: String, port: u16) -> Self {
         Gate { token, port }
     }
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use highwater_storage::record_batch::{Batches, RecordReader};
 
-use super::view::TailRecord;
+use crate::view::TailRecord;
 
 /// Records that are shown of a log.
 const TAIL_RECORDS: usize = 14;
@@ -19,7 +19,7 @@ const VALUE_LETTERS: usize = 24;
 
 /// Reads a log again and again, each time only what is new.
 #[derive(Debug, Default)]
-pub(super) struct LogTail {
+pub(crate) struct LogTail {
     file: Option<PathBuf>,
     last_batch: Bytes,
     /// Where `last_batch` ends in the file.
@@ -33,7 +33,7 @@ impl LogTail {
     ///
     /// # Errors
     /// When the log is there and cannot be read.
-    pub(super) fn read(&mut self, dir: &Path) -> io::Result<()> {
+    pub(crate) fn read(&mut self, dir: &Path) -> io::Result<()> {
         let Some(path) = last_segment(dir)? else {
             *self = LogTail::default();
             return Ok(());
@@ -86,12 +86,12 @@ impl LogTail {
     }
 
     /// The last records.
-    pub(super) fn records(&self) -> Vec<TailRecord> {
+    pub(crate) fn records(&self) -> Vec<TailRecord> {
         self.records.iter().cloned().collect()
     }
 
     /// The offset after the last of them; `None` when there is no log.
-    pub(super) fn end(&self) -> Option<i64> {
+    pub(crate) fn end(&self) -> Option<i64> {
         self.file.as_ref().map(|_| self.end)
     }
 }
@@ -116,7 +116,7 @@ fn base_offset(segment: &Path) -> Option<i64> {
 }
 
 /// The leader epochs of a log and where they begin, from its checkpoint; none when it cannot be read.
-pub(super) fn epochs(dir: &Path) -> Vec<(i32, i64)> {
+pub(crate) fn epochs(dir: &Path) -> Vec<(i32, i64)> {
     let text = std::fs::read_to_string(dir.join("leader-epoch-checkpoint")).unwrap_or_default();
     parse_epochs(&text)
 }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_broker::console::offsets::error_name;
 use highwater_client::{Client, ClientConfig, ClientError, Connection, requests};
+use highwater_console::offsets::error_name;
 use highwater_host::clock;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use kafka_protocol::messages::ProduceRequest;
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// How long an append may wait for its in-sync replicas.
-pub(super) const PRODUCE_TIMEOUT: Duration = Duration::from_secs(6);
+pub(crate) const PRODUCE_TIMEOUT: Duration = Duration::from_secs(6);
 /// More than the broker takes until it answers that the time is over.
 const TIMEOUT: Duration = Duration::from_secs(8);
 /// The newest version of Produce that names topics, not their ids.
@@ -23,7 +23,7 @@ const HOST: &str = "127.0.0.1";
 
 /// What became of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     /// Acknowledged; the records begin at this offset.
     Acknowledged(i64),
     /// Sent with acks=0: nobody answers.
@@ -36,31 +36,34 @@ pub(super) enum Outcome {
 
 /// One request and what became of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Produced {
-    pub(super) number: u64,
+pub(crate) struct Produced {
+    /// Number of the request.
+    pub(crate) number: u64,
     /// First value and how many there are.
-    pub(super) first: String,
-    pub(super) count: usize,
+    pub(crate) first: String,
+    pub(crate) count: usize,
     /// Whom it was sent to.
-    pub(super) broker: Option<i32>,
+    pub(crate) broker: Option<i32>,
     /// 0, 1 or -1 for all.
-    pub(super) acks: i16,
-    pub(super) outcome: Outcome,
+    pub(crate) acks: i16,
+    pub(crate) outcome: Outcome,
     /// How many in-sync replicas there were, as far as was known.
-    pub(super) isr: usize,
+    pub(crate) isr: usize,
 }
 
 impl Produced {
-    pub(super) fn is_refused_with(&self, error: &str) -> bool {
+    /// Whether it was refused with this error.
+    pub(crate) fn is_refused_with(&self, error: &str) -> bool {
         matches!(&self.outcome, Outcome::Refused(name) if name == error)
     }
 
-    pub(super) fn is_acknowledged(&self) -> bool {
+    /// Whether it was acknowledged by a broker.
+    pub(crate) fn is_acknowledged(&self) -> bool {
         matches!(self.outcome, Outcome::Acknowledged(_))
     }
 
     /// The row of the page.
-    pub(super) fn to_row(&self) -> (String, Value) {
+    pub(crate) fn to_row(&self) -> (String, Value) {
         let (kind, text) = match &self.outcome {
             Outcome::Acknowledged(offset) => ("ok", format!("acknowledged at offset {offset}")),
             Outcome::Sent => ("sent", "sent, nobody answers".to_owned()),
@@ -81,7 +84,7 @@ impl Produced {
 }
 
 /// As Kafka's producers write it.
-pub(super) fn acks_name(acks: i16) -> String {
+pub(crate) fn acks_name(acks: i16) -> String {
     match acks {
         -1 => "all".to_owned(),
         acks => acks.to_string(),
@@ -89,7 +92,7 @@ pub(super) fn acks_name(acks: i16) -> String {
 }
 
 /// A client of the playground's own for a broker's port for clients.
-pub(super) fn client(port: u16) -> Client {
+pub(crate) fn client(port: u16) -> Client {
     Client::new(HOST, port, config())
 }
 
@@ -102,7 +105,7 @@ fn config() -> Arc<ClientConfig> {
 }
 
 /// Produces these values as one batch to partition 0.
-pub(super) async fn produce(
+pub(crate) async fn produce(
     client: &Client,
     port: u16,
     topic: &str,

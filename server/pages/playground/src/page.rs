@@ -1,13 +1,13 @@
 //! The page of the playground, with style and script in it.
 
 /// The page; `{nonce}` is filled in when it is sent.
-pub(super) const PLAYGROUND: &str = concat!(
+pub(crate) const PLAYGROUND: &str = concat!(
     include_str!("page/playground.html"),
     "<style nonce=\"{nonce}\">\n",
-    include_str!("../../../pages/web/src/page/style.css"),
+    include_str!("../../web/src/page/style.css"),
     include_str!("page/playground.css"),
     "</style>\n<script nonce=\"{nonce}\">\n'use strict';\n",
-    include_str!("../../../pages/web/src/page/common.js"),
+    include_str!("../../web/src/page/common.js"),
     include_str!("page/playground.js"),
     include_str!("page/controls.js"),
     "</script>\n</body>\n</html>\n"
@@ -16,7 +16,7 @@ pub(super) const PLAYGROUND: &str = concat!(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::playground::lessons::LESSONS;
+    use crate::lessons::LESSONS;
 
     #[test]
     fn every_lesson_is_offered_and_nothing_comes_from_elsewhere() {

@@ -1,8 +1,8 @@
 //! The high watermark in four steps: a record is committed only when the leader has heard that all in-sync replicas
 //! have it, and it hears that with their next fetch.
 
-use super::super::action::Action;
 use super::{Lesson, Seen, Step, hold, let_through, produce, when};
+use crate::action::Action;
 
 const RECORDS: i64 = 2;
 
@@ -95,9 +95,9 @@ fn hw(seen: &Seen<'_>) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::view::tests::healthy;
-    use super::super::Check;
     use super::*;
+    use crate::lessons::Check;
+    use crate::view::tests::healthy;
 
     #[test]
     fn each_step_has_its_own_picture() {

@@ -1,0 +1,122 @@
+//! The playground: a test cluster of three real brokers and a controller, and a page on which replication can be
+//! watched, broken and repaired.
+//!
+//! Nothing is simulated. The `observer` asks the brokers and reads their logs on disk, which gives a `view`. The
+//! `narrator` explains what has changed, from the views, the controller's decisions and the nodes' log lines. The `world`
+//! holds all of that for the `site`, which streams it to the page. A person or one of the `lessons` sends an `action`, and
+//! the `director` carries it out.
+//!
+//! The caller owns the process: its arguments, signals, logging and output.
+
+mod action;
+mod admin;
+mod browser;
+mod consumer;
+mod director;
+mod lessons;
+mod log_tail;
+mod narrator;
+mod observer;
+mod page;
+mod plan;
+mod producer;
+mod site;
+mod view;
+mod world;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use highwater_test_cluster::Cluster;
+use highwater_web::WebServer;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use uuid::Uuid;
+
+pub use self::browser::open_in_browser;
+pub use self::plan::take_ports;
+use self::plan::{BROKERS, Plan};
+use self::site::{Gate, PlaygroundSite};
+use self::world::{LAG_MS, World};
+
+/// The filter that lets the lines about single partitions through, which the narrator reads.
+pub const LOG_FILTER: &str = "info,highwater_replication::runtime::partition=debug";
+
+/// The cluster and the server of its page.
+pub struct Playground {
+    world: Arc<World>,
+    web: WebServer,
+    url: String,
+}
+
+impl Playground {
+    /// Serves the page on the socket that [`take_ports`] has returned. No node runs yet.
+    ///
+    /// `log_lines` brings what the nodes log under [`LOG_FILTER`]: the name of a node, and a line of JSON.
+    ///
+    /// # Errors
+    /// When a port has been taken meanwhile.
+    pub fn new(
+        page_socket: std::net::TcpListener,
+        data_dir: PathBuf,
+        mut log_lines: mpsc::Receiver<(String, String)>,
+    ) -> anyhow::Result<Self> {
+        let first_port = page_socket.local_addr()?.port();
+        let plan = Plan { first_port };
+        let cluster = Arc::new(Cluster::new(plan.cluster(data_dir))?);
+        let world = Arc::new(World::new(plan, Arc::clone(&cluster)));
+        let told = Arc::downgrade(&world);
+        cluster.observe_decisions(Arc::new(move |before, after| {
+            if let Some(world) = told.upgrade() {
+                world.on_decision(before, after);
+            }
+        }));
+        let token = Uuid::new_v4().simple().to_string();
+        let url = format!("http://127.0.0.1:{first_port}/?token={token}");
+        page_socket.set_nonblocking(true)?;
+        let site = PlaygroundSite::new(Arc::clone(&world), Gate::new(token, first_port));
+        let web = WebServer::on_socket(TcpListener::from_std(page_socket)?, Arc::new(site))?;
+
+        let of_logs = Arc::clone(&world);
+        tokio::spawn(async move {
+            while let Some((node, line)) = log_lines.recv().await {
+                of_logs.on_log(&node, &line);
+            }
+        });
+        Ok(Playground { world, web, url })
+    }
+
+    /// Starts the nodes and waits until the first topic is served.
+    ///
+    /// # Errors
+    /// When a node does not start, or the topic cannot be made.
+    pub async fn start(&self) -> anyhow::Result<()> {
+        let world = &self.world;
+        for broker in BROKERS {
+            world.set_lag(broker, LAG_MS);
+        }
+        world.cluster.start().await?;
+        tokio::spawn(observer::observe(Arc::clone(world)));
+        tokio::spawn(Arc::clone(world).produce_at_rate());
+        let prepared = world.prepare(LAG_MS, &BROKERS, 2).await;
+        prepared
+            .map_err(|error| anyhow::anyhow!("{error}; --logs tells more"))
+            .context("the cluster does not come to serve")
+    }
+
+    /// The address of the page, with the token that it requires.
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    pub fn cluster(&self) -> &Cluster {
+        &self.world.cluster
+    }
+
+    /// Stops serving the page, and returns the cluster, which still runs.
+    pub fn close_page(self) -> Arc<Cluster> {
+        self.web.stop();
+        Arc::clone(&self.world.cluster)
+    }
+}

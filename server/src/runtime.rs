@@ -13,7 +13,7 @@ const MAX_BLOCKING_THREADS: usize = 32;
 /// Room for the deepest decoder; only what is touched takes memory.
 const STACK_BYTES: usize = 1024 * 1024;
 
-/// The runtime: one worker a core, and as many open files as the system allows, as Java's has.
+/// Builds the runtime with one worker a core, and raises the limit of open files as the JVM does.
 pub(crate) fn build() -> io::Result<Runtime> {
     if let Err(error) = highwater_host::system::raise_open_file_limit() {
         tracing::warn!(%error, "the limit of open files stays as it is");

@@ -37,7 +37,8 @@ const LOGGERS: &[&str] = &[
     "openraft",
 ];
 
-/// Decides once for each place that logs, as [`EnvFilter`] does, so a line that is off costs no more than there.
+/// Decides once for each callsite, as [`EnvFilter`] does, so a line that is turned off costs no more than with that
+/// filter alone.
 pub(super) struct LogFilter {
     at_start: EnvFilter,
     pub(super) levels: SharedLevels,
@@ -60,7 +61,7 @@ impl LogFilter {
 
 impl<S: Subscriber> Layer<S> for LogFilter {
     fn register_callsite(&self, line: &'static Metadata<'static>) -> Interest {
-        // The lines of the `log` crate share one place, whose target names no module.
+        // The lines of the `log` crate share one callsite, whose target names no module.
         if line.module_path().is_some() {
             self.levels.write().add(line.target());
         }

@@ -21,7 +21,6 @@ pub(super) struct StopSignals {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Received {
-    /// Name, for the log.
     pub(super) name: &'static str,
     /// Number; a process that it ends at once exits with 128 and this.
     pub(super) number: u8,
@@ -59,7 +58,7 @@ impl StopSignals {
         }
     }
 
-    /// The next one that somebody sent who has seen that the broker is stopping: at least a second after `stopping_since`.
+    /// Waits for a signal that comes at least a second after `stopping_since`, and so was sent to cut the stop short.
     pub(super) async fn next_on_purpose(&mut self, stopping_since: Instant) -> Received {
         loop {
             let received = self.next().await;

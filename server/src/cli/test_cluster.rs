@@ -119,7 +119,7 @@ pub(super) fn test_cluster(arguments: &TestClusterArguments) -> anyhow::Result<E
         .enable_all()
         .build()?;
     let served = runtime.block_on(run(arguments, parent));
-    // It would wait for the thread that reads stdin.
+    // Dropping the runtime would wait for the thread that reads stdin.
     runtime.shutdown_background();
     served.map(|()| ExitCode::SUCCESS)
 }

@@ -25,12 +25,13 @@ use crate::failure::{Failure, Result, check};
 use crate::health::{self, PING_TIMEOUT};
 use crate::{Peers, Shared};
 
-/// Time for a broker to say how things stand.
+/// How long the console waits for a broker's answer when it only reads state.
 pub(crate) const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Time for a broker to read records or to make a change.
+/// How long the console waits for a broker to read records or to make a change.
 pub(crate) const ACTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Who asks, and the metadata as of the beginning of the call.
+/// The principal on whose behalf one call of the console sends requests, and the metadata as of the beginning of that
+/// call.
 pub(crate) struct Caller<'a> {
     pub(crate) console: &'a Shared,
     pub(crate) image: Arc<ClusterImage>,
@@ -99,7 +100,8 @@ impl<'a> Caller<'a> {
     pub(crate) fn permit_key(&self, api_key: i16, resource: Resource<'_>) -> Result<()> {
         let (authorizer, ctx) = (&self.console.node.authorizer, self.context_of(api_key));
         let verdict = match (ApiKey::try_from(api_key), resource) {
-            // It has a right for each type of resource, where the other APIs on the cluster have one for the request.
+            // DescribeConfigs has a right for each type of resource. The other APIs on the cluster have one for the
+            // whole request.
             (Ok(ApiKey::DescribeConfigs), _) => authorizer.check(&ctx, resource),
             (_, Resource::Cluster) => authorizer.admit(&ctx),
             _ => authorizer.check(&ctx, resource),
@@ -131,7 +133,7 @@ impl<'a> Caller<'a> {
         self.check_is_broker()?;
         let failed =
             |reason: &dyn Display| Failure::unavailable(format!("Broker {broker}: {reason}."));
-        // How the operating system puts it helps nobody here.
+        // The operating system's text for a failed connection is of no use on the page, so it is only logged.
         let unreachable = || Failure::unavailable(format!("Broker {broker} is unreachable."));
         if broker == self.own_broker() {
             let answer = timeout(self.timeout, self.call_here(&request)).await;
@@ -141,7 +143,8 @@ impl<'a> Caller<'a> {
         let client = self.peers.client(&self.image, broker);
         let client = client.ok_or_else(|| failed(&"it has no address for brokers"))?;
         let versions = version(R::KEY)..=version(R::KEY);
-        // Far away, TLS and the login alone take longer than a request may. A ping has that time in its own.
+        // A distant broker may need longer for TLS and the login than a request may take, so a new connection gets
+        // extra time. A ping's timeout includes that already, and a broker whose last ping has failed gets none.
         let is_ping = R::KEY == ApiKey::ApiVersions as i16;
         let is_doubted = is_ping || health::has_failed(&self.console.pings, broker);
         let setup = if is_doubted || client.is_connected() {
@@ -194,12 +197,12 @@ impl<'a> Caller<'a> {
         }
     }
 
-    /// The browser's address.
+    /// The address of the browser that made the call.
     pub(crate) fn address(&self) -> SocketAddr {
         self.ctx.peer
     }
 
-    /// The brokers that may lead.
+    /// The brokers that are neither fenced nor shutting down.
     pub(crate) fn active_brokers(&self) -> impl Iterator<Item = BrokerId> {
         let brokers = self.image.brokers().values();
         brokers
@@ -228,7 +231,6 @@ impl<'a> Caller<'a> {
         (all, problems)
     }
 
-    /// The broker id of this node.
     pub(crate) fn own_broker(&self) -> BrokerId {
         self.console.node.controller.broker_id()
     }

@@ -292,7 +292,8 @@ async fn idle_group(caller: &Caller<'_>, group: &str, topic: &str) -> Result<Gro
     }
 }
 
-/// The line is written first: the call ends when its browser hangs up, but the change is made all the same.
+/// Logs a change and sends its request. The log line comes first, because the call is dropped when its browser hangs
+/// up, while the change is made all the same.
 async fn send<R: Request>(
     caller: &Caller<'_>,
     change: &str,

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{ApiKey, FetchRequest, FetchResponse};
 use crate::caller::Caller;
 use crate::failure::{self, Failure};
 
-/// Partitions by the name of their topic.
+/// Partitions, each as its topic's name and its index.
 pub type TopicPartitions = Vec<(Arc<str>, i32)>;
 /// What a broker says of each replica: its offsets, or the name of an error.
 pub type Answer = BTreeMap<(Arc<str>, i32), Result<ReplicaOffsets, String>>;
@@ -32,7 +32,7 @@ pub(crate) type Offsets = BTreeMap<(Arc<str>, i32), failure::Result<i64>>;
 pub struct ReplicaOffsets {
     /// The offset after its last record.
     pub log_end_offset: i64,
-    /// Up to where it knows the log as committed, exclusive; `None` when it does not say.
+    /// The replica's high watermark; `None` when the broker did not report one.
     pub high_watermark: Option<i64>,
 }
 
@@ -93,7 +93,7 @@ async fn of_leader(
         .cold_collect())
 }
 
-/// As [`of_replicas`], for any broker.
+/// As [`of_replicas`], but through the [`Caller`], which also reaches this node.
 pub(crate) async fn of_broker(
     caller: &Caller<'_>,
     broker: BrokerId,
@@ -179,7 +179,8 @@ pub(crate) async fn locate_from(
     cursors: &BTreeMap<i32, i64>,
 ) -> failure::Result<Vec<(i32, failure::Result<Located>)>> {
     caller.permit(ApiKey::ListOffsets, Resource::Topic(topic))?;
-    // It gives up on a silent broker sooner. Only a search by time may have to wait for a disk.
+    // The node's own caller has the shorter timeout. Only a search by time may have to wait for a disk, and needs the
+    // longer one.
     let quick = &Caller::of_node(caller.console);
     let topic = caller.topic(topic)?;
     let numbers = (0..)
@@ -205,7 +206,7 @@ pub(crate) async fn locate_from(
         },
         at(quick, &partitions, EARLIEST)
     );
-    // Last, so that a record that the search by time has found lies before the end.
+    // The ends are asked for last, so that a record that the search by time has found lies before the end.
     let answered = Vec::from_iter(
         partitions
             .iter()
@@ -286,7 +287,7 @@ fn add_high_watermarks(answer: &mut Answer, response: &FetchResponse) {
     }
 }
 
-/// Kafka's name of an error code, `NOT_LEADER_OR_FOLLOWER` for 6; also where there is none.
+/// Kafka's name of an error code: `NOT_LEADER_OR_FOLLOWER` for 6, `NONE` for 0, and `error -99` for an unknown one.
 pub fn error_name(code: i16) -> String {
     match code {
         0 => "NONE".to_owned(),

@@ -23,7 +23,7 @@ use crate::metadata::{self, Answers, Page};
 use crate::offsets::{self, TopicPartitions};
 use crate::{groups, transactions};
 
-/// How long what is known of groups and transactions is shown before it is asked for again, by whomever.
+/// How long the rows of groups and transactions are reused, for every browser.
 const COORDINATORS_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The rows of the first page.

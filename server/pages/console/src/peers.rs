@@ -8,7 +8,7 @@ use highwater_cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use parking_lot::Mutex;
 
-/// The brokers that were asked something.
+/// A client for each broker that the console has sent a request to.
 pub struct Peers {
     listener_name: String,
     config: Arc<ClientConfig>,
@@ -16,7 +16,6 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Creates the set without connecting to any broker.
     pub fn new(listener_name: String, config: ClientConfig) -> Self {
         Peers {
             listener_name,

@@ -99,7 +99,8 @@ pub(crate) async fn list(caller: &Caller<'_>, wanted: Wanted) -> Value {
         row["records"] = figures[&topic.name].records.into();
         row["bytes"] = figures[&topic.name].bytes.into();
         row["readers"] = json!(readers_of(topic).map_or(&[][..], |readers| &readers.first));
-        // Beside a coordinator that has not answered, "none" would be a guess.
+        // If a coordinator has not answered, a topic without known readers may still have some, so its count is
+        // unknown.
         let none = readers.problems.is_empty().then_some(0);
         row["reader_count"] = readers_of(topic)
             .map(|readers| readers.count)

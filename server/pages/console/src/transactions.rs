@@ -21,11 +21,11 @@ use crate::failure::{Failure, Result, check, only};
 use crate::metadata::paged;
 
 const OPEN_STATES: [&str; 3] = ["Ongoing", "PrepareCommit", "PrepareAbort"];
-/// Transactions of one coordinator among which the oldest are looked for.
+/// How many open transactions of one coordinator are described in search of the oldest.
 const MAX_DESCRIBED: usize = 1000;
-/// Transactions that are shown.
+/// How many transactions the overview shows.
 const MAX_SHOWN: usize = 50;
-/// Partitions of a transaction that are shown.
+/// How many partitions of a transaction its row shows.
 const MAX_PARTITIONS: usize = 20;
 
 /// The rows of the overview. A broker that does not answer is shown as such in its own row.

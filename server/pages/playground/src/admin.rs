@@ -18,7 +18,7 @@ use crate::view::Belief;
 const TIMEOUT_MS: i32 = 8000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What the answer's error says, if it has one.
+/// Fails with Kafka's name of the error, followed by the broker's message if there is one.
 fn check(code: i16, message: Option<&StrBytes>) -> Result<(), String> {
     match (code, message) {
         (0, _) => Ok(()),
@@ -113,7 +113,7 @@ pub(crate) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief
     }))
 }
 
-/// How many brokers the controller lets lead.
+/// How many brokers are in the metadata, which leaves out the fenced ones.
 pub(crate) async fn active_brokers(client: &Client) -> Result<usize, String> {
     let request = requests::metadata(Some(&[]));
     let response = within(client.call(&request)).await?;

@@ -20,13 +20,13 @@ use crate::world::{LAG_MS, World};
 
 /// Bytes a second that a slow broker fetches.
 const SLOW_BYTES_PER_SECOND: u32 = 200;
-/// Requests of the producer that wait for their answers.
+/// How many requests of the steady producer may be unanswered at once.
 const MAX_ON_THEIR_WAY: usize = 64;
-/// How long a step may take to come to what it tells.
+/// How long a lesson's step may take until the cluster shows what its text says.
 const STEP_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long the cluster may take to be ready for a lesson.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often it is looked whether a step is done.
+/// How often a step's check is repeated.
 const LOOK: Duration = Duration::from_millis(100);
 
 impl World {
@@ -193,7 +193,7 @@ impl World {
         }
     }
 
-    /// What brokers are started with now.
+    /// The `replica.lag.time.max.ms` for a broker that is started now.
     fn lag_ms(&self) -> u32 {
         let state = self.state.lock();
         state.lesson.as_ref().map_or_else(
@@ -377,7 +377,7 @@ impl World {
             let started_with = self.state.lock().lag_ms.get(&broker).copied();
             let is_up = self.process(broker) != Process::Down;
             if is_up && started_with != Some(lag_ms) {
-                // It reads this setting when it starts only.
+                // A broker reads this setting only when it starts.
                 self.kill(broker).await?;
             }
         }

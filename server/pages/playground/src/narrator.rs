@@ -14,7 +14,7 @@ use crate::view::View;
 /// What an event is about; the page marks each with a sign and a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Somebody did it here.
+    /// An action of the user or of a lesson.
     Control,
     Leader,
     Isr,
@@ -38,6 +38,7 @@ impl Kind {
     }
 }
 
+/// One line of the narration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Event {
     pub(crate) kind: Kind,

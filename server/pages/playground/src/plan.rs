@@ -8,7 +8,6 @@ pub(crate) use highwater_test_cluster::plan::CONTROLLER;
 use highwater_test_cluster::plan::{self, Settings};
 
 pub(crate) const BROKERS: [i32; 3] = [1, 2, 3];
-/// All nodes.
 pub(crate) const NODES: [i32; 4] = [1, 2, 3, CONTROLLER];
 /// Ports from the first one on: the page, three for clients, three for brokers, the controller, three consoles.
 pub(crate) const PORTS: u16 = 11;
@@ -19,7 +18,7 @@ const FREE_PORTS: std::ops::Range<u16> = 10_000..32_000;
 /// How often a free block of ports is looked for.
 const ATTEMPTS: usize = 50;
 
-/// Where everything is.
+/// The ports and settings of the playground's nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Plan {
     /// Port of the page.
@@ -32,7 +31,6 @@ impl Plan {
         self.first_port + offset(broker)
     }
 
-    /// Port of a broker's console.
     pub(crate) fn console_port(&self, broker: i32) -> u16 {
         self.first_port + 7 + offset(broker)
     }
@@ -58,7 +56,8 @@ impl Plan {
 
     /// The settings of one broker; a follower of it leaves the ISR when it lags for `lag_ms`.
     pub(crate) fn own_settings(&self, broker: i32, lag_ms: u32) -> Settings {
-        // Where there is much time, a fetch waits at the leader while a lesson holds what comes behind it.
+        // In lessons with a long lag time, a follower's fetch waits longer at the leader, so that it is still there
+        // when the lesson holds back the requests behind it.
         let fetch_wait_ms = if lag_ms > 60_000 { 2500 } else { 1000 };
         settings([
             ("broker.rack", rack(broker)),
@@ -85,7 +84,7 @@ fn offset(broker: i32) -> u16 {
     u16::try_from(broker).unwrap_or_default()
 }
 
-/// What a port is for, for people.
+/// What the port at this distance from the first is for, as an error message says it.
 fn purpose(at: u16) -> &'static str {
     match at {
         0 => "the page",

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 /// How long an append may wait for its in-sync replicas.
 pub(crate) const PRODUCE_TIMEOUT: Duration = Duration::from_secs(6);
-/// More than the broker takes until it answers that the time is over.
+/// Longer than [`PRODUCE_TIMEOUT`], so that the broker's own timeout error arrives first.
 const TIMEOUT: Duration = Duration::from_secs(8);
 /// The newest version of Produce that names topics, not their ids.
 const PRODUCE_BY_NAME: i16 = 11;
@@ -28,21 +28,20 @@ pub(crate) enum Outcome {
     Acknowledged(i64),
     /// Sent with acks=0: nobody answers.
     Sent,
-    /// Refused with this of Kafka's errors.
+    /// Refused, with Kafka's name of the error.
     Refused(String),
-    /// No answer, or no broker to send to: whether it is written is not known, or it is not.
+    /// There was no answer, so the records may or may not be written; or there was no broker to send them to.
     Failed(String),
 }
 
 /// One request and what became of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Produced {
-    /// Number of the request.
     pub(crate) number: u64,
     /// First value and how many there are.
     pub(crate) first: String,
     pub(crate) count: usize,
-    /// Whom it was sent to.
+    /// The broker that the request was sent to.
     pub(crate) broker: Option<i32>,
     /// 0, 1 or -1 for all.
     pub(crate) acks: i16,
@@ -52,12 +51,10 @@ pub(crate) struct Produced {
 }
 
 impl Produced {
-    /// Whether it was refused with this error.
     pub(crate) fn is_refused_with(&self, error: &str) -> bool {
         matches!(&self.outcome, Outcome::Refused(name) if name == error)
     }
 
-    /// Whether it was acknowledged by a broker.
     pub(crate) fn is_acknowledged(&self) -> bool {
         matches!(self.outcome, Outcome::Acknowledged(_))
     }
@@ -83,7 +80,7 @@ impl Produced {
     }
 }
 
-/// As Kafka's producers write it.
+/// The value of `acks` as it is written in a producer's settings.
 pub(crate) fn acks_name(acks: i16) -> String {
     match acks {
         -1 => "all".to_owned(),
@@ -167,8 +164,8 @@ fn request(topic: &str, acks: i16, values: &[String]) -> Result<ProduceRequest, 
     Ok(requests::produce(topic, [(0, batch)], acks, timeout_ms))
 }
 
-/// Sends a request that has no answer, over a connection of its own: a broker that refuses it closes the connection, and
-/// nothing is asked before, which a frozen one would not answer.
+/// Sends a request with `acks=0` over a connection of its own, because a broker that refuses it closes the connection.
+/// Unlike a [`Client`], this sends no ApiVersions first, which a frozen broker would not answer.
 async fn send_only(port: u16, request: &ProduceRequest) -> Result<(), String> {
     let stream = TcpStream::connect((HOST, port)).await;
     let stream = stream.map_err(|error| error.to_string())?;

@@ -21,7 +21,7 @@ use crate::plan::BROKERS;
 use crate::world::{LAG_MS, World};
 
 const TOKEN_HEADER: &str = "x-playground-token";
-/// The longest action.
+/// The largest JSON of an action.
 const MAX_BODY_BYTES: usize = 4096;
 /// How often the page learns of changes at most.
 const WATCH_INTERVAL: Duration = Duration::from_millis(150);
@@ -119,7 +119,7 @@ async fn control(world: Arc<World>, request: Request<Incoming>) -> Response<Body
     }
 }
 
-/// Who is let in.
+/// Admits only requests from the playground's own page, which has the token.
 #[derive(Debug, Clone)]
 pub(crate) struct Gate {
     token: String,

@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 
 use crate::plan::{BROKERS, NODES};
 
-/// The state of a broker's process.
+/// The state of a broker, as the page names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Process {
-    /// There is none.
+    /// Stopped or killed.
     Down,
-    /// It has begun and is not ready.
+    /// Started, and not serving yet.
     Starting,
     Running,
-    /// It was stopped by SIGSTOP: it keeps its connections and answers nothing.
+    /// Paused: it keeps its connections and answers nothing.
     Frozen,
 }
 
@@ -54,10 +54,10 @@ pub(crate) struct BrokerView {
     pub(crate) process: Process,
     /// `None` when it did not answer, or knows of no such topic.
     pub(crate) belief: Option<Belief>,
-    /// As it says itself; as its log says when it does not run.
+    /// As the broker reports it, or else as its log on disk shows it.
     pub(crate) log_end_offset: Option<i64>,
     pub(crate) high_watermark: Option<i64>,
-    /// It does not say, and this is what it said last.
+    /// The broker has not reported a high watermark this time, so the one above is from an earlier view.
     pub(crate) is_high_watermark_old: bool,
     /// The last records of its log, as they lie on disk.
     pub(crate) tail: Vec<TailRecord>,
@@ -96,7 +96,7 @@ pub(crate) struct View {
     pub(crate) brokers: Vec<BrokerView>,
     /// The eligible leader replicas, as the controller has them.
     pub(crate) eligible: Vec<i32>,
-    /// The latest decision that was known before: who knows of it may be dead or silent now.
+    /// The latest state of the partition in earlier views. The brokers that knew it may be down or silent by now.
     pub(crate) known_before: Option<Belief>,
 }
 

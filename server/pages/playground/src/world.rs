@@ -25,19 +25,19 @@ use crate::view::{Process, View};
 
 /// Pages that may be open at the same time.
 const MAX_WATCHERS: usize = 6;
-/// Lines that are kept, and requests to produce.
+/// How many events, and how many produce requests, the page keeps.
 const MAX_EVENTS: usize = 200;
 const MAX_PRODUCED: usize = 40;
-/// Moves of the high watermark that are no longer apart than this are one line.
+/// Moves of the high watermark within this time of the first are merged into one event.
 const ONE_MOVE: Duration = Duration::from_secs(4);
-/// The same refusal is told again after this.
+/// A refusal that repeats within this time is shown once.
 const TOLD_AGAIN: Duration = Duration::from_secs(3);
-/// How often something that changes soon is looked at.
+/// How often [`World::until`] checks its condition.
 const LOOK: Duration = Duration::from_millis(100);
 /// `replica.lag.time.max.ms` outside of lessons.
 pub(crate) const LAG_MS: u32 = 10_000;
 
-/// What changes.
+/// The settings, the last view and the history, which change while the playground runs.
 pub(crate) struct State {
     pub(crate) view: View,
     /// `replica.lag.time.max.ms` that each broker was started with.
@@ -53,13 +53,13 @@ pub(crate) struct State {
     pub(crate) consumed: Option<Consumed>,
     pub(crate) lesson: Option<Progress>,
     pub(crate) lessons_begun: u64,
-    /// The cluster is made ready, for a lesson or at the start.
+    /// The cluster is being prepared, for a lesson or at the start.
     pub(crate) is_preparing: bool,
     events: VecDeque<(u64, Instant, Event)>,
     events_in_all: u64,
 }
 
-/// All of it, shared.
+/// The cluster and all that is known of it, shared by the site, the observer and the director.
 pub(crate) struct World {
     pub(crate) plan: Plan,
     pub(crate) cluster: Arc<Cluster>,
@@ -68,9 +68,9 @@ pub(crate) struct World {
     pub(crate) clients: BTreeMap<i32, Client>,
     pub(crate) rate: watch::Sender<u32>,
     pub(crate) watchers: Arc<Semaphore>,
-    /// Somebody has come to look.
+    /// Wakes the observer when there is a reason to watch again.
     pub(crate) interest: Notify,
-    /// Held while the cluster is made ready, which two must not do at once.
+    /// Held while the cluster is being prepared, so that two preparations do not overlap.
     pub(crate) preparing: tokio::sync::Mutex<()>,
     began: Instant,
 }
@@ -109,7 +109,8 @@ impl World {
         }
     }
 
-    /// Whether anybody looks, or something is done that depends on what is seen.
+    /// Whether the observer is needed: a page is open, or a preparation, the steady producer or a lesson depends on its
+    /// views.
     pub(crate) fn is_watched(&self) -> bool {
         let state = self.state.lock();
         let is_needed = state.is_preparing || *self.rate.borrow() > 0 || state.lesson.is_some();
@@ -130,7 +131,7 @@ impl World {
         self.cluster.plan.log_dir(broker).join(format!("{topic}-0"))
     }
 
-    /// Adds a line.
+    /// Adds an event to the narration, unless it merges into the last one or repeats a recent refusal.
     pub(crate) fn add_event(&self, event: Event) {
         let mut state = self.state.lock();
         let now = Instant::now();
@@ -211,7 +212,7 @@ impl World {
         done.map_err(|error| error.to_string())
     }
 
-    /// Waits until something is so.
+    /// Waits until `is_so` holds, for at most `time_limit`.
     pub(crate) async fn until(
         &self,
         time_limit: Duration,

@@ -20,7 +20,8 @@ use super::request::{EncodedRequest, api, decode_response};
 use super::state::State;
 use super::{ClientConfig, ClientError};
 
-/// Held until a request is in line, by a session that must know when none is about to be.
+/// A session's lock, which a request holds until it is queued on the connection. A renewal of the login takes the same
+/// lock, so no request slips in between its messages.
 pub(crate) type Turn = Option<OwnedMutexGuard<Option<Instant>>>;
 
 /// A request that is ready to be sent.
@@ -35,7 +36,7 @@ pub struct Connection {
     endpoint: Endpoint,
     permits: Arc<Semaphore>,
     state: Mutex<State>,
-    /// Until when the node said it reads nothing (KIP-219).
+    /// Until when the node throttles this connection, and so reads nothing from it (KIP-219).
     muted_until: Mutex<Option<Instant>>,
 }
 
@@ -144,7 +145,7 @@ impl Connection {
         })
     }
 
-    /// Whether a request would be in line at its first poll.
+    /// Whether `max_in_flight` allows another request, which is then queued at its first poll.
     pub(crate) fn has_room(&self) -> bool {
         self.permits.available_permits() > 0
     }
@@ -176,8 +177,8 @@ impl Connection {
         self.within_limit(api, pin!(sending)).await
     }
 
-    /// Waits no longer than a request may take once the node reads again, or after the last part of a response that is
-    /// still arriving over a slow link; then nothing is to be had from this connection any more.
+    /// Runs `work` within the request timeout, and closes the connection if that passes. The timeout counts anew from
+    /// the end of a throttle, and from the last part of a response that is still arriving over a slow link.
     async fn within_limit<T>(
         &self,
         api: &'static str,
@@ -206,7 +207,8 @@ impl Connection {
     }
 
     async fn permit(&self, turn: &Turn) -> Result<OwnedSemaphorePermit, ClientError> {
-        // Waiting may yield although there is room, and the turn would be held meanwhile.
+        // tokio may make `acquire_owned` yield although a permit is free, and the session's lock would be held
+        // meanwhile.
         if turn.is_some()
             && let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned()
         {

@@ -78,7 +78,7 @@ impl Client {
         session.connection.decode::<R>(frame, version)
     }
 
-    /// As [`call`](Self::call), for a request that is another in each version: `make` gets the highest within
+    /// As [`call`](Self::call), for a request whose fields depend on the version: `make` gets the highest within
     /// `versions` that the node serves. Returns that version with the response.
     pub async fn call_within<R: Request>(
         &self,
@@ -138,8 +138,8 @@ impl Client {
         self.open_session().is_some()
     }
 
-    /// Whether there was a connection that has ended since, and none was made after it. A node that was sent what it
-    /// does not answer says in this way that it could not do it.
+    /// Whether the last connection has ended and no new one was made. Closing the connection is how a node refuses a
+    /// Produce with `acks=0`, which has no response.
     pub fn has_lost_connection(&self) -> bool {
         let current = self.current.load_full();
         current.is_some_and(|session| session.connection.is_closed())
@@ -181,7 +181,7 @@ impl Client {
                 self.endpoint
                     .closed_error("it ended before the request was sent")
             };
-            // After `disconnect` there is no current one.
+            // `disconnect` has removed the current session, and its caller wants the requests to fail.
             if !std::mem::take(&mut is_first) || self.current.load().is_none() {
                 return Err(ended());
             }

@@ -23,7 +23,6 @@ impl PartialEq for ConnectionMark {
 }
 
 impl PinnedConnection {
-    /// Which connection it is.
     pub fn mark(&self) -> ConnectionMark {
         ConnectionMark(Arc::downgrade(&self.0))
     }

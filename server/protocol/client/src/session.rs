@@ -92,7 +92,7 @@ impl Session {
         mut turn: OwnedMutexGuard<Option<Instant>>,
         request: Outgoing,
     ) -> Sent {
-        // The session could end while a request lies unread.
+        // A throttling node reads nothing, and the login could expire while the request lies unread.
         if let Some(end) = self.connection.muted_until() {
             sleep_until(end).await;
         }

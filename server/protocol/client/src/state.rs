@@ -43,7 +43,7 @@ pub(super) struct State {
     /// Frames that were put in line so far, and how many of them the socket has taken.
     queued: u64,
     written: u64,
-    /// Who waits until the socket has taken a frame, by the number of frames up to it.
+    /// The tasks that wait until the socket has taken a frame, each with the value of `written` that it waits for.
     writers: Vec<(u64, Waker)>,
     read_buffer: BytesMut,
     /// When the socket last gave a part of a response whose rest was still on its way.
@@ -55,12 +55,12 @@ pub(super) struct State {
     /// How many at the front of `exchanges` have their response.
     answered: usize,
     next_correlation_id: i32,
-    /// The request whose waker the socket has: when it is done, another must take over.
+    /// The request whose waker is registered with the socket. When it is done, another request must take over the
+    /// polling.
     driver: Option<i32>,
 }
 
 impl State {
-    /// Of a connection with nothing on its way.
     pub(super) fn new(stream: Stream) -> Self {
         State {
             stream: Some(stream),
@@ -121,7 +121,7 @@ impl State {
         }
         if self.written >= ticket {
             if !self.unsent.is_empty() {
-                // The socket would wake this one, which is done.
+                // The socket would wake this task, which is done, so another must write the rest.
                 self.wake_one();
             }
             return Poll::Ready(Ok(()));
@@ -136,13 +136,14 @@ impl State {
         Poll::Pending
     }
 
-    /// Nobody waits for this frame any more. The socket may have been about to wake who did: another writes on.
+    /// Forgets a writer whose future was dropped. Its waker may be the one that the socket has, so another task is
+    /// woken to go on writing.
     pub(super) fn abandon_writing(&mut self, ticket: u64) {
         self.writers.retain(|(other, _)| *other != ticket);
         self.wake_one();
     }
 
-    /// Where the exchange is, if it is not over yet.
+    /// The position of a request in `exchanges`, unless it has been removed.
     fn index(&self, correlation_id: i32) -> Option<usize> {
         let behind = self.next_correlation_id.wrapping_sub(correlation_id);
         self.exchanges
@@ -220,7 +221,7 @@ impl State {
         }
     }
 
-    /// When the socket would wake a request that is done, wakes another to take its place.
+    /// Wakes another request to poll the socket, unless a request other than this finished one does so already.
     fn hand_over(&mut self, correlation_id: i32) {
         if self.driver.is_some_and(|driver| driver != correlation_id) {
             return;
@@ -229,7 +230,7 @@ impl State {
         self.wake_one();
     }
 
-    /// Wakes one of those who wait, to write and read on.
+    /// Wakes one waiting task, which then writes and reads for all.
     fn wake_one(&self) {
         let waiting = self.exchanges.iter().find_map(|exchange| match exchange {
             Exchange::Waiting(Some(waker), _) => Some(waker),
@@ -264,12 +265,12 @@ impl State {
                 return Ok(());
             };
             if self.read_buffer.len() < LENGTH_BYTES {
-                // Not earlier: by now the last response is dropped, and its buffer is used again.
+                // Reserved only now, when the last response has been dropped, so that its buffer is used again.
                 self.read_buffer.reserve(self.expected_bytes);
             }
             let reading = pin!(stream.read_buf(&mut self.read_buffer));
             match reading.poll(cx) {
-                // At ApiVersions, or at the first request after it.
+                // The node has closed the connection at ApiVersions, or at the first request after it.
                 Poll::Ready(Ok(0)) if self.queued <= 2 => {
                     let reason = "the node closed it at once, as a listener does that needs TLS or a login (security.protocol)";
                     return Err(endpoint.closed_error(reason));
@@ -308,7 +309,8 @@ impl State {
         Ok(())
     }
 
-    /// The next response that is here to its last byte; else makes space for it, once its length is known.
+    /// Takes the next complete response out of the buffer. For an incomplete one whose length is known, reserves the
+    /// space.
     fn next_frame(&mut self, max_response_bytes: usize) -> Result<Option<Bytes>, String> {
         let buffer = &mut self.read_buffer;
         let Some(prefix) = buffer.first_chunk::<LENGTH_BYTES>() else {
@@ -338,7 +340,8 @@ impl State {
         Ok(Some(frame))
     }
 
-    /// `polling` is the request whose task runs. A task that wakes itself also wakes another thread of the runtime.
+    /// Hands a response to the oldest unanswered request and wakes its task, unless that is `polling`, whose task is
+    /// running: a task that wakes itself also wakes another thread of the runtime.
     fn deliver(&mut self, frame: Bytes, polling: i32) -> Result<(), String> {
         let unanswered = self.exchanges.len() - self.answered;
         let expected = self.next_correlation_id.wrapping_sub(unanswered as i32);
@@ -362,7 +365,7 @@ impl State {
         Ok(())
     }
 
-    /// What ended the connection while nobody was reading.
+    /// Probes an idle socket, which nobody reads, and returns the reason if the connection has ended.
     pub(super) fn find_silent_end(&mut self) -> Option<&'static str> {
         if self.answered < self.exchanges.len() {
             return None;

@@ -15,7 +15,7 @@ struct Trusted {
     stream: Stream,
     server: PeerChain,
     security: ClientSecurity,
-    /// The TLS settings under which `server` was last accepted.
+    /// The security settings whose trust store has last accepted `server`.
     judge: Arc<SecurityLayers>,
 }
 

@@ -23,6 +23,7 @@ const READY_MARK: &str = " is ready on ";
 pub(super) enum NodeEvent {
     /// It has printed that it is ready.
     Ready { id: u16, line: String },
+    /// It has ended.
     Exited {
         id: u16,
         /// How; the error is that of waiting for it.

@@ -21,10 +21,6 @@ pub(crate) struct ClusterOptions {
 }
 
 impl ClusterOptions {
-    /// The client of that cluster.
-    ///
-    /// # Errors
-    /// When an address or a property is wrong.
     pub(crate) fn cluster(&self) -> Result<Cluster, KafkaError> {
         self.cluster_named(CLIENT_ID)
     }
@@ -53,10 +49,6 @@ pub(crate) struct EitherBootstrap {
 }
 
 impl EitherBootstrap {
-    /// The client of that cluster.
-    ///
-    /// # Errors
-    /// When an address or a property is wrong.
     pub(crate) fn cluster(&self, command_config: Option<&Path>) -> Result<Cluster, KafkaError> {
         let properties = ClientProperties::load(command_config)?;
         match (&self.bootstrap_controller, &self.bootstrap_server) {

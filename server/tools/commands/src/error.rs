@@ -26,7 +26,8 @@ pub(crate) fn in_full(error: &Error) -> String {
     }
 }
 
-/// The text of an error, for a tool that puts words of its own around it. Passes on what has no text for the user.
+/// The text of an error, for a tool that puts words of its own around it. An [`Exit`] or a failure to write is returned
+/// as it is.
 pub(crate) fn reason(error: Error) -> Result<String> {
     if error.is::<Exit>() || error.is::<io::Error>() {
         return Err(error);

@@ -4,7 +4,7 @@ use highwater_cluster_client::admin::TopicPartition;
 use highwater_host::cold::ColdSort;
 use highwater_wire::java::java_hash;
 
-/// The capacity of a map that nothing is said about.
+/// The default initial capacity of Java's `HashMap`.
 pub(super) const DEFAULT_CAPACITY: usize = 16;
 
 /// `TopicPartition.hashCode`.

@@ -26,7 +26,7 @@ const DESCRIPTION: &str = include_str!("../openapi.json");
 const JSON: &str = "application/json";
 /// Enough for a record of 10 MiB in Base64.
 const MAX_BODY_BYTES: usize = 16 << 20;
-/// How many characters of a call's arguments are logged.
+/// How much of a call's arguments is logged.
 const MAX_LOGGED_CHARS: usize = 1000;
 
 #[derive(Clone)]

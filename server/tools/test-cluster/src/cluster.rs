@@ -36,10 +36,9 @@ pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Brokers and their controller. Dropping it kills them.
 pub struct Cluster {
-    /// What it was made from.
     pub plan: Plan,
     pub network: Network,
-    /// It stays through a reset.
+    /// Stays the same through a reset.
     pub cluster_id: String,
     /// What is wrong with the settings, if the cluster has started all the same.
     pub warning: Option<String>,
@@ -50,7 +49,7 @@ pub struct Cluster {
     topics: Vec<InitialTopic>,
     nodes: Mutex<Nodes>,
     observer: OnceLock<Arc<Observer>>,
-    /// Calls share it, and a reset has it alone.
+    /// Calls hold it for reading, and a reset for writing.
     resetting: RwLock<()>,
     /// Tells the calls in progress that a reset waits for them.
     resets: watch::Sender<()>,
@@ -60,7 +59,7 @@ type Observer = dyn Fn(&ClusterImage, &ClusterImage) + Send + Sync;
 
 #[derive(Default)]
 struct Nodes {
-    /// The latest run of each node.
+    /// The latest run of each node, by its id.
     runs: BTreeMap<i32, Arc<Node>>,
     own_settings: BTreeMap<i32, Settings>,
     /// No node is started any more.
@@ -145,7 +144,8 @@ impl Cluster {
         self.start_from(0).await
     }
 
-    /// A producer may outlive a reset. If a new one got its id, each one's records would pass for duplicates of the other's.
+    /// Starts the cluster with producer ids from `next_producer_id` on. A producer may outlive a reset, and if a new
+    /// one got its id, each one's records would pass for duplicates of the other's.
     async fn start_from(&self, next_producer_id: i64) -> Result {
         // A broker that found no controller would back off.
         self.launch(CONTROLLER)?.until_serving().await?;
@@ -179,7 +179,7 @@ impl Cluster {
         try_join_all(brokers.iter().map(|node| node.until_serving())).await?;
         let topics = self.topics.clone();
         let created = self.controller()?.run(|controller| async move {
-            // First, since they may name an internal one.
+            // The test's topics come first, since they may include an internal one.
             if let Err(NotCreated::Refused(text) | NotCreated::TooFewBrokers(text)) =
                 create_topics(&controller, &topics).await
             {
@@ -223,7 +223,7 @@ impl Cluster {
         join_all(nodes.iter().map(|node| node.until_ended())).await;
     }
 
-    /// Runs a call other than a reset: after one that is in progress, and only until the next.
+    /// Runs a call other than a reset. It waits for a reset that is in progress, and the next reset cancels it.
     ///
     /// # Errors
     /// Those of the call, and a conflict if a reset has ended it.
@@ -503,7 +503,7 @@ fn numbers(ports: &[Arc<Port>]) -> Vec<u16> {
     ports.iter().map(|port| port.address.port()).collect()
 }
 
-/// Waits until something is so. `lacking` says what is the case until then.
+/// Waits until `is_so` holds. `lacking` describes the state until then, for the error after [`PATIENCE`].
 pub(crate) async fn until(lacking: &str, is_so: impl Fn() -> bool) -> Result {
     let looking = async {
         while !is_so() {

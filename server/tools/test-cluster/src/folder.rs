@@ -105,7 +105,7 @@ pub fn sweep(parent: &Path) -> Vec<PathBuf> {
     removed
 }
 
-/// The lock of a folder that nobody uses; `None` of another.
+/// Locks the folder if it belongs to this user and no cluster or node uses it; otherwise `None`.
 fn is_left_behind(path: &Path) -> io::Result<Option<File>> {
     let metadata = fs::symlink_metadata(path)?;
     if !metadata.is_dir() || metadata.uid() != rustix::process::geteuid().as_raw() {

@@ -42,11 +42,11 @@ pub(crate) struct Group {
     state: String,
     protocol: String,
     pub(super) members: Vec<Member>,
-    /// Empty unless it is a Streams group.
+    /// Only a Streams group has these.
     pub(super) subtopologies: Vec<Subtopology>,
     /// The partitions that the subtopologies read.
     sources: TopicPartitions,
-    /// The committed offsets; for a share group, the start offsets.
+    /// The committed offsets, or the start offsets of a share group.
     pub(crate) committed: BTreeMap<Partition, i64>,
     /// The high watermarks that are known of what is committed or assigned.
     ends: BTreeMap<Partition, i64>,

@@ -36,7 +36,7 @@ use crate::failure::{Failure, Result, check, only};
 use crate::metadata::{page_of, paged};
 use crate::offsets::{self, TopicPartitions};
 
-/// Partitions of all groups whose end is asked for.
+/// For how many partitions of all groups one call asks for the log's start and end.
 const MAX_ENDS: usize = 20_000;
 
 /// The rows of the overview: the first groups by name.
@@ -257,7 +257,8 @@ async fn add_committed(caller: &Caller<'_>, broker: BrokerId, groups: &mut [Grou
     Ok(())
 }
 
-/// Their coordinator has to ask other brokers for the offsets. If one of those is silent, the groups are shown without.
+/// Describes share groups with their offsets, for which the coordinator has to ask other brokers. If one of those does
+/// not answer, the groups are shown without offsets.
 async fn describe_share_groups(
     caller: &Caller<'_>,
     broker: BrokerId,

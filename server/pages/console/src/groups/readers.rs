@@ -12,12 +12,12 @@ use tokio::time::Instant;
 use super::{describe, listed};
 use crate::caller::Caller;
 
-/// How long the readers are shown before they are looked for again, by whomever.
+/// How long the result of a search is reused, for every browser.
 const LIFETIME: Duration = Duration::from_secs(5);
 /// The search stops after so long, and says so.
 const MAX_TIME: Duration = Duration::from_secs(5);
 const GROUPS_PER_REQUEST: usize = 200;
-/// Readers of a topic that are named.
+/// How many of a topic's groups are listed by name.
 const MAX_NAMED: usize = 3;
 
 /// The last search, and when it ended.

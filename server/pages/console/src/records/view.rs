@@ -14,7 +14,7 @@ use crate::base64;
 /// How much of a record is sent.
 #[derive(Clone, Copy)]
 pub(super) enum Detail {
-    /// For a list.
+    /// Enough for a row of a list.
     Row,
     /// For the record's own page.
     Whole,

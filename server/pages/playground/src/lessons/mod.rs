@@ -40,9 +40,9 @@ pub(crate) struct Step {
     pub(crate) title: &'static str,
     /// What happens, and what to look at.
     pub(crate) text: &'static str,
-    /// What is done.
+    /// The actions that the step carries out.
     pub(crate) acts: fn() -> Vec<Action>,
-    /// Whether what the text says is so.
+    /// Whether the cluster shows what the text says.
     pub(crate) check: fn(&Seen<'_>) -> Check,
 }
 
@@ -71,16 +71,16 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// How a step stands.
+/// The result of a step's check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Check {
-    /// Not yet; this is waited for.
+    /// The step is not done. The text says what it waits for.
     Wait(String),
-    /// It is so; this was seen.
+    /// The step is done. The text says what was observed.
     Done(String),
 }
 
-/// Done with `seen` when it is so, else waiting for `wanted`.
+/// `Done` with `seen` if the condition holds, else `Wait` with `wanted`.
 fn when(is_so: bool, seen: impl FnOnce() -> String, wanted: &str) -> Check {
     if is_so {
         Check::Done(seen())
@@ -149,7 +149,6 @@ pub(crate) static LESSONS: [&Lesson; 10] = [
     &follower_fetch::LESSON,
 ];
 
-/// The lesson of this name.
 pub(crate) fn find(name: &str) -> Option<&'static Lesson> {
     LESSONS.iter().copied().find(|lesson| lesson.name == name)
 }
@@ -157,22 +156,22 @@ pub(crate) fn find(name: &str) -> Option<&'static Lesson> {
 /// How far a lesson is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// The cluster is made ready.
+    /// The cluster is being prepared for the lesson.
     Preparing,
-    /// It is not; the text says why.
+    /// The preparation has failed, for this reason.
     NotReady(String),
     /// The next step may be done.
     Ready,
-    /// A step is being done; this is waited for.
+    /// A step is running. The text says what it waits for.
     Running(String),
-    /// A step did not come to what it tells; this was waited for.
+    /// A step has timed out. The text says what it waited for.
     Failed(String),
 }
 
 /// A lesson that is being taken.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    /// Number of the lesson among all that were begun: what still comes of one that was left is not for this.
+    /// Counts the lessons that were begun, so that a late result of a lesson that was left is not taken for this one's.
     pub(crate) run: u64,
     pub(crate) lesson: &'static Lesson,
     /// What was seen at each step that is done.
@@ -195,7 +194,7 @@ impl Progress {
         self.lesson.steps.get(self.seen.len())
     }
 
-    /// Begins the next step, or the same again after it failed. Gives it, unless another is being done.
+    /// Begins the next step, or the same again after it failed, and returns it. `None` if no step can begin now.
     pub(crate) fn begin_step(&mut self) -> Option<&'static Step> {
         if !matches!(self.stage, Stage::Ready | Stage::Failed(_)) {
             return None;
@@ -205,7 +204,7 @@ impl Progress {
         Some(step)
     }
 
-    /// The cluster is ready, or not, and why.
+    /// Records the end of the preparation, with the reason if it failed.
     pub(crate) fn on_prepared(&mut self, prepared: Result<(), String>) {
         if self.stage == Stage::Preparing {
             self.stage = prepared.map_or_else(Stage::NotReady, |()| Stage::Ready);

@@ -30,10 +30,10 @@ pub(super) fn parse_bootstrap(list: &str) -> Result<Vec<(String, u16)>, KafkaErr
     Ok(nodes)
 }
 
-/// Leaves out the hosts that have no address, and says so.
+/// Leaves out the hosts that do not resolve, with a warning for each.
 ///
 /// # Errors
-/// In Kafka's words, when none has one.
+/// In Kafka's words, when none resolves.
 pub(super) fn resolvable(nodes: Vec<(String, u16)>) -> Result<Vec<(String, u16)>, KafkaError> {
     let has_address = |(host, port): &(String, u16)| {
         let found = (host.as_str(), *port).to_socket_addrs();

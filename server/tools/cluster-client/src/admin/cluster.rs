@@ -145,8 +145,8 @@ impl Cluster {
         }
     }
 
-    /// How long to wait before the next attempt, or the error that ends the call. It is apart from
-    /// [`retry`](Self::retry), which is compiled once for every call.
+    /// How long to wait before the next attempt, or the error that ends the call. This is kept out of the generic
+    /// [`retry`](Self::retry), which is compiled anew for each place that calls it.
     fn backoff(
         &self,
         call: &str,
@@ -179,11 +179,11 @@ impl Cluster {
         self.retry(call, async || self.try_any(request).await).await
     }
 
-    /// Asks for what only the controller does: the active one where the bootstrap addresses are controllers, else any
-    /// broker, which hands it on. Retried.
+    /// Sends a request that only the controller serves. It goes to the active controller if the bootstrap addresses are
+    /// controllers, and otherwise to any broker, which forwards it. Retried.
     ///
     /// # Errors
-    /// As [`call_any`](Self::call_any).
+    /// When no node answers in time or the request cannot be made.
     pub async fn call_controller<R: Request>(
         &self,
         call: &str,
@@ -234,10 +234,10 @@ impl Cluster {
         Ok(client.call(request).await?)
     }
 
-    /// Asks one node, and again while that may help.
+    /// Asks one node. Retried.
     ///
     /// # Errors
-    /// As [`try_node`](Self::try_node), after `default.api.timeout.ms`.
+    /// Those of [`try_node`](Self::try_node), once `default.api.timeout.ms` has passed.
     pub async fn call_node<R: Request>(
         &self,
         call: &str,
@@ -400,7 +400,7 @@ impl Cluster {
     /// Asks the coordinator of a group, found again for each attempt. `ask` gets its id.
     ///
     /// # Errors
-    /// As [`retry`](Self::retry).
+    /// Those of [`retry`](Self::retry).
     pub async fn ask_coordinator<T>(
         &self,
         call: &str,
@@ -412,10 +412,10 @@ impl Cluster {
     }
 
     /// Sends a request to the coordinator of a group, found again for each attempt. `error_code` takes the code out of
-    /// the response: a coordinator that has moved or loads is asked again.
+    /// the response, so that the request is repeated while the coordinator moves or loads.
     ///
     /// # Errors
-    /// As [`retry`](Self::retry); an error code that is not retriable is in the response.
+    /// Those of [`retry`](Self::retry). Any other error code is left in the response.
     pub async fn call_coordinator<R: Request>(
         &self,
         call: &str,

@@ -18,7 +18,7 @@ pub const DEFAULT_SOURCE: i8 = 5;
 #[repr(i8)]
 pub enum ResourceType {
     Topic = 2,
-    /// A broker; the empty name is what all brokers have.
+    /// A broker, or with the empty name the defaults of all brokers.
     Broker = 4,
     /// The log levels of a broker.
     BrokerLogger = 8,
@@ -39,7 +39,7 @@ impl ResourceType {
     }
 }
 
-/// Settings with their new values; one without a value is taken back.
+/// Settings with their new values. One without a value goes back to its default.
 pub type ConfigChanges = Vec<(String, Option<String>)>;
 
 impl Cluster {
@@ -76,11 +76,12 @@ impl Cluster {
             .collect()
     }
 
-    /// Changes settings of resources of one type: names with changes. A broker is asked for its own, the controller
-    /// for all others together. Among controllers, the active one is asked for a broker's too. Retried.
+    /// Changes the settings of resources of one type. The changes of a single broker go to that broker, and all others
+    /// in one request to the controller. If the bootstrap addresses are controllers, a broker's settings go to the
+    /// active one too. Retried.
     ///
     /// # Errors
-    /// When one does not answer, or a resource is refused; what others were asked for is done.
+    /// When a node does not answer, or a resource is refused. The changes that were sent before stay.
     pub async fn alter_configs(
         &self,
         kind: ResourceType,

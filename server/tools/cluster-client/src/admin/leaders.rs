@@ -84,7 +84,7 @@ impl Cluster {
             .await;
         match outcome {
             Ok(()) => Ok(done),
-            // Out of time: what is open has its last error.
+            // The time is over, so each partition that is still open gets its last error.
             Err(error) if why_open.is_empty() => Err(error),
             Err(_) => {
                 let open = why_open.into_iter();

@@ -22,17 +22,18 @@ pub struct Committed {
     pub leader_epoch: Option<i32>,
 }
 
-/// On whose behalf offsets are committed.
+/// The group, and the member of it, in whose name offsets are committed.
 #[derive(Debug, Clone)]
 pub struct Committer {
     pub group: String,
-    /// The member; empty for nobody.
+    /// Empty for a commit from outside the group.
     pub member_id: String,
-    /// Its generation; -1 for nobody.
+    /// The generation or member epoch; -1 for a commit from outside the group.
     pub generation: i32,
 }
 
-/// The first version of ListOffsets that knows a timestamp: Kafka's special ones came one after the other.
+/// The first version of ListOffsets that accepts `timestamp`. Kafka has added the special ones below -2 in later
+/// versions.
 fn first_version_with(timestamp: i64) -> i16 {
     match timestamp {
         -6 => 11,
@@ -166,7 +167,7 @@ pub(crate) async fn offsets_of(
             if error.is_retriable {
                 return Err(error);
             }
-            // A broker that does not know the timestamp: others may.
+            // This broker is too old for the timestamp. Only its partitions fail, since other leaders may be newer.
             let partitions = partitions.iter().cloned();
             return Ok(partitions
                 .map(|partition| (partition, Err(error.clone())))
@@ -198,7 +199,7 @@ fn list_request(
     }
 }
 
-/// The offsets that there are.
+/// The committed offsets in a response, without the partitions that have none.
 fn committed(
     response: &OffsetFetchResponse,
 ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {

@@ -47,7 +47,7 @@ const KNOWN: &[&str] = &[
     "socket.connection.setup.timeout.ms",
 ];
 
-/// Properties that Kafka's producer and consumer both know besides; those that end in a dot are all that begin so.
+/// Properties of Kafka's producer and consumer that these clients refuse. An entry that ends in a dot is a prefix.
 const REFUSED: &[&str] = &[
     "bootstrap.resolve.timeout.ms",
     "client.dns.lookup",
@@ -68,7 +68,7 @@ const REFUSED: &[&str] = &[
 #[derive(Debug, Clone, Default)]
 pub struct ClientProperties {
     entries: Vec<Property>,
-    /// As they were loaded, with those of the file that an option overrides.
+    /// The entries as they were written, including those of the file that an option overrides.
     given: Vec<Property>,
 }
 
@@ -213,7 +213,7 @@ impl ClientProperties {
         }
         for key in unknown {
             let place = self.find(key).and_then(|property| property.place.as_ref());
-            // A line of a private key whose predecessor lacks its backslash.
+            // This may be a line of a private key, if the line before it lacks its backslash, so it is not printed.
             let is_text = key.len() > 16 && !key.contains(['.', '_', '-']);
             match (self.has_use_for(key), place) {
                 (Some(true), _) => {}

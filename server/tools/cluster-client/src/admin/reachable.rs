@@ -34,9 +34,11 @@ pub(super) async fn ask_any<T>(
     Err(last)
 }
 
-/// The index of one that is connected to, else of the first that becomes so. They are tried in their order, each some
-/// time after the one before or as soon as that has failed (as RFC 8305 does with addresses): one that is stopped and not
-/// dead lets anybody connect and answers nobody.
+/// Returns the index of a client that is connected, or else of the first that connects.
+///
+/// Each attempt starts [`HEAD_START`] after the one before, or as soon as that has failed, as RFC 8305 does with
+/// addresses. Waiting for one node at a time would hang on a frozen process, which accepts connections and never
+/// answers.
 async fn first_reachable(clients: &[Arc<Client>]) -> Result<usize, ClientError> {
     if let Some(index) = clients.iter().position(|client| client.is_connected()) {
         return Ok(index);

@@ -22,7 +22,6 @@ const TRANSACTION_KEY: i8 = 1;
 pub struct TransactionDescription {
     /// The broker that answered.
     pub coordinator: i32,
-    /// Its answer.
     pub state: describe_transactions_response::TransactionState,
 }
 

@@ -20,10 +20,10 @@ use super::protocol::Protocol;
 use super::subscription::{Received, Subscription};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 
-/// How often topics are looked for that were not there, or have more partitions.
+/// How often the metadata is checked for new topics and partitions.
 pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a request to join may take longer than the other members may.
+/// How much longer than the rebalance timeout a JoinGroup may take.
 const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 
 /// How long closing may take, as in Kafka.
@@ -115,8 +115,10 @@ impl Consumer {
         !self.received.is_empty()
     }
 
-    /// The next record; `None` when there is none until the deadline. A record is consumed with that. What is under way
-    /// then is begun again with the next call: with a deadline that is sooner than a group can be joined, it never is.
+    /// The next record, which counts as consumed once it is returned; `None` when there is none until the deadline.
+    ///
+    /// A join that the deadline interrupts begins anew with the next call, so the group is never joined if every
+    /// deadline is shorter than a join takes.
     ///
     /// # Errors
     /// When nothing can be read any more.
@@ -180,7 +182,8 @@ impl Consumer {
         }
     }
 
-    /// All that comes before a fetch. Where it is dropped, what was found until then stays.
+    /// Updates the assignment, commits if that is due, and looks up leaders and offsets. If the future is dropped, what
+    /// it has found so far is kept.
     pub(super) async fn prepare(&mut self) -> Result<(), KafkaError> {
         self.assign().await?;
         self.maybe_commit().await?;
@@ -285,7 +288,7 @@ impl Consumer {
             let Some(position) = self.positions.get_mut(&found.partition) else {
                 continue;
             };
-            // Something else was decided meanwhile.
+            // The position has changed since the fetch was sent.
             if position.fetch != Some(found.offset) {
                 continue;
             }

@@ -22,7 +22,7 @@ const KNOWN: &[&str] = &[
     "session.timeout.ms",
 ];
 
-/// Properties that Kafka's consumer knows besides; those that end in a dot are all that begin so.
+/// Properties of Kafka's consumer that this one refuses.
 const REFUSED: &[&str] = &[
     "allow.auto.create.topics",
     "check.crcs",
@@ -53,9 +53,8 @@ pub struct ConsumerConfig {
     pub(crate) is_consumer_protocol: bool,
     /// The assignor that it asks the coordinator for in that protocol.
     pub(crate) remote_assignor: Option<String>,
-    /// Whether records of transactions are read before they are committed.
+    /// Whether the records of open and aborted transactions are left out.
     pub(crate) is_read_committed: bool,
-    /// Where reading begins.
     pub reset: Reset,
     /// How often offsets are committed; `None` for never.
     pub(crate) auto_commit: Option<Duration>,
@@ -67,13 +66,11 @@ pub struct ConsumerConfig {
     pub(crate) fetch_max_wait: Duration,
     /// Bytes of one partition that a fetch brings at most.
     pub(crate) max_partition_fetch_bytes: i32,
-    /// How long the coordinator hears nothing of a member before it is put out.
+    /// How long the coordinator waits for a heartbeat before it removes the member.
     pub(crate) session_timeout: Duration,
-    /// How often a member is heard of.
     pub(crate) heartbeat_interval: Duration,
-    /// How long the others may take to join.
+    /// Sent as the rebalance timeout: how long the coordinator waits for the members to join again.
     pub(crate) max_poll_interval: Duration,
-    /// The backoff before another attempt.
     pub(crate) retry_backoff: Duration,
 }
 

@@ -76,7 +76,6 @@ impl Membership {
         group_id(&self.group)
     }
 
-    /// On whose behalf offsets are committed.
     pub(super) fn committer(&self) -> Committer {
         Committer {
             group: self.group.clone(),
@@ -152,7 +151,7 @@ impl Membership {
         decode_assignment(synced.assignment)
     }
 
-    /// As the leader: works out who reads what.
+    /// Computes the assignment of all members, as the leader of the group.
     async fn assign(
         &self,
         joined: &JoinGroupResponse,
@@ -186,7 +185,7 @@ impl Membership {
             .collect()
     }
 
-    /// Forgets what it was in the group, which goes on without it.
+    /// Drops the member id and generation after the group has removed this member, so that it joins as a new one.
     fn forget(&mut self) {
         self.member_id = StrBytes::default();
         self.generation = -1;
@@ -258,7 +257,7 @@ fn malformed(reason: impl std::fmt::Display) -> KafkaError {
     KafkaError::of_client("SchemaException", reason.to_string())
 }
 
-/// The version in front of the message, as all of the consumer protocol is written.
+/// Encodes a subscription or an assignment, which begins with its version.
 fn encode(message: &impl Encodable) -> Result<Bytes, KafkaError> {
     let mut bytes = BytesMut::new();
     bytes.put_i16(PROTOCOL_VERSION);

@@ -36,7 +36,7 @@ impl Consumer {
             .collect()
     }
 
-    /// Asks where to begin what has no committed offset: where the subscription or the configuration says.
+    /// Finds the start of each partition without a committed offset, as the subscription or `auto.offset.reset` says.
     fn begin_to_list_offsets(&mut self) -> Result<(), KafkaError> {
         let missing = self.without_offset();
         if missing.is_empty() {
@@ -84,10 +84,10 @@ impl Consumer {
         Ok(())
     }
 
-    /// Begins where a leader has said; what it could not say is looked up again, of the leader then.
+    /// Takes a leader's answer to ListOffsets. After a retriable error, the partition's leader is looked up again.
     ///
     /// # Errors
-    /// When it is refused for good.
+    /// When the leader refuses for good.
     pub(super) fn on_offsets(&mut self, listed: ListedOffsets) -> Result<(), KafkaError> {
         self.busy.retain(|leader| *leader != listed.leader);
         let found = match listed.result {
@@ -117,7 +117,8 @@ impl Consumer {
         Ok(())
     }
 
-    /// Asks a group once for what it has committed of each partition. After OFFSET_OUT_OF_RANGE that helps no more.
+    /// Fetches each partition's committed offset, once. It is not fetched again after OFFSET_OUT_OF_RANGE, since it
+    /// would be out of range again.
     async fn find_committed(&mut self) -> Result<(), KafkaError> {
         let (Some(group), true) = (&self.config.group, self.membership.is_some()) else {
             return Ok(());

@@ -72,7 +72,6 @@ impl Member {
         }
     }
 
-    /// On whose behalf offsets are committed.
     pub(super) fn committer(&self) -> Committer {
         Committer {
             group: self.group.clone(),

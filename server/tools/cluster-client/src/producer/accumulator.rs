@@ -55,7 +55,6 @@ impl Queue {
 /// A batch that was not acknowledged in time.
 #[derive(Debug)]
 pub(super) struct Expired {
-    /// The partition that it was for.
     pub(super) partition: i32,
     pub(super) batch: Batch,
     /// How long the batch had been waiting.

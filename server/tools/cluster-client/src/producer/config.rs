@@ -23,7 +23,7 @@ const KNOWN: &[&str] = &[
     "transactional.id",
 ];
 
-/// Properties that Kafka's producer knows besides; those that end in a dot are all that begin so.
+/// Properties of Kafka's producer that this one refuses. An entry that ends in a dot is a prefix.
 const REFUSED: &[&str] = &[
     "buffer.memory.allocation.strategy",
     "compression.",
@@ -138,7 +138,8 @@ fn delivery_timeout(
     Ok(timeout.max(least))
 }
 
-/// On unless something that is set speaks against it; then asking for it is an error.
+/// Idempotence is on by default. A setting that conflicts with it turns it off, or is an error if
+/// `enable.idempotence=true` is given too.
 fn idempotence(
     properties: &ClientProperties,
     acks: i16,

@@ -6,11 +6,8 @@ use tokio::time::Instant;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Record {
-    /// The key, which may be null.
     pub key: Option<Bytes>,
-    /// The value, which may be null.
     pub value: Option<Bytes>,
-    /// The headers in order.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
     /// The time in ms.
     pub timestamp: i64,

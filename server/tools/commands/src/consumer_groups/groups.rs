@@ -147,7 +147,7 @@ async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, Ka
         instance_id: member.group_instance_id.map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
         host: member.client_host.to_string(),
-        // What cannot be read is another assignor's own.
+        // Bytes that do not parse are in the format of another client's assignor.
         assignment: decode_assignment(member.member_assignment).unwrap_or_default(),
         target_assignment: Vec::new(),
         epoch: None,

@@ -13,8 +13,8 @@ use crate::group_admin::tables::MISSING;
 pub(super) async fn rows(cluster: &Cluster, group: &Description) -> Result<Vec<Row>, KafkaError> {
     let committed = cluster.committed(&group.id).await?;
     let assigned = group.members.iter().flat_map(|member| &member.assignment);
-    let all: BTreeSet<_> = committed.keys().chain(assigned).cloned().cold_collect();
-    // Nobody knows the end of a partition that nobody leads: its row goes without.
+    let all: BTreeSet<_> = committed.keys().chain(assigned).cloned().collect();
+    // A partition without a leader has no known end, so its row has none.
     let without_leader = cluster.without_leader(&all).await?;
     let led = all.difference(&without_leader).cloned();
     let ends = cluster.list_offsets(led, LATEST, 0).await?;

@@ -16,7 +16,6 @@ use self::report::{Progress, Totals};
 
 const CLIENT_ID: &str = "perf-consumer-client";
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ConsumerPerfTestArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     for text in arguments.deprecations() {

@@ -43,7 +43,7 @@ pub(crate) async fn set(
     group: &str,
     offsets: &Offsets,
 ) -> Result<(), KafkaError> {
-    // A commit of nothing is no request.
+    // Without offsets there is nothing to send.
     if offsets.is_empty() {
         return Ok(());
     }

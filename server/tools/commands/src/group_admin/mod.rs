@@ -61,7 +61,7 @@ pub(crate) fn is_failure(error: &Error) -> bool {
     error.is::<KafkaError>() || error.is::<Failure>()
 }
 
-/// Reports an error of the cluster on stdout and ends as if nothing was, as Kafka's tools do. `kind` is that of the groups.
+/// Reports an error of the cluster on stdout and then succeeds, as Kafka's tools do. `kind` is the type of the groups.
 pub(crate) fn report_failure(kind: &str, result: Result<()>, out: &mut dyn Write) -> Result<()> {
     match result {
         Err(error) if is_failure(&error) => {
@@ -145,7 +145,8 @@ pub(crate) async fn delete(cluster: &Cluster, call: &str, id: &str) -> Result<()
         response.results.first().map_or(missing, |it| it.error_code)
     };
     let response = cluster.call_coordinator(call, id, &request, code).await?;
-    // Kafka's tools print the usual text of each code, but that of this one only points at the broker's.
+    // Kafka's tools print the usual text of each code. That of GROUP_DELETION_FAILED only refers to the broker's
+    // message, so the message is printed instead.
     let explained = response
         .results
         .iter()

@@ -118,7 +118,8 @@ impl<'a> Reset<'a> {
             let mut offsets = current().await?;
             let without = partitions.iter().filter(|it| !offsets.contains_key(it));
             let ends = cluster.all_offsets(without.cloned(), LATEST).await?;
-            // What is not decided stays so: the end would skip records of a group that is to begin at the earliest.
+            // A negative offset is one that the group has not chosen yet, and it stays unchosen: the log's end would
+            // skip records of a group that is to begin at the earliest.
             offsets.retain(|partition, offset| partitions.contains(partition) && *offset >= 0);
             offsets.extend(ends);
             return Ok(offsets);
@@ -234,7 +235,7 @@ fn shift(partitions: &BTreeSet<TopicPartition>, committed: &Offsets, by: i64) ->
         .collect()
 }
 
-/// The nearest offsets that the logs have.
+/// Moves each offset that lies outside its log to the log's start or end, with a warning.
 async fn within_range(cluster: &Cluster, wanted: Offsets) -> Result<Offsets> {
     let starts = cluster
         .all_offsets(wanted.keys().cloned(), EARLIEST)

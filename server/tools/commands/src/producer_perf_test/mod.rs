@@ -18,7 +18,6 @@ use self::payload::{Keys, Payloads};
 use self::stats::Stats;
 use crate::error::warn;
 
-/// Runs the tool.
 pub(super) async fn run(arguments: ProducerPerfTestArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     for text in arguments.deprecations() {

@@ -14,9 +14,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::OngoingPart
 pub(crate) struct Reassignment {
     /// The current replicas, with those that come and go.
     pub(crate) replicas: Vec<i32>,
-    /// The replicas that the reassignment adds.
     pub(crate) adding: Vec<i32>,
-    /// The replicas that the reassignment removes.
     pub(crate) removing: Vec<i32>,
 }
 

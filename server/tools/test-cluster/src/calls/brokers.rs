@@ -69,7 +69,8 @@ impl Cluster {
                 "broker {id} has ended by an error: {cause}"
             )));
         }
-        // The controller notices that as it would among real machines.
+        // Over a cut or slow link the controller learns of the end only when the broker's session expires, which the
+        // call does not wait for.
         if self.network.links().is_obstructed(id, CONTROLLER) {
             return Ok(());
         }

@@ -132,7 +132,7 @@ impl Cluster {
             .until_decided("the new replica has not caught up", is_reassigned)
             .await
         {
-            // Or it would move the leader at some later time.
+            // The reassignment is cancelled, or it would move the leader at some later time.
             if !is_reassigned(&*self.image()?) {
                 self.reassign(topic, index, None).await?;
             }
@@ -280,7 +280,8 @@ impl Cluster {
         leader.run(forget).await
     }
 
-    /// The leader that the broker `follower` follows. It has to hear of changes.
+    /// The leader of a partition that `follower` has a replica of. Fails unless that is another broker, which runs and
+    /// reaches the controller.
     fn leader_above(
         &self,
         image: &ClusterImage,

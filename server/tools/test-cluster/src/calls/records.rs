@@ -172,7 +172,7 @@ impl Cluster {
         self.until_known().await?;
         let (deadline, mut ends) = (Instant::now() + PATIENCE, BTreeMap::new());
         loop {
-            // A conflict passes, such as a coordinator that is moving. It is the answer only if it lasts.
+            // A conflict may be temporary, such as a coordinator that is moving, so it is reported only if it lasts.
             let lacking = match self
                 .check_committed(group, topic, partition, &mut ends)
                 .await

@@ -66,7 +66,7 @@ pub struct ShareConsumer {
     next_heartbeat: Option<Instant>,
     /// When leaders may be looked up; `None` while they are.
     next_look_up: Option<Instant>,
-    /// The last trouble that was told, which is not repeated.
+    /// The last error that was warned of, so that the warning is not repeated.
     told: Option<KafkaError>,
 }
 
@@ -235,7 +235,8 @@ impl ShareConsumer {
         result.or_else(|error| self.bear(error))
     }
 
-    /// Passes on an error that lasts. Of the others, those are told that are no part of a cluster's ordinary life.
+    /// Returns an error that retrying will not mend. Of the others, it warns of those that are unusual: a failed
+    /// connection, an unknown server error, or no free share session.
     fn bear(&mut self, error: KafkaError) -> Result<(), KafkaError> {
         use ResponseError::*;
         let is_notable = match error.kind() {
@@ -249,7 +250,8 @@ impl ShareConsumer {
                 return Err(error.about_topic(&self.topic));
             }
         };
-        // With several nodes away their messages would take turns.
+        // Only the class is compared: with several nodes down, the messages would alternate and each would be printed
+        // again.
         let is_told = |told: &KafkaError| told.class == error.class;
         if is_notable && !self.told.as_ref().is_some_and(is_told) {
             let text = error.message.trim_end_matches('.');

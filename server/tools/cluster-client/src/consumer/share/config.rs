@@ -14,7 +14,7 @@ const KNOWN: &[&str] = &[
     "share.acquire.mode",
 ];
 
-/// Properties that Kafka's share consumer knows and this one refuses.
+/// Properties of Kafka's share consumer that this one refuses.
 const REFUSED: &[&str] = &[
     "allow.auto.create.topics",
     "check.crcs",

@@ -28,7 +28,7 @@ type Runs = BTreeMap<PartitionId, Vec<Run>>;
 /// A session as the member knows it; by default one that is not open.
 #[derive(Debug, Default)]
 pub(super) struct Session {
-    /// The session epoch of the next request.
+    /// The epoch of the next request.
     epoch: i32,
     partitions: BTreeSet<PartitionId>,
     unsent: Runs,
@@ -56,8 +56,8 @@ impl Session {
         self.unsent.entry(partition).or_default().push(run);
     }
 
-    /// What is to be sent so that these partitions are read, and no others. It is taken to succeed: after a failure
-    /// the session is to be replaced.
+    /// The next request, after which the session has just the `wanted` partitions. The session is updated as if the
+    /// request succeeds, so the caller must replace it after a failure.
     pub(super) fn next(&mut self, wanted: BTreeSet<PartitionId>) -> Option<Request> {
         let epoch = self.epoch;
         let mut partitions = Runs::new();

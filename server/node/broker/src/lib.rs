@@ -15,6 +15,8 @@ pub mod metrics;
 mod node;
 #[doc(hidden)]
 pub mod release;
+#[doc(hidden)]
+pub mod runtime;
 mod security;
 
 pub use highwater_records::{fetch_session, refusals};

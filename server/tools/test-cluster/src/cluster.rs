@@ -84,9 +84,7 @@ impl Cluster {
             (1..=MAX_BROKERS).contains(&plan.brokers),
             "a test cluster has 1 to {MAX_BROKERS} brokers"
         );
-        if let Err(error) = highwater_host::system::raise_open_file_limit() {
-            tracing::warn!(%error, "the limit of open files stays as it is");
-        }
+        highwater_broker::runtime::raise_open_file_limit();
         let brokers = 1..=plan.brokers;
         let mut ports = Vec::new();
         let mut reserve = |callers, first: u16, owners: Vec<i32>| {

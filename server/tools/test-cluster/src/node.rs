@@ -7,9 +7,8 @@ use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroke
 use highwater_broker::log_dirs;
 use highwater_config::DynamicConfig;
 use highwater_console::Console;
-use highwater_host::task;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::error::{CallError, Result};
@@ -17,10 +16,6 @@ use crate::machine::Machine;
 use crate::plan::node_name;
 use crate::requests::{Faults, Interceptor};
 use crate::state::BrokerState;
-
-/// As for a broker that has the process to itself.
-const STACK_BYTES: usize = 1024 * 1024;
-const MAX_BLOCKING_THREADS: usize = 32;
 
 #[derive(Clone)]
 enum Phase {
@@ -172,13 +167,8 @@ struct Run {
 impl Run {
     fn on_this_thread(self) {
         let _entered = highwater_host::enter(self.machine.clone());
-        let mut builder = Builder::new_multi_thread();
-        builder
-            .worker_threads(1)
-            .max_blocking_threads(MAX_BLOCKING_THREADS)
-            .thread_name(node_name(self.config.current().node_id))
-            .thread_stack_size(STACK_BYTES);
-        let runtime = task::build_runtime(&mut builder).map_err(anyhow::Error::from);
+        let name = node_name(self.config.current().node_id);
+        let runtime = highwater_broker::runtime::build(1, &name).map_err(anyhow::Error::from);
         let outcome = runtime.and_then(|runtime| runtime.block_on(Box::pin(self.serve())));
         // Whatever a killed node has tried since has failed, as it should.
         let failure = outcome.err().filter(|_| !self.machine.is_killed());

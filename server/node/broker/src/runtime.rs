@@ -1,0 +1,28 @@
+//! The threads and limits that a node runs with, in a process of its own or in a test cluster.
+
+use std::io;
+
+use tokio::runtime::{Builder, Runtime};
+
+/// Threads for work that blocks: cold reads, forced writes, loading. They end when they are idle.
+const MAX_BLOCKING_THREADS: usize = 32;
+/// Room for the deepest decoder; only what is touched takes memory.
+const STACK_BYTES: usize = 1024 * 1024;
+
+/// Builds a node's runtime, whose threads inherit the host of the calling thread.
+pub fn build(workers: usize, thread_name: &str) -> io::Result<Runtime> {
+    highwater_host::task::build_runtime(
+        Builder::new_multi_thread()
+            .worker_threads(workers)
+            .max_blocking_threads(MAX_BLOCKING_THREADS)
+            .thread_name(thread_name)
+            .thread_stack_size(STACK_BYTES),
+    )
+}
+
+/// Lets the process open as many files as the system allows, as the JVM does. A refusal is only logged.
+pub fn raise_open_file_limit() {
+    if let Err(error) = highwater_host::system::raise_open_file_limit() {
+        tracing::warn!(%error, "the limit of open files stays as it is");
+    }
+}

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use highwater_authorizer::Resource;
 use highwater_client::requests::{self, EARLIEST, FETCH_BY_NAME, LATEST};
 use highwater_client::{Client, ClientError};
+use highwater_host::cold::ColdCollect;
 use highwater_storage::BrokerId;
 use highwater_wire::kafka_names;
 use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};

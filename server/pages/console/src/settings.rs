@@ -3,6 +3,7 @@
 use highwater_authorizer::Resource;
 use highwater_client::requests;
 use highwater_cluster::ResourceType;
+use highwater_host::cold::ColdSort;
 use kafka_protocol::messages::{ApiKey, DescribeLogDirsRequest};
 use serde::Deserialize;
 use serde_json::json;

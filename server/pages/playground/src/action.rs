@@ -13,23 +13,42 @@ const MAX_RATE: u32 = 200;
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Action {
     /// Ends a broker as a crash does.
-    Kill { broker: i32 },
+    Kill {
+        broker: i32,
+    },
     /// Starts a broker that is down, on the data that it has.
-    Start { broker: i32 },
+    Start {
+        broker: i32,
+    },
     /// Pauses a broker.
-    Freeze { broker: i32 },
+    Freeze {
+        broker: i32,
+    },
     /// Lets a frozen broker go on.
-    Thaw { broker: i32 },
+    Thaw {
+        broker: i32,
+    },
     /// Cuts what one node sends to another, or lets it pass.
-    Cut { from: i32, to: i32, cut: bool },
+    Cut {
+        from: i32,
+        to: i32,
+        cut: bool,
+    },
     /// Cuts a broker from all other nodes, both ways.
-    Isolate { broker: i32 },
+    Isolate {
+        broker: i32,
+    },
     /// Makes the links of a broker whole again.
-    Reconnect { broker: i32 },
+    Reconnect {
+        broker: i32,
+    },
     /// Makes all links whole and quick.
     Heal,
     /// Slows what a broker fetches from the others, or does not.
-    Slow { broker: i32, slow: bool },
+    Slow {
+        broker: i32,
+        slow: bool,
+    },
     /// Produces records now.
     Produce {
         /// How many, in one request.
@@ -61,9 +80,13 @@ pub(crate) enum Action {
         acks: i16,
     },
     /// Sets `min.insync.replicas` of the topic.
-    MinIsr { value: i32 },
+    MinIsr {
+        value: i32,
+    },
     /// Sets `unclean.leader.election.enable` of the topic.
-    Unclean { on: bool },
+    Unclean {
+        on: bool,
+    },
     /// Lets the preferred replica lead.
     Elect,
     Lesson {

@@ -229,7 +229,11 @@ fn who(leader: Option<BrokerId>) -> String {
 
 /// `{1, 2}`.
 pub(crate) fn set(ids: &[i32]) -> String {
-    let ids = Vec::from_iter(BTreeSet::from_iter(ids).into_iter().map(i32::to_string));
+    let ids = Vec::from_iter(
+        BTreeSet::cold_from_iter(ids)
+            .into_iter()
+            .map(i32::to_string),
+    );
     format!("{{{}}}", ids.join(", "))
 }
 

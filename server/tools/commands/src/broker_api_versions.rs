@@ -6,6 +6,7 @@ use std::io::Write;
 use anyhow::Result;
 use clap::Args;
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, requests};
+use highwater_host::cold::ColdCollect;
 use highwater_wire::Api;
 use kafka_protocol::messages::ApiVersionsResponse;
 

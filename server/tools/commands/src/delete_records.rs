@@ -9,6 +9,7 @@ use clap::Args;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, Results, TopicPartition, by_topic,
 };
+use highwater_host::cold::ColdCollect;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{

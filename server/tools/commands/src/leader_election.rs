@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
 use highwater_cluster_client::admin::requests::{self, ElectionType};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_client::{Client, requests};
+use highwater_host::cold::ColdCollect;
 use highwater_wire::messages::ListOffsetsRequest;
 use highwater_wire::strings::{group_id, text, topic_name};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_client::requests;
+use highwater_host::cold::{ColdCollect, ColdSort};
 use kafka_protocol::ResponseError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use kafka_protocol::ResponseError;
 use tokio::time::Instant;
 

@@ -6,6 +6,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
+use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
 use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 

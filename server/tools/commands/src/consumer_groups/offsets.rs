@@ -13,7 +13,7 @@ use crate::group_admin::tables::MISSING;
 pub(super) async fn rows(cluster: &Cluster, group: &Description) -> Result<Vec<Row>, KafkaError> {
     let committed = cluster.committed(&group.id).await?;
     let assigned = group.members.iter().flat_map(|member| &member.assignment);
-    let all: BTreeSet<_> = committed.keys().chain(assigned).cloned().collect();
+    let all: BTreeSet<_> = committed.keys().chain(assigned).cloned().cold_collect();
     // A partition without a leader has no known end, so its row has none.
     let without_leader = cluster.without_leader(&all).await?;
     let led = all.difference(&without_leader).cloned();

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::Cluster;
+use highwater_host::cold::ColdCollect;
 use kafka_protocol::ResponseError;
 
 use super::arguments::ConsumerGroupsArguments;

@@ -9,6 +9,7 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::image::METADATA_VERSION_FEATURE;
 use highwater_cluster_client::admin::{Cluster, KafkaError, requests};
+use highwater_host::cold::ColdSort;
 
 use self::update::{Levels, Operation, update};
 use crate::cluster_options::EitherBootstrap;

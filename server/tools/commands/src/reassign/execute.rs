@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, requests};
+use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,

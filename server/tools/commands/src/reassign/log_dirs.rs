@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, replicas_in};
+use highwater_host::cold::ColdCollect;
 use highwater_wire::strings::{text, topic_name};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::AlterReplicaLogDirsRequest;

@@ -8,6 +8,7 @@ use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, ResourceType, TopicPartition, requests,
 };
+use highwater_host::cold::{ColdCollect, ColdFromIterator, ColdSort};
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;

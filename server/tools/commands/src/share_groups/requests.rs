@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, NodeInfo, TopicPartition, offset_parts, requests,
 };
+use highwater_host::cold::{ColdCollect, ColdFromIterator};
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,

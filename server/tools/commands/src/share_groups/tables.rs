@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::{KafkaError, NodeInfo, TopicPartition, flatten};
+use highwater_host::cold::ColdSort;
 use kafka_protocol::messages::share_group_describe_response::{DescribedGroup, Member};
 
 use super::requests::Progress;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, by_topic,
 };
+use highwater_host::cold::ColdCollect;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::ListPartitionReassignmentsRequest;
 use kafka_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;

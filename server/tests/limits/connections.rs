@@ -40,13 +40,7 @@ fn strangers_may_have_a_quarter_of_the_descriptors() {
     use rustix::process::{Resource, Rlimit, setrlimit};
     use std::sync::atomic::Ordering::Relaxed;
 
-    const IS_ALONE: &str = "HIGHWATER_TEST_IS_ALONE";
-    if std::env::var_os(IS_ALONE).is_none() {
-        let name = "connections::strangers_may_have_a_quarter_of_the_descriptors";
-        let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
-        let output = alone.args(["--exact", name]).env(IS_ALONE, "1").output();
-        let printed = String::from_utf8(output.unwrap().stdout).unwrap();
-        assert!(printed.contains("ok. 1 passed"), "{printed}");
+    if !crate::is_alone_in_its_process() {
         return;
     }
     let limit = Rlimit {

@@ -49,7 +49,7 @@ max.connections.per.ip
 max.connection.creation.rate
     both    server/node/network/src/connection_rates.rs::the_rate_of_all_pauses_every_listener_but_that_of_the_brokers
 file descriptors
-    both    server/tests/descriptors.rs::without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some
+    both    server/tests/network/descriptors.rs::without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some
 connections.max.login.ms
     refused server/tests/network/limits.rs::a_login_that_is_not_finished_in_time_is_ended
     served  server/tests/network/limits.rs::each_step_of_a_login_has_its_own_time

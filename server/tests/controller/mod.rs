@@ -2,8 +2,6 @@
 //! registers, serves and leaves, as Apache Kafka's brokers do.
 
 mod brokers;
-#[path = "../support/client.rs"]
-mod client;
 mod node;
 mod requests;
 
@@ -12,8 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::client::{Client, decode, encode};
 use bytes::Bytes;
-use client::{Client, decode, encode};
 use highwater::EmbeddedBroker;
 use highwater_replication::cluster::MetadataRecord;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};

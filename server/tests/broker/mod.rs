@@ -1,15 +1,13 @@
 //! A whole broker in this process: version negotiation, refused input, stopping and starting again.
 
-#[path = "../support/client.rs"]
-mod client;
 mod fetch_sessions;
 mod limits;
 
 use std::net::SocketAddr;
 use std::path::Path;
 
+use crate::client::Client;
 use bytes::BufMut;
-use client::Client;
 use highwater::EmbeddedBroker;
 use highwater::api::{CloseReason, apis};
 use highwater::network::ListenerKind;

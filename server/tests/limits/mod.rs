@@ -3,8 +3,6 @@
 //! [`rows`] names the tests of each limit. Those that no other program has are here.
 
 mod batches;
-#[path = "../support/client.rs"]
-mod client;
 mod connections;
 mod fetches;
 mod groups;
@@ -18,8 +16,8 @@ mod transactions;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::client::{self, Client};
 use bytes::Bytes;
-use client::Client;
 use highwater::EmbeddedBroker;
 use highwater::api::CloseReason;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};

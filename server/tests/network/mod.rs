@@ -1,7 +1,6 @@
 //! Connections over real loopback sockets, with a handler that does what the first byte of each request asks for.
 
-#[path = "../support/client.rs"]
-mod client;
+mod descriptors;
 mod limits;
 mod memory;
 mod serving;
@@ -21,6 +20,8 @@ use kafka_protocol::messages::ApiVersionsResponse;
 use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
+
+use crate::client;
 
 /// What a request asks for.
 #[derive(Clone, Copy)]

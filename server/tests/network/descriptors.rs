@@ -1,4 +1,4 @@
-//! The acceptor without file descriptors. Alone in its process, because the limit is the process's.
+//! The acceptor without file descriptors.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -52,6 +52,9 @@ fn connect(socket: Socket, address: SocketAddr) -> TcpStream {
 
 #[test]
 fn without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some() {
+    if !crate::is_alone_in_its_process() {
+        return;
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()

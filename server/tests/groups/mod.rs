@@ -1,13 +1,10 @@
 //! Consumer groups over the wire of a whole broker: every version of every API, a group's life, restarts, and topics
 //! that are deleted and made again.
 
-#[path = "support/client.rs"]
-mod client;
-
 use std::path::Path;
 
+use crate::client::Client;
 use bytes::{BufMut, Bytes};
-use client::Client;
 use highwater::EmbeddedBroker;
 use highwater::api::api;
 use highwater::network::ListenerKind;

@@ -101,7 +101,7 @@ impl<'a> Visitor<'a> for ToJson {
         mut members: Vec<Self::Member>,
         _: &[u8],
     ) -> Json {
-        let mut object = Vec::with_capacity(members.len());
+        let mut object = Vec::with_capacity(fields.len());
         for field in fields {
             let place = members.iter().rposition(|(name, _)| *name == field.name);
             let member = place.map(|place| members.remove(place));

@@ -57,7 +57,7 @@ fn of_topic(image: &ClusterImage, topic: &TopicImage) -> u64 {
         bytes.put_i32_le(index);
         let brokers = partition.replicas.iter().filter_map(|id| image.broker(*id));
         racks.extend(brokers.filter_map(|broker| broker.rack.as_deref()));
-        racks.cold_sort();
+        racks.sort_unstable();
         for rack in racks.drain(..) {
             bytes.put_i32_le(java_length(rack));
             put_string(&mut bytes, rack);

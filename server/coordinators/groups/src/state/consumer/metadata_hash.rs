@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::BufMut;
-use highwater_host::cold::{ColdFromIterator, ColdSort};
+use highwater_host::cold::ColdFromIterator;
 use highwater_replication::cluster::{ClusterImage, TopicImage};
 use twox_hash::XxHash3_64;
 use uuid::Uuid;

@@ -7,6 +7,7 @@ use highwater_types::primitives::{Prefix, Reader};
 use kafka_protocol::messages::ApiKey;
 
 use super::check::Check;
+use crate::messages::StreamsGroupHeartbeatRequest;
 use crate::schema::{Api, Field, Kind, walk_struct};
 
 /// The weight of a request without any content. Like the next three, in bytes.
@@ -22,8 +23,12 @@ const TEXT_COPIES: usize = 4;
 /// An invalid byte of a text becomes three, in a rewrite and again in the rewritten request.
 const INVALID_TEXT_GROWTH: usize = 6;
 
-/// ConsumerGroupHeartbeat, ShareGroupHeartbeat and StreamsGroupHeartbeat, in which a member lists all that it has.
-const HEARTBEATS: [i16; 3] = [68, 76, 88];
+/// The APIs in which a member lists all that it has.
+const HEARTBEATS: [i16; 3] = [
+    ApiKey::ConsumerGroupHeartbeat as i16,
+    ApiKey::ShareGroupHeartbeat as i16,
+    <StreamsGroupHeartbeatRequest as kafka_protocol::protocol::Request>::KEY,
+];
 
 /// Where a walk is among the arrays of a request.
 #[derive(Clone, Copy)]

@@ -114,7 +114,7 @@ mod tests {
             .split("[[package]]\nname = \"")
             .filter(|package| package.starts_with("highwater-") && package.contains("\"tracing\""))
             .filter_map(|package| Some(package.split_once('"')?.0.replace('-', "_")))
-            .filter(|name| name != "highwater_test_cluster");
+            .filter(|name| name != "highwater_test_cluster" && name != "highwater_playground");
         let listed = LOGGERS.iter().filter(|name| name.starts_with("highwater_"));
         assert_eq!(Vec::from_iter(logging), Vec::from_iter(listed.copied()));
     }

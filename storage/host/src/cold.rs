@@ -1,9 +1,9 @@
 //! Sorting and collecting for code that is not on a hot path, with little machine code.
 //!
 //! The standard library's sort is compiled anew for each closure, and `collect()` into a B-tree compiles that sort and
-//! a bulk build for each type of iterator: some kilobytes and their compile time at every call. The methods here give
-//! the same results. All their sorts share one copy, and their B-trees are filled by `insert`. They are slower, so code
-//! that runs for every batch or fetch keeps the standard methods.
+//! a bulk build for each type of iterator: some kilobytes and their compile time at every call. The sorts here share
+//! one copy, and the B-trees are filled by `insert`. Both are slower, so code that runs for every batch or fetch, or on
+//! a large collection under a lock, keeps the standard methods.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use highwater_coordinator::shrink;
-use highwater_host::cold::ColdCollect;
 use uuid::Uuid;
 
 use super::group::{CommittedOffset, TopicOffsets};
@@ -143,7 +142,7 @@ pub(super) fn partitions_of<'a>(
     keys: impl Iterator<Item = OffsetKey<'a>>,
 ) -> BTreeSet<(&'a str, i32)> {
     keys.map(|(topic, partition, _)| (topic, partition))
-        .cold_collect()
+        .collect()
 }
 
 /// Of two offsets the one later in the log holds, whenever their transactions end: compaction keeps that one too.

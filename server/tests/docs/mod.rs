@@ -31,7 +31,7 @@ fn the_table_of_apis_is_what_api_versions_advertises() {
     }
     let page = fs::read_to_string(root().join("docs/compatibility.md")).unwrap();
     assert!(
-        page.contains(&format!("{table}\n")),
+        format!("{page}\n").contains(&format!("{table}\n")),
         "docs/compatibility.md needs this table:\n\n{table}"
     );
 }

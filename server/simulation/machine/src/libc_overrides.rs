@@ -101,7 +101,7 @@ overrides! {
 
     // Variadic in C; on x86-64 its integers are passed as fixed arguments are.
     fn syscall(number: c_long, a: *mut c_void, b: usize, c: usize, d: *const timespec, e: usize, f: usize) -> c_long
-    where (number == libc::SYS_futex || number == libc::SYS_getrandom)
+    where ((number == libc::SYS_futex && !is_shared_with_other_tests(a)) || number == libc::SYS_getrandom)
     {
         if number == libc::SYS_getrandom {
             return getrandom(a, b, 0) as c_long;
@@ -111,6 +111,18 @@ overrides! {
             -1
         })
     }
+}
+
+/// Whether `word` is a static in this crate's unit tests. They run side by side on real threads, which take static
+/// locks of the standard library when they start and end. A simulated wait for such a lock would never be woken, so it
+/// goes to the kernel. With a product inside, that could hang: a simulated thread may hold a static lock while it waits.
+fn is_shared_with_other_tests(word: *const c_void) -> bool {
+    // The linker defines them at both ends of the program's image.
+    unsafe extern "C" {
+        static __executable_start: c_void;
+        static _end: c_void;
+    }
+    cfg!(test) && (&raw const __executable_start..&raw const _end).contains(&word)
 }
 
 fn read_clock(clock: clockid_t) -> i64 {
@@ -162,5 +174,25 @@ unsafe fn futex(
         Ok(0)
     } else {
         Err(libc::ETIMEDOUT)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Mutex, mpsc};
+    use std::time::Duration;
+
+    #[test]
+    fn a_simulation_waits_for_a_static_lock_that_a_real_thread_holds() {
+        static SHARED: Mutex<u32> = Mutex::new(0);
+        let (on_locked, locked) = mpsc::channel();
+        std::thread::spawn(move || {
+            let mut value = SHARED.lock().expect("not poisoned");
+            on_locked.send(()).expect("the test waits");
+            std::thread::sleep(Duration::from_millis(200));
+            *value = 7;
+        });
+        locked.recv().expect("the thread runs");
+        assert_eq!(crate::run(0, || *SHARED.lock().expect("not poisoned")), 7);
     }
 }

@@ -183,7 +183,7 @@ impl Broker {
         self.node.kind()
     }
 
-    /// Whether this is Highwater: only for the known differences of `docs/differences.md` and `server/protocol/README.md`.
+    /// Whether this is Highwater: only for the known differences of `docs/differences.md`, or one that a comment at the call explains.
     #[must_use]
     pub fn is_highwater(&self) -> bool {
         self.kind() == BrokerKind::Highwater

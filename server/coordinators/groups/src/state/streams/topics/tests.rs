@@ -142,6 +142,7 @@ fn an_invalid_topology_is_refused_and_does_no_harm_when_stored() {
             "Changelog topic c must have an undefined partition count",
         ),
         (topology("a >r; <r:-1"), "negative partition count"),
+        // A loop is refused whatever topics exist. If a source topic is missing too, Apache Kafka reports that instead.
         (topology("<r >s; <s >r"), "There may be loops"),
         (topology("a <r"), "is never used as a sink topic"),
         (

@@ -1,21 +1,16 @@
-//! Writes the dead letters of one share partition (KIP-1191): a record in the group's dead-letter topic for each record
-//! that was rejected or has reached its delivery limit.
-//!
-//! Such a record stays in the window until its letter is committed, and the write is retried for as long as that takes.
-//! A letter that the group wants is given up only if the failure needs an operator and the window is full, so that the
-//! whole queue would otherwise stand still.
+//! Composes and writes the dead letters of one share partition (KIP-1191): a record in the group's dead-letter topic for
+//! each record that was rejected or has reached its delivery limit.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_peer::share::{DeadLetter, DeadLetterCause, DeadLetterError, DeadLetterSource};
-use highwater_share::{GivenUp, SharePartition};
+use highwater_replication::runtime::partition::Partition;
+use highwater_share::{GivenUp, SharePartition, SharePartitionKey};
 use highwater_storage::record_batch::{BatchError, Batches, Keep, RecordReader};
 use highwater_storage::{Log, ReadError};
 
-use super::SharePart;
-use super::led::{LedPartition, Letters};
+use super::context::{Context, kib};
 use super::settings::Settings;
 
 /// The most letters in one attempt.
@@ -23,92 +18,9 @@ const MAX_LETTERS: usize = 2000;
 /// An attempt takes no more letters once their keys and values have this size.
 const MAX_COPIED_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 256 << 10;
-const PAUSE_AFTER_TRANSIENT_FAILURE: Duration = Duration::from_millis(200);
-/// A transient failure is logged only after this many attempts.
-const QUIET_ATTEMPTS: u32 = 25;
-const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
-
-/// How many KiB of records may be in memory at once to be copied to dead-letter topics: half of the share groups'
-/// memory budget `max_bytes`, and at most 16 GiB. It is the number of permits of [`SharePart::copies`].
-pub(super) fn copies_kib(max_bytes: usize) -> u32 {
-    kib(max_bytes / 2).min(1 << 24)
-}
-
-/// `bytes` in KiB, rounded up, and at most `u32::MAX`.
-fn kib(bytes: usize) -> u32 {
-    u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX)
-}
-
-/// The task that writes a dead letter (a record in the group's dead-letter topic, KIP-1191) for each record of the
-/// share partition `led` that was rejected or has reached its delivery limit, and then archives that record. It retries
-/// after failures. It ends when no record waits for a letter, or when it leaves the rest to the next load of the share
-/// partition.
-pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<LedPartition>) {
-    let (group_id, topic_partition) = (&*led.key.group_id, led.partition.topic_partition());
-    let (mut logged, mut failures) = (String::new(), 0u32);
-    loop {
-        let settings = part.settings(group_id);
-        let waiting = led.change(&part, &settings, |guarded| {
-            debug_assert!(
-                guarded.letters == Letters::Running,
-                "one task writes the dead letters"
-            );
-            let waiting = guarded.state.as_ref().map_or_else(Vec::new, first_waiting);
-            if waiting.is_empty() {
-                guarded.letters = Letters::Idle;
-            }
-            waiting
-        });
-        if waiting.is_empty() {
-            return;
-        }
-        let (done, failed) = attempt(&part, &led, &settings, &waiting).await;
-        let (done, left) = waiting.split_at(done);
-        archive(&part, &led, &settings, done);
-        let (Some(error), [first, ..]) = (failed, left) else {
-            failures = 0;
-            continue;
-        };
-        let is_full =
-            |state: &SharePartition| state.window_len() >= settings.limits.max_record_locks;
-        let is_unwanted = topic_for(&led, &settings).is_err();
-        if is_unwanted || (!error.is_transient && led.with_state(is_full) == Some(true)) {
-            let left = if error.is_of_one_letter {
-                &left[..1]
-            } else {
-                left
-            };
-            let (first_offset, last_offset) = (first.offset, left[left.len() - 1].offset);
-            tracing::error!(
-                group_id, %topic_partition, first_offset, last_offset, records = left.len(), %error,
-                "records are archived without their dead letters"
-            );
-            part.counts.lock().dead_letters_lost += left.len() as u64;
-            archive(&part, &led, &settings, left);
-            continue;
-        }
-        failures = failures.saturating_add(1);
-        if (!error.is_transient || failures > QUIET_ATTEMPTS) && error.message != logged {
-            tracing::warn!(group_id, %topic_partition, %error, "dead letters wait until they can be written");
-            logged = error.message;
-        }
-        let is_in_the_way = || !error.is_transient || !part.is_latest(&led);
-        if part.records.stop.is_set() || (led.is_retired() && is_in_the_way()) {
-            return led.change(&part, &settings, |guarded| {
-                guarded.letters = Letters::LeftToSuccessor;
-            });
-        }
-        if error.is_transient {
-            tokio::time::sleep(PAUSE_AFTER_TRANSIENT_FAILURE).await
-        } else {
-            // Either end of the wait leads to the next attempt.
-            drop(tokio::time::timeout(PAUSE_FOR_OPERATOR, led.letters_are_urgent.notified()).await)
-        }
-    }
-}
 
 /// The letters for the first [`MAX_LETTERS`] records that wait for one, still without keys and values.
-fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
+pub(super) fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
     let letters = state.given_up().flat_map(|given_up: GivenUp| {
         (given_up.first_offset..=given_up.last_offset).map(move |offset| DeadLetter {
             offset,
@@ -125,11 +37,14 @@ fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
     letters.take(MAX_LETTERS).collect()
 }
 
-/// The group's dead-letter topic, or the reason why the records of `led` get no letters.
-fn topic_for<'a>(led: &LedPartition, settings: &'a Settings) -> Result<&'a str, &'static str> {
+/// The group's dead-letter topic, or the reason why the records of `partition` get no letters.
+pub(super) fn topic_for<'a>(
+    partition: &Partition,
+    settings: &'a Settings,
+) -> Result<&'a str, &'static str> {
     match settings.dead_letter_topic.as_deref() {
         None => Err("the group no longer has a dead-letter topic"),
-        Some(topic) if *topic == *led.partition.topic_partition().topic => Err(
+        Some(topic) if *topic == *partition.topic_partition().topic => Err(
             "the group reads its own dead-letter topic, where each letter would lead to another",
         ),
         Some(topic) => Ok(topic),
@@ -138,9 +53,10 @@ fn topic_for<'a>(led: &LedPartition, settings: &'a Settings) -> Result<&'a str, 
 
 /// Makes one attempt to compose and write the letters in `waiting`. Returns how many from the front are done, and the
 /// error that stopped the rest, if any.
-async fn attempt(
-    part: &SharePart,
-    led: &LedPartition,
+pub(super) async fn attempt(
+    context: &Context,
+    key: &SharePartitionKey,
+    partition: &Partition,
     settings: &Settings,
     waiting: &[DeadLetter],
 ) -> (usize, Option<DeadLetterError>) {
@@ -153,21 +69,17 @@ async fn attempt(
         };
         (0, Some(error))
     };
-    let topic = match topic_for(led, settings) {
+    let topic = match topic_for(partition, settings) {
         Ok(topic) => topic,
         Err(cause) => return failed(false, cause.to_owned()),
     };
-    let (log, letters) = (Arc::clone(led.partition.log()), waiting.to_vec());
+    let (log, letters) = (Arc::clone(partition.log()), waiting.to_vec());
     // No larger record is copied, since no letter with it could be written.
-    let copies = (settings.copies_dead_letters).then(|| part.dead_letters.max_letter_bytes(topic));
-    let most = copies.map_or(0, |letter| kib(MAX_COPIED_BYTES + 2 * letter));
-    // The semaphore is never closed.
-    let mut room = part
-        .copies
-        .acquire_many(most.min(copies_kib(part.max_bytes)))
-        .await
-        .ok();
-    let read = part
+    let copies =
+        (settings.copies_dead_letters).then(|| context.dead_letters.max_letter_bytes(topic));
+    let most = copies.map_or(0, |letter| MAX_COPIED_BYTES + 2 * letter);
+    let mut room = context.reserve_copies(most).await;
+    let read = context
         .records
         .lookups
         .run(move || compose(&log, letters, copies));
@@ -183,19 +95,23 @@ async fn attempt(
         let used = kib(fields.map(Bytes::len).sum()) as usize;
         drop(room.split(room.num_permits().saturating_sub(used)));
     }
-    let topic_partition = led.partition.topic_partition();
+    let topic_partition = partition.topic_partition();
     let source = DeadLetterSource {
-        group_id: &led.key.group_id,
+        group_id: &key.group_id,
         topic: &topic_partition.topic,
-        partition: led.key.partition,
+        partition: key.partition,
     };
     let failed = if letters.is_empty() {
         None
     } else {
-        part.dead_letters.write(topic, source, &letters).await.err()
+        context
+            .dead_letters
+            .write(topic, source, &letters)
+            .await
+            .err()
     };
     let written = failed.as_ref().map_or(letters.len(), |error| error.written);
-    part.counts.lock().dead_letters_written += written as u64;
+    context.counts.lock().dead_letters_written += written as u64;
     let done = match letters.get(written) {
         Some(next) => waiting.partition_point(|letter| letter.offset < next.offset),
         None => taken,
@@ -295,22 +211,4 @@ fn copy(
     [letter.key, letter.value] =
         [record.key, record.value].map(|field| Some(Bytes::copy_from_slice(&field?.start)));
     Ok(bytes)
-}
-
-/// Archives the records of `letters`, whose dead letters are written or given up, so that the window can move past
-/// them.
-fn archive(
-    part: &Arc<SharePart>,
-    led: &Arc<LedPartition>,
-    settings: &Settings,
-    letters: &[DeadLetter],
-) {
-    led.change(part, settings, |guarded| {
-        let Some(state) = &mut guarded.state else {
-            return;
-        };
-        for stretch in letters.chunk_by(|one, next| one.offset + 1 == next.offset) {
-            state.on_dead_letters_done(stretch[0].offset, stretch[stretch.len() - 1].offset);
-        }
-    });
 }

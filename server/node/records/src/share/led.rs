@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use highwater_host::task;
+use highwater_peer::share::DeadLetter;
 use highwater_replication::runtime::offset_watch::{OffsetWatch, Registration};
 use highwater_replication::runtime::partition::Partition;
 use highwater_share::{
@@ -23,18 +24,27 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::AbortHandle;
 
+use super::context::Context;
+use super::dead_letters;
 use super::settings::Settings;
-use super::{SharePart, dead_letters};
 
 /// The pause after a failed write, before the next one.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
+/// The pause after dead letters have failed for a reason that passes by itself.
+const PAUSE_AFTER_TRANSIENT_FAILURE: Duration = Duration::from_millis(200);
+/// Such a failure is logged only after this many attempts.
+const QUIET_ATTEMPTS: u32 = 25;
+/// The pause after dead letters have failed for a reason that an operator has to mend.
+const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
 
 /// The outcome of the write that an acknowledgement waits for.
 pub(crate) type Stored = oneshot::Receiver<Result<(), Failure>>;
 type Waiter = oneshot::Sender<Result<(), Failure>>;
+type OnEnd = Box<dyn Fn(&LedPartition) + Send + Sync>;
 
 /// A share partition that this broker leads.
 pub(crate) struct LedPartition {
+    pub(super) context: Arc<Context>,
     pub(super) key: SharePartitionKey,
     pub(super) partition: Arc<Partition>,
     /// The latest leader epoch up to which this broker is known to have led without a break.
@@ -44,6 +54,10 @@ pub(crate) struct LedPartition {
     /// Set when a retired share partition has finished. Its successor waits for that, so that it loads all that was
     /// stored.
     has_ended: watch::Sender<bool>,
+    /// Removes a retired share partition from the broker's registry, just before `has_ended` is set.
+    on_end: OnEnd,
+    /// Set when a newer load of the same group and partition waits for this one to end.
+    has_successor: AtomicBool,
     guarded: Mutex<Guarded>,
     /// Wakes the fetch that has waited longest, which wakes the next if it leaves records. So a new record costs the
     /// same however many members wait for it.
@@ -57,13 +71,11 @@ pub(crate) struct LedPartition {
     pub(super) letters_are_urgent: Notify,
     /// How many bytes the next read of the log asks for at first.
     pub(super) read_bytes: AtomicUsize,
-    /// The memory of all share partitions' windows, of which [`Guarded::window_bytes`] is this one's part.
-    all_windows: Arc<AtomicUsize>,
 }
 
 impl Drop for LedPartition {
     fn drop(&mut self) {
-        (self.all_windows).fetch_sub(self.guarded.get_mut().window_bytes, Relaxed);
+        (self.context.window_bytes).fetch_sub(self.guarded.get_mut().window_bytes, Relaxed);
     }
 }
 
@@ -80,13 +92,14 @@ pub(super) struct Guarded {
     timer: Option<(i64, AbortHandle)>,
     pub(super) is_loading: bool,
     is_writing: bool,
-    pub(super) letters: Letters,
+    letters: Letters,
+    /// This share partition's part of [`Context::window_bytes`].
     window_bytes: usize,
 }
 
 /// The state of the task that writes dead letters.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Letters {
+enum Letters {
     #[default]
     Idle,
     Running,
@@ -97,16 +110,20 @@ pub(super) enum Letters {
 impl LedPartition {
     /// Creates a share partition in the loading state. The caller starts the load.
     pub(super) fn new(
+        context: Arc<Context>,
         key: SharePartitionKey,
         partition: Arc<Partition>,
-        all_windows: &Arc<AtomicUsize>,
+        on_end: OnEnd,
     ) -> Self {
         let turn = Arc::new(Notify::new());
         Self {
+            context,
             key,
             leader_epoch: partition.leader_epoch().0.into(),
             is_retired: false.into(),
             has_ended: watch::Sender::new(false),
+            on_end,
+            has_successor: false.into(),
             guarded: Mutex::new(Guarded {
                 is_loading: true,
                 ..Guarded::default()
@@ -116,9 +133,13 @@ impl LedPartition {
             gathering: Arc::default(),
             letters_are_urgent: Notify::new(),
             read_bytes: 0.into(),
-            all_windows: Arc::clone(all_windows),
             partition,
         }
+    }
+
+    /// The current settings of its group.
+    pub(super) fn settings(&self) -> Settings {
+        self.context.settings(&self.key.group_id)
     }
 
     /// The latest leader epoch up to which this broker is known to have led the partition without a break.
@@ -136,9 +157,10 @@ impl LedPartition {
         self.is_retired.store(true, Release);
     }
 
-    /// Waits until this share partition, which takes no more requests, has finished its state writes and dead letters.
-    /// It cuts short a pause in which the dead letters wait for an operator.
+    /// Called by the successor. Waits until this share partition, which takes no more requests, has finished its state
+    /// writes and dead letters. It cuts short a pause in which the dead letters wait for an operator.
     pub(super) async fn until_ended(&self) {
+        self.has_successor.store(true, Release);
         self.letters_are_urgent.notify_one();
         // The sender is a field of `self`, and so outlives the wait.
         let _ = self.has_ended.subscribe().wait_for(|ended| *ended).await;
@@ -146,21 +168,18 @@ impl LedPartition {
 
     /// Closes the share partition unless this broker has led the partition without a break. A jump of more than one
     /// leader epoch means that another broker may have led in between, and changed the state.
-    pub(super) fn follow_leadership(&self, part: &SharePart) {
+    pub(super) fn follow_leadership(&self) {
         let view = self.partition.view();
         let known = self.leader_epoch.fetch_max(view.leader_epoch.0, Relaxed);
         if !view.is_leader() || view.leader_epoch.0.saturating_sub(known) > 1 {
             let cause = "The partition has had another leader.";
-            self.close(
-                part,
-                &Failure::new(ResponseError::NotLeaderOrFollower, cause),
-            );
+            self.close(&Failure::new(ResponseError::NotLeaderOrFollower, cause));
         }
     }
 
     /// Retires the share partition and discards its state with all acquisition locks. Waiting and later requests get
     /// `failure`, except those whose write is already under way.
-    pub(super) fn close(&self, part: &SharePart, failure: &Failure) {
+    pub(super) fn close(&self, failure: &Failure) {
         self.retire();
         let mut guarded = self.guarded.lock();
         guarded.state = None;
@@ -169,7 +188,7 @@ impl LedPartition {
             // Sending fails only if the member's connection has closed.
             let _ = waiter.send(Err(failure.clone()));
         }
-        self.end_if_finished(part, guarded);
+        self.end_if_finished(guarded);
         self.wake();
     }
 
@@ -185,7 +204,6 @@ impl LedPartition {
     /// If the share partition is closed or retired.
     pub(super) fn serve<T>(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         serve: impl FnOnce(&mut SharePartition, &mut Vec<Waiter>) -> T,
     ) -> Result<Option<T>, Failure> {
@@ -197,8 +215,8 @@ impl LedPartition {
         }
         let Guarded { state, waiters, .. } = &mut *guarded;
         let served = state.as_mut().map(|state| serve(state, waiters));
-        if let Some(write) = self.follow_up(part, settings, guarded) {
-            let mut write = Box::pin(Arc::clone(self).write(Arc::clone(part), write));
+        if let Some(write) = self.follow_up(settings, guarded) {
+            let mut write = Box::pin(Arc::clone(self).write(write));
             if (&mut write).now_or_never().is_none() {
                 task::spawn(write);
             }
@@ -210,14 +228,13 @@ impl LedPartition {
     /// that has become due, and wakes a waiting fetch if there is something for it.
     pub(super) fn change<T>(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         change: impl FnOnce(&mut Guarded) -> T,
     ) -> T {
         let mut guarded = self.guarded.lock();
         let changed = change(&mut guarded);
-        if let Some(write) = self.follow_up(part, settings, guarded) {
-            task::spawn(Arc::clone(self).write(Arc::clone(part), write));
+        if let Some(write) = self.follow_up(settings, guarded) {
+            task::spawn(Arc::clone(self).write(write));
         }
         self.pass_turn(settings);
         changed
@@ -227,15 +244,18 @@ impl LedPartition {
     /// nothing has to be stored.
     pub(crate) fn acknowledge(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         member_id: &str,
         acknowledgements: &[Acknowledgement],
     ) -> Result<Option<Stored>, Failure> {
-        self.follow_leadership(part);
-        let served = self.serve(part, settings, |state, waiters| {
-            let needs_write =
-                state.acknowledge(member_id, acknowledgements, &settings.limits, part.now_ms())?;
+        self.follow_leadership();
+        let served = self.serve(settings, |state, waiters| {
+            let needs_write = state.acknowledge(
+                member_id,
+                acknowledgements,
+                &settings.limits,
+                self.context.now_ms(),
+            )?;
             Ok(needs_write.then(|| {
                 let (waiter, stored) = oneshot::channel();
                 waiters.push(waiter);
@@ -250,15 +270,10 @@ impl LedPartition {
 
     /// Releases all records that the member `member_id` has acquired, because its session has ended. Their deliveries
     /// still count.
-    pub(super) fn release_all(
-        self: &Arc<Self>,
-        part: &Arc<SharePart>,
-        member_id: &str,
-        settings: &Settings,
-    ) {
-        self.change(part, settings, |guarded| {
+    pub(super) fn release_all(self: &Arc<Self>, member_id: &str, settings: &Settings) {
+        self.change(settings, |guarded| {
             if let Some(state) = &mut guarded.state {
-                state.release_all(member_id, &settings.limits, part.now_ms());
+                state.release_all(member_id, &settings.limits, self.context.now_ms());
             }
         });
     }
@@ -266,11 +281,10 @@ impl LedPartition {
     /// Undoes a delivery that was never sent to its member, so that it does not count.
     pub(crate) fn take_back(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         (member_id, settings): (&str, &Settings),
         delivery: &[Acquired],
     ) {
-        self.change(part, settings, |guarded| {
+        self.change(settings, |guarded| {
             if let Some(state) = &mut guarded.state {
                 state.take_back(member_id, delivery);
             }
@@ -279,9 +293,9 @@ impl LedPartition {
 
     /// Forces a write, by which the share coordinator confirms that this state is still the group's. The session of a
     /// hung member can keep it in memory while the group is empty and an operator alters its offsets.
-    pub(crate) fn verify(self: &Arc<Self>, part: &Arc<SharePart>, settings: &Settings) {
+    pub(crate) fn verify(self: &Arc<Self>, settings: &Settings) {
         // A retired share partition is loaded anew anyway.
-        let _ = self.serve(part, settings, |state, _| state.ask_for_write());
+        let _ = self.serve(settings, |state, _| state.ask_for_write());
     }
 
     /// Whether the log has records that a fetch could acquire.
@@ -319,7 +333,6 @@ impl LedPartition {
     /// for the caller to run outside the mutex.
     fn follow_up(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         mut guard: MutexGuard<'_, Guarded>,
     ) -> Option<(StoredState, Vec<Waiter>)> {
@@ -329,7 +342,7 @@ impl LedPartition {
         }
         let (mut write, mut tally) = (None, Tally::default());
         if let Some(state) = &mut guarded.state {
-            state.end_locks(&settings.limits, part.now_ms());
+            state.end_locks(&settings.limits, self.context.now_ms());
             tally = state.take_tally();
             if !guarded.is_writing
                 && let Some(change) = state.begin_write()
@@ -342,14 +355,13 @@ impl LedPartition {
                     .timer
                     .as_ref()
                     .is_none_or(|(set_ms, _)| at_ms < *set_ms)
-                && let Some((_, later)) =
-                    guarded.timer.replace((at_ms, self.set_timer(part, at_ms)))
+                && let Some((_, later)) = guarded.timer.replace((at_ms, self.set_timer(at_ms)))
             {
                 later.abort();
             }
             if guarded.letters == Letters::Idle && state.given_up().next().is_some() {
                 guarded.letters = Letters::Running;
-                task::spawn(dead_letters::write_all(Arc::clone(part), Arc::clone(self)).boxed());
+                task::spawn(Arc::clone(self).write_dead_letters());
             }
         }
         // Counted in steps of 1 KiB, so that most changes do not touch the counter that all share partitions share.
@@ -360,19 +372,20 @@ impl LedPartition {
             / 1024
             * 1024;
         if bytes != guarded.window_bytes {
-            (self.all_windows).fetch_add(bytes.wrapping_sub(guarded.window_bytes), Relaxed);
+            (self.context.window_bytes)
+                .fetch_add(bytes.wrapping_sub(guarded.window_bytes), Relaxed);
             guarded.window_bytes = bytes;
         }
-        self.end_if_finished(part, guard);
+        self.end_if_finished(guard);
         if tally != Tally::default() {
-            part.counts.lock().records += tally;
+            self.context.counts.lock().records += tally;
         }
         write
     }
 
     /// If the share partition is retired and has no load, write or dead letters under way, removes it from the registry
     /// and lets its successor load.
-    fn end_if_finished(&self, part: &SharePart, mut guarded: MutexGuard<'_, Guarded>) {
+    fn end_if_finished(&self, mut guarded: MutexGuard<'_, Guarded>) {
         let is_busy =
             guarded.is_loading || guarded.is_writing || guarded.letters == Letters::Running;
         if is_busy || !self.is_retired() {
@@ -382,20 +395,17 @@ impl LedPartition {
             timer.abort();
         }
         drop(guarded);
-        let mut registry = part.registry.lock();
-        if registry.is_latest(self) {
-            registry.partitions.remove(&self.key);
-        }
+        (self.on_end)(self);
         self.has_ended.send_replace(true);
     }
 
-    /// Spawns a task that expires the acquisition locks at `at_ms`, on the clock of [`SharePart::now_ms`].
-    fn set_timer(self: &Arc<Self>, part: &Arc<SharePart>, at_ms: i64) -> AbortHandle {
-        let deadline = part.began + Duration::from_millis(at_ms.max(0).unsigned_abs());
-        let (led, part) = (Arc::clone(self), Arc::clone(part));
+    /// Spawns a task that expires the acquisition locks at `at_ms`, on the clock of [`Context::now_ms`].
+    fn set_timer(self: &Arc<Self>, at_ms: i64) -> AbortHandle {
+        let deadline = self.context.began + Duration::from_millis(at_ms.max(0).unsigned_abs());
+        let led = Arc::clone(self);
         let timer = task::spawn(async move {
             tokio::time::sleep_until(deadline).await;
-            led.change(&part, &part.settings(&led.key.group_id), |guarded| {
+            led.change(&led.settings(), |guarded| {
                 guarded.timer.take_if(|(set_ms, _)| *set_ms == at_ms);
             });
         });
@@ -410,14 +420,13 @@ impl LedPartition {
     /// due. After a failure that one waits for [`PAUSE_AFTER_FAILURE`].
     fn write(
         self: Arc<Self>,
-        part: Arc<SharePart>,
         (change, waiters): (StoredState, Vec<Waiter>),
     ) -> impl Future<Output = ()> + Send {
         async move {
-            let written = part.persister.write(&self.key, change).await;
-            let written = written.map_err(|failure| self.on_write_failed(&part, failure));
-            let settings = part.settings(&self.key.group_id);
-            self.change(&part, &settings, |guarded| {
+            let written = self.context.persister.write(&self.key, change).await;
+            let written = written.map_err(|failure| self.on_write_failed(failure));
+            let settings = self.settings();
+            self.change(&settings, |guarded| {
                 debug_assert!(guarded.is_writing, "one write is under way at a time");
                 if let Some(state) = &mut guarded.state {
                     state.on_written(written.is_ok());
@@ -430,38 +439,135 @@ impl LedPartition {
             }
             if written.is_err() {
                 tokio::time::sleep(PAUSE_AFTER_FAILURE).await;
-                self.change(&part, &settings, |guarded| guarded.is_writing = false);
+                self.change(&settings, |guarded| guarded.is_writing = false);
             }
         }
     }
 
     /// Handles a failed write: logs it, and closes the share partition unless a later write may succeed. Returns the
     /// failure that the waiting members get.
-    fn on_write_failed(&self, part: &SharePart, failure: Failure) -> Failure {
+    fn on_write_failed(&self, failure: Failure) -> Failure {
         let is_transient = failure.error == ResponseError::CoordinatorNotAvailable;
-        self.log_failure(part, "stored", &failure);
+        self.log_failure("stored", &failure);
         let failure = if is_transient {
             failure
         } else {
             for_members(failure)
         };
         if !is_transient || self.is_retired() {
-            self.close(part, &for_members(failure.clone()));
+            self.close(&for_members(failure.clone()));
         }
         failure
     }
 
     /// Logs that the state could not be `done` ("loaded" or "stored"). It is a warning unless a change of leader, an
     /// operator's command or a stop explains it.
-    pub(super) fn log_failure(&self, part: &SharePart, done: &str, failure: &Failure) {
+    pub(super) fn log_failure(&self, done: &str, failure: &Failure) {
         let (group_id, topic_partition) = (&*self.key.group_id, self.partition.topic_partition());
         let is_expected = for_members(failure.clone()).error != ResponseError::UnknownServerError
             || failure.error == ResponseError::InvalidRequest;
-        if is_expected || part.records.stop.is_set() {
+        if is_expected || self.context.records.stop.is_set() {
             tracing::debug!(group_id, %topic_partition, failure.message, "share state is not {done}")
         } else {
             tracing::warn!(group_id, %topic_partition, failure.message, "share state cannot be {done}")
         }
+    }
+
+    /// The task that writes a dead letter for each record that was rejected or has reached its delivery limit, and then
+    /// archives that record. It ends when no record waits for a letter, or when it leaves the rest to the next load of
+    /// the share partition.
+    ///
+    /// Such a record stays in the window until its letter is committed, and the write is retried for as long as that
+    /// takes. A letter that the group wants is given up only if the failure needs an operator and the window is full,
+    /// so that the whole queue would otherwise stand still.
+    async fn write_dead_letters(self: Arc<Self>) {
+        let (group_id, topic_partition) = (&*self.key.group_id, self.partition.topic_partition());
+        let (mut logged, mut failures) = (String::new(), 0u32);
+        loop {
+            let settings = self.settings();
+            let waiting = self.change(&settings, |guarded| {
+                debug_assert!(
+                    guarded.letters == Letters::Running,
+                    "one task writes the dead letters"
+                );
+                let waiting = guarded
+                    .state
+                    .as_ref()
+                    .map_or_else(Vec::new, dead_letters::first_waiting);
+                if waiting.is_empty() {
+                    guarded.letters = Letters::Idle;
+                }
+                waiting
+            });
+            if waiting.is_empty() {
+                return;
+            }
+            let (done, failed) = dead_letters::attempt(
+                &self.context,
+                &self.key,
+                &self.partition,
+                &settings,
+                &waiting,
+            )
+            .await;
+            let (done, left) = waiting.split_at(done);
+            self.archive(&settings, done);
+            let (Some(error), [first, ..]) = (failed, left) else {
+                failures = 0;
+                continue;
+            };
+            let is_full =
+                |state: &SharePartition| state.window_len() >= settings.limits.max_record_locks;
+            let is_unwanted = dead_letters::topic_for(&self.partition, &settings).is_err();
+            if is_unwanted || (!error.is_transient && self.with_state(is_full) == Some(true)) {
+                let left = if error.is_of_one_letter {
+                    &left[..1]
+                } else {
+                    left
+                };
+                let (first_offset, last_offset) = (first.offset, left[left.len() - 1].offset);
+                tracing::error!(
+                    group_id, %topic_partition, first_offset, last_offset, records = left.len(), %error,
+                    "records are archived without their dead letters"
+                );
+                self.context.counts.lock().dead_letters_lost += left.len() as u64;
+                self.archive(&settings, left);
+                continue;
+            }
+            failures = failures.saturating_add(1);
+            if (!error.is_transient || failures > QUIET_ATTEMPTS) && error.message != logged {
+                tracing::warn!(group_id, %topic_partition, %error, "dead letters wait until they can be written");
+                logged = error.message;
+            }
+            let is_in_the_way = || !error.is_transient || self.has_successor.load(Acquire);
+            if self.context.records.stop.is_set() || (self.is_retired() && is_in_the_way()) {
+                return self.change(&settings, |guarded| {
+                    guarded.letters = Letters::LeftToSuccessor;
+                });
+            }
+            if error.is_transient {
+                tokio::time::sleep(PAUSE_AFTER_TRANSIENT_FAILURE).await
+            } else {
+                // Either end of the wait leads to the next attempt.
+                drop(
+                    tokio::time::timeout(PAUSE_FOR_OPERATOR, self.letters_are_urgent.notified())
+                        .await,
+                )
+            }
+        }
+    }
+
+    /// Archives the records of `letters`, whose dead letters are written or given up, so that the window can move
+    /// past them.
+    fn archive(self: &Arc<Self>, settings: &Settings, letters: &[DeadLetter]) {
+        self.change(settings, |guarded| {
+            let Some(state) = &mut guarded.state else {
+                return;
+            };
+            for stretch in letters.chunk_by(|one, next| one.offset + 1 == next.offset) {
+                state.on_dead_letters_done(stretch[0].offset, stretch[stretch.len() - 1].offset);
+            }
+        });
     }
 }
 

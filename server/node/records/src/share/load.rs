@@ -10,18 +10,13 @@ use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
 use highwater_share::{Failure, SharePartition};
 use kafka_protocol::ResponseError;
 
-use super::SharePart;
 use super::led::{LedPartition, for_members};
 
 const PAUSE_BETWEEN_ATTEMPTS: Duration = Duration::from_millis(100);
 
 /// Spawns the task that loads `led`, once its `predecessor` has stored all that it had. It retries for as long as the
 /// share coordinator is unavailable, and fetches wait meanwhile, because Java's consumer would not survive that error.
-pub(super) fn start(
-    part: Arc<SharePart>,
-    led: Arc<LedPartition>,
-    predecessor: Option<Arc<LedPartition>>,
-) {
+pub(super) fn start(led: Arc<LedPartition>, predecessor: Option<Arc<LedPartition>>) {
     // Take the end offset now, so that a group that starts at `latest` does not skip what is produced during the load.
     let mut end_offset = look_up(&led.partition, OffsetQuery::Latest).ok().flatten();
     task::spawn(async move {
@@ -29,27 +24,27 @@ pub(super) fn start(
             predecessor.until_ended().await;
         }
         let mut state = None;
-        while state.is_none() && !led.is_retired() && !part.records.stop.is_set() {
-            match attempt(&part, &led, &mut end_offset).await {
+        while state.is_none() && !led.is_retired() && !led.context.records.stop.is_set() {
+            match attempt(&led, &mut end_offset).await {
                 Ok(loaded) => state = Some(loaded),
                 Err(failure) if failure.error == ResponseError::OffsetNotAvailable => {
                     tokio::time::sleep(PAUSE_BETWEEN_ATTEMPTS).await;
                 }
                 Err(failure) => {
-                    led.log_failure(&part, "loaded", &failure);
+                    led.log_failure("loaded", &failure);
                     // A broker that is cut off may have asked a deposed coordinator, which lacks the newer states.
                     let may_be_stale = failure.error == ResponseError::InvalidRequest
-                        && part.records.replicas.context().is_session_expired();
+                        && led.context.records.replicas.context().is_session_expired();
                     if may_be_stale || failure.error == ResponseError::CoordinatorNotAvailable {
                         tokio::time::sleep(PAUSE_BETWEEN_ATTEMPTS).await;
                     } else {
-                        led.close(&part, &for_members(failure));
+                        led.close(&for_members(failure));
                     }
                 }
             }
-            led.follow_leadership(&part);
+            led.follow_leadership();
         }
-        led.change(&part, &part.settings(&led.key.group_id), |guarded| {
+        led.change(&led.settings(), |guarded| {
             debug_assert!(
                 guarded.is_loading && guarded.state.is_none(),
                 "a share partition is loaded once"
@@ -63,13 +58,12 @@ pub(super) fn start(
 /// group's `share.auto.offset.reset`, which is stored at once. `end_offset` keeps the offset for `latest` across
 /// attempts.
 async fn attempt(
-    part: &SharePart,
     led: &LedPartition,
     end_offset: &mut Option<i64>,
 ) -> Result<SharePartition, Failure> {
     let leader_epoch = led.leader_epoch();
-    let mut stored = part.persister.read(&led.key, leader_epoch).await?;
-    let settings = part.settings(&led.key.group_id);
+    let mut stored = led.context.persister.read(&led.key, leader_epoch).await?;
+    let settings = led.settings();
     if stored.start_offset < 0 {
         let partition = &led.partition;
         if end_offset.is_none() {
@@ -81,7 +75,11 @@ async fn attempt(
             OffsetReset::ByDuration { ms } => {
                 let query = OffsetQuery::AtTimestamp(clock::now_ms().saturating_sub(ms).max(0));
                 let partition = Arc::clone(partition);
-                let search = part.records.lookups.run(move || look_up(&partition, query));
+                let search = led
+                    .context
+                    .records
+                    .lookups
+                    .run(move || look_up(&partition, query));
                 search.await.map_err(not_available)??
             }
         };
@@ -91,7 +89,10 @@ async fn attempt(
         (stored.leader_epoch, stored.delivery_complete_count) = (leader_epoch, 0);
         // Store the start before any delivery, or the next leader would choose anew and skip what was produced in
         // between.
-        part.persister.write(&led.key, stored.clone()).await?;
+        led.context
+            .persister
+            .write(&led.key, stored.clone())
+            .await?;
     }
     let state = SharePartition::load(&stored, leader_epoch, &settings.limits);
     let log_end_offset = led.partition.log().log_end_offset();

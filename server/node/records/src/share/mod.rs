@@ -16,6 +16,7 @@
 //! offset 110. Then broker 2 becomes the leader in epoch 4. Broker 1 closes its share partition, and broker 2 loads the
 //! start offset 110 and delivers 110 to 119 again.
 
+mod context;
 mod dead_letters;
 mod led;
 mod load;
@@ -24,23 +25,19 @@ mod settings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_config::{Budget, DynamicConfig};
-use highwater_host::{clock, process_memory};
 use highwater_peer::share::DeadLetterWriter;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::{
-    Failure, Member, Persister, Sessions, SharePartitionKey, Tally, TopicIdPartition,
-};
+use highwater_share::{Failure, Member, Persister, Sessions, SharePartitionKey, TopicIdPartition};
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
-use tokio::time::Instant;
 use uuid::Uuid;
 
+use self::context::Context;
+pub use self::context::ShareStats;
 pub(crate) use self::led::{LedPartition, Stored};
 pub(crate) use self::read::{Delivery, Reading};
 pub(crate) use self::settings::Settings;
@@ -51,21 +48,9 @@ const PARTITION_BYTES: usize = 2048;
 
 /// The share sessions and share partitions of this broker, and the components that ShareFetch and ShareAcknowledge use.
 pub struct SharePart {
-    pub(crate) records: Arc<RecordsPart>,
-    config: Arc<DynamicConfig>,
-    persister: Arc<dyn Persister>,
-    dead_letters: DeadLetterWriter,
-    /// The zero of the clock that acquisition locks are timed by.
-    began: Instant,
+    pub(crate) context: Arc<Context>,
     /// Never held while the lock of a share partition is taken.
     pub(crate) registry: Mutex<Registry>,
-    counts: Mutex<ShareStats>,
-    /// `share.sessions.max.bytes`. The sessions may have half of it.
-    pub(crate) max_bytes: usize,
-    /// The memory of the windows of all share partitions.
-    window_bytes: Arc<AtomicUsize>,
-    /// Bounds the memory of records that are copied into dead letters; one permit is 1 KiB.
-    copies: Semaphore,
 }
 
 /// The share sessions and the share partitions in memory.
@@ -76,25 +61,6 @@ pub(crate) struct Registry {
     partitions: BTreeMap<SharePartitionKey, Arc<LedPartition>>,
 }
 
-/// The metrics of share groups on this broker: counters of records, and gauges of the current state.
-#[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
-pub struct ShareStats {
-    /// What has happened to records.
-    pub records: Tally,
-    /// Dead letters that their topics have committed.
-    pub dead_letters_written: u64,
-    /// Records that were archived without their dead letters.
-    pub dead_letters_lost: u64,
-    /// Records that wait for their dead letters now.
-    pub dead_letters_waiting: u64,
-    pub sessions: u64,
-    /// Share partitions in memory.
-    pub share_partitions: u64,
-    /// The sizes of their windows.
-    pub records_in_window: u64,
-}
-
 impl SharePart {
     /// Creates the state with no sessions and no share partitions. It spawns no task.
     pub fn new(
@@ -103,23 +69,14 @@ impl SharePart {
         persister: Arc<dyn Persister>,
         dead_letters: DeadLetterWriter,
     ) -> Self {
-        let max_bytes = (config.static_config()).budget(Budget::SHARE_SESSIONS, process_memory());
         Self {
-            max_bytes,
-            window_bytes: Arc::default(),
-            copies: Semaphore::new(dead_letters::copies_kib(max_bytes) as usize),
-            records,
-            config,
-            persister,
-            dead_letters,
-            began: clock::now(),
+            context: Arc::new(Context::new(records, config, persister, dead_letters)),
             registry: Mutex::default(),
-            counts: Mutex::default(),
         }
     }
 
     pub fn stats(&self) -> ShareStats {
-        let mut stats = *self.counts.lock();
+        let mut stats = *self.context.counts.lock();
         stats.sessions = self.registry.lock().sessions.count() as u64;
         for led in self.all() {
             led.with_state(|partition| {
@@ -135,7 +92,7 @@ impl SharePart {
     }
 
     /// Ends the sessions that the connection has opened.
-    pub fn on_connection_end(self: &Arc<Self>, connection_id: u64) {
+    pub fn on_connection_end(&self, connection_id: u64) {
         let mut registry = self.registry.lock();
         let members = registry.sessions.of_connection(connection_id);
         let closed: Vec<_> = members
@@ -155,25 +112,25 @@ impl SharePart {
             self.registry.lock().sessions = Sessions::default();
             let cause = "Share groups have been turned off.";
             let failure = Failure::new(ResponseError::NotLeaderOrFollower, cause);
-            self.all().iter().for_each(|led| led.close(self, &failure));
+            self.all().iter().for_each(|led| led.close(&failure));
         } else if !delta.changed_partitions.is_empty() || !delta.deleted_topics.is_empty() {
             for led in self.all() {
-                led.follow_leadership(self);
+                led.follow_leadership();
             }
         }
     }
 
     /// Ends the session of `member`, and releases the records that it has acquired.
-    pub(crate) fn close_session(self: &Arc<Self>, member: &Member) {
+    pub(crate) fn close_session(&self, member: &Member) {
         let partitions = self.registry.lock().close(member);
         self.release(member, &partitions);
     }
 
     /// Releases the records that `member` has acquired in each of `partitions`.
-    fn release(self: &Arc<Self>, member: &Member, partitions: &[Arc<LedPartition>]) {
-        let settings = self.settings(&member.group_id);
+    fn release(&self, member: &Member, partitions: &[Arc<LedPartition>]) {
+        let settings = self.context.settings(&member.group_id);
         for led in partitions {
-            led.release_all(self, &member.member_id, &settings);
+            led.release_all(&member.member_id, &settings);
         }
     }
 
@@ -181,25 +138,20 @@ impl SharePart {
     /// `share.sessions.max.bytes`.
     pub(crate) fn is_full(&self, registry: &Registry) -> bool {
         let partitions = registry.partitions.len() * PARTITION_BYTES;
-        registry.sessions.bytes() + partitions + self.window_bytes.load(Relaxed) > self.max_bytes
+        registry.sessions.bytes() + partitions + self.context.window_bytes.load(Relaxed)
+            > self.context.max_bytes
     }
 
     /// The error message for a ShareFetch that is refused for lack of memory, with the setting to raise and the
     /// `cause`.
     pub(crate) fn refusal(&self, cause: &str) -> String {
-        let (key, limit) = (Budget::SHARE_SESSIONS.key, self.max_bytes);
+        let (key, limit) = (Budget::SHARE_SESSIONS.key, self.context.max_bytes);
         format!("ShareFetch is refused by {key}={limit}: {cause}.")
     }
 
     /// The most share sessions that this broker may have, by its current configuration.
     pub(crate) fn max_sessions(&self) -> usize {
-        self.config.share().partitions.max_sessions
-    }
-
-    /// The current settings of the group `group_id`: its own configuration over the broker's defaults.
-    pub(crate) fn settings(&self, group_id: &str) -> Settings {
-        let image = self.records.controller.publisher().peek();
-        Settings::of_group(&self.config, &image, group_id)
+        self.context.config.share().partitions.max_sessions
     }
 
     /// The share partition of the member's group for the partition `id`, if it is in memory and still takes requests.
@@ -235,31 +187,24 @@ impl SharePart {
             let cause = self.refusal("the broker has no memory for another share partition");
             return Err(Failure::new(ResponseError::UnknownServerError, cause));
         }
-        let led = Arc::new(LedPartition::new(
-            key.clone(),
-            partition,
-            &self.window_bytes,
-        ));
+        // A strong reference would be a cycle, since the registry holds the share partition.
+        let part = Arc::downgrade(self);
+        let on_end = Box::new(move |led: &LedPartition| {
+            if let Some(part) = part.upgrade() {
+                part.registry.lock().remove(led);
+            }
+        });
+        let context = Arc::clone(&self.context);
+        let led = Arc::new(LedPartition::new(context, key.clone(), partition, on_end));
         let predecessor = registry.partitions.insert(key, Arc::clone(&led));
         drop(registry);
-        load::start(Arc::clone(self), Arc::clone(&led), predecessor);
+        load::start(Arc::clone(&led), predecessor);
         Ok(led)
     }
 
     /// A copy of the list of share partitions, so that they can be locked without holding the registry.
     fn all(&self) -> Vec<Arc<LedPartition>> {
         self.registry.lock().partitions.values().cloned().collect()
-    }
-
-    /// Whether no newer load of the same group and partition has replaced the share partition `led` in the registry,
-    /// and `led` has not been removed from it.
-    fn is_latest(&self, led: &LedPartition) -> bool {
-        self.registry.lock().is_latest(led)
-    }
-
-    /// The clock of the acquisition locks: monotonic milliseconds since this value was created.
-    fn now_ms(&self) -> i64 {
-        i64::try_from((clock::now() - self.began).as_millis()).unwrap_or(i64::MAX)
     }
 }
 
@@ -280,10 +225,12 @@ impl Registry {
         partitions
     }
 
-    /// Whether `led` is the share partition that is stored under its key.
-    fn is_latest(&self, led: &LedPartition) -> bool {
+    /// Removes `led`, unless a successor has taken its place.
+    fn remove(&mut self, led: &LedPartition) {
         let latest = self.partitions.get(&led.key);
-        latest.is_some_and(|latest| std::ptr::eq(&**latest, led))
+        if latest.is_some_and(|latest| std::ptr::eq(&**latest, led)) {
+            self.partitions.remove(&led.key);
+        }
     }
 }
 

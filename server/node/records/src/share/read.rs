@@ -15,7 +15,6 @@ use highwater_storage::record_batch::Batches;
 use highwater_storage::{AbortedTxn, LogRead};
 use kafka_protocol::ResponseError;
 
-use super::SharePart;
 use super::led::LedPartition;
 use super::settings::Settings;
 use crate::blocking_jobs::read_ahead;
@@ -66,13 +65,12 @@ impl LedPartition {
     /// `member_id`. The log is read outside the mutex, so another fetch may take the records first.
     pub(crate) fn deliver(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         member_id: &Arc<str>,
         demand: Demand,
         reading: Reading,
     ) -> Result<Delivery, Failure> {
-        let Some(wanted) = self.wanted(part, settings, demand.max_records)? else {
+        let Some(wanted) = self.wanted(settings, demand.max_records)? else {
             return Ok(Delivery::Nothing);
         };
         let read = match self.read(settings, &wanted, reading)? {
@@ -88,9 +86,15 @@ impl LedPartition {
         (self.partition)
             .list_offset(OffsetQuery::Latest, ReadIsolation::LogEnd, None, true)
             .map_err(refusal)?;
-        let acquired = self.serve(part, settings, |state, _| {
+        let acquired = self.serve(settings, |state, _| {
             let batches = (*wanted.start(), read.batches.as_slice());
-            state.acquire(member_id, demand, batches, &settings.limits, part.now_ms())
+            state.acquire(
+                member_id,
+                demand,
+                batches,
+                &settings.limits,
+                self.context.now_ms(),
+            )
         })?;
         let acquired = acquired.unwrap_or_default();
         let (Some(first), Some(last)) = (acquired.first(), acquired.last()) else {
@@ -117,12 +121,11 @@ impl LedPartition {
     /// so that the fetch stops waiting, after an error or if the records span segments or are not in the page cache.
     pub(crate) fn available_bytes(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         min_bytes: usize,
     ) -> usize {
         let end_offset = self.partition.upper_bound(settings.isolation);
-        let first_offset = match self.wanted(part, settings, 1) {
+        let first_offset = match self.wanted(settings, 1) {
             Ok(Some(wanted)) if *wanted.start() < end_offset => *wanted.start(),
             Ok(_) => return 0,
             Err(_) => return min_bytes,
@@ -146,13 +149,12 @@ impl LedPartition {
     /// window is full and nothing is available. It first catches up with the leadership and the log start offset.
     fn wanted(
         self: &Arc<Self>,
-        part: &Arc<SharePart>,
         settings: &Settings,
         max_records: i64,
     ) -> Result<Option<RangeInclusive<i64>>, Failure> {
-        self.follow_leadership(part);
+        self.follow_leadership();
         let log_start_offset = self.partition.log().log_start_offset();
-        let wanted = self.serve(part, settings, |state, _| {
+        let wanted = self.serve(settings, |state, _| {
             state.follow_log_start(log_start_offset, &settings.limits);
             let wanted = state.wanted(max_records, &settings.limits);
             if wanted.is_none() {

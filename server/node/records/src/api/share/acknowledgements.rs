@@ -1,7 +1,6 @@
 //! Applies the acknowledgements of one ShareFetch or ShareAcknowledge request, and waits until they are stored.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use highwater_network::RequestContext;
 use highwater_share::{Acknowledgement, Failure, Member, TopicIdPartition};
@@ -39,7 +38,7 @@ impl PendingAcks {
     /// Checks the acknowledgements of `member` and applies them to their share partitions, which starts the writes that
     /// store them. `may_renew` allows the type that renews a lock.
     pub(super) fn begin(
-        part: &Arc<SharePart>,
+        part: &SharePart,
         ctx: &RequestContext,
         (member, settings): (&Member, &Settings),
         by_partition: BTreeMap<TopicIdPartition, Vec<Acknowledgement>>,
@@ -56,7 +55,7 @@ impl PendingAcks {
                 let cause = "The group has not fetched from this partition on this broker.";
                 Failure::new(ResponseError::UnknownTopicOrPartition, cause)
             })?;
-            led.acknowledge(part, settings, &member.member_id, acknowledgements)
+            led.acknowledge(settings, &member.member_id, acknowledgements)
         };
         let all = by_partition.into_iter();
         Self(
@@ -73,7 +72,7 @@ impl PendingAcks {
         let mut outcomes = Vec::with_capacity(self.0.len());
         for (id, begun) in self.0 {
             let outcome = match begun {
-                Ok(Some(stored)) => match part.records.stop.until_set(stored).await {
+                Ok(Some(stored)) => match part.context.records.stop.until_set(stored).await {
                     Some(Ok(outcome)) => outcome,
                     _ => Err(Failure::new(
                         ResponseError::NotLeaderOrFollower,

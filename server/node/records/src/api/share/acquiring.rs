@@ -65,7 +65,7 @@ impl Fetch {
         let led = check_partition(&self.part, &self.ctx, id).and_then(|partition| {
             if !in_session.was_served {
                 match self.part.find(&self.member, id) {
-                    Some(led) => led.verify(&self.part, &self.settings),
+                    Some(led) => led.verify(&self.settings),
                     None => self.takes_one_partition = true,
                 }
             }
@@ -128,7 +128,8 @@ impl Fetch {
                 Next::Wait => is_over = !self.wait(gathered.as_deref()).await,
                 Next::TryAgain | Next::ReadFromDisk => {
                     tokio::task::yield_now().await;
-                    is_over = clock::now() >= self.deadline || self.part.records.stop.is_set();
+                    is_over =
+                        clock::now() >= self.deadline || self.part.context.records.stop.is_set();
                 }
             }
         }
@@ -156,16 +157,15 @@ impl Fetch {
         };
         let waited = (self.ctx.session).long_poll(timeout_at(self.deadline, woken));
         matches!(
-            self.part.records.stop.until_set(waited).await,
+            self.part.context.records.stop.until_set(waited).await,
             Some(Some(Ok(())))
         )
     }
 
     /// Whether the partitions together have at least `min_bytes` of records available.
     fn has_min_bytes(&self) -> bool {
-        let available = |led: &Arc<LedPartition>| {
-            led.available_bytes(&self.part, &self.settings, self.min_bytes)
-        };
+        let available =
+            |led: &Arc<LedPartition>| led.available_bytes(&self.settings, self.min_bytes);
         self.min_bytes <= 1 || self.led_partitions().map(available).sum::<usize>() >= self.min_bytes
     }
 
@@ -206,7 +206,7 @@ impl Fetch {
                 continue;
             };
             next = next.max(
-                match led.deliver(part, settings, &member.member_id, demand, reading) {
+                match led.deliver(settings, &member.member_id, demand, reading) {
                     Ok(Delivery::Nothing) => Next::Wait,
                     Ok(Delivery::Missed) => Next::TryAgain,
                     // Go to the disk at once, or partitions that are in memory would always be served instead of this
@@ -250,11 +250,7 @@ impl Fetch {
             .filter(|target| !target.acquired.is_empty())
         {
             if let Some(led) = &target.led {
-                led.take_back(
-                    &self.part,
-                    (&self.member.member_id, &self.settings),
-                    &target.acquired,
-                );
+                led.take_back((&self.member.member_id, &self.settings), &target.acquired);
             }
             (target.records, target.acquired) = Default::default();
         }
@@ -272,12 +268,12 @@ impl Fetch {
     /// If the metadata has changed during the wait, reloads the group's settings, and drops the partitions that the
     /// client may no longer read.
     fn follow_metadata(&mut self) {
-        let records = &self.part.records;
+        let records = &self.part.context.records;
         let offset = records.controller.publisher().peek().offset();
         if std::mem::replace(&mut self.checked_at, offset) == offset {
             return;
         }
-        self.settings = self.part.settings(&self.member.group_id);
+        self.settings = self.part.context.settings(&self.member.group_id);
         if !records.authorizer.is_enabled() {
             return;
         }

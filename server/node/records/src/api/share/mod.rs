@@ -31,12 +31,20 @@ fn admit<'a>(
     group_id: Option<&'a str>,
     member_id: Option<&'a str>,
 ) -> Result<(&'a str, &'a str), Failure> {
-    if part.records.controller.publisher().peek().share_version() == 0 {
+    if part
+        .context
+        .records
+        .controller
+        .publisher()
+        .peek()
+        .share_version()
+        == 0
+    {
         let cause = "Share groups are turned off: the feature share.version is 0.";
         return Err(Failure::new(ResponseError::UnsupportedVersion, cause));
     }
     let group_id = group_id.ok_or_else(|| invalid("The group id is null."))?;
-    let authorizer = &part.records.authorizer;
+    let authorizer = &part.context.records.authorizer;
     authorizer
         .check(ctx, Resource::Group(group_id))
         .map_err(bare)?;
@@ -54,7 +62,7 @@ fn check_partition(
     ctx: &RequestContext,
     (topic_id, index): TopicIdPartition,
 ) -> Result<Arc<Partition>, Failure> {
-    let records = &part.records;
+    let records = &part.context.records;
     if records.authorizer.is_enabled() {
         partitions::check_topic_id(records, ctx, topic_id).map_err(bare)?;
     }
@@ -90,7 +98,8 @@ fn report(ctx: &RequestContext, failure: Option<Failure>) -> (i16, Option<StrByt
 /// `NodeEndpoint` is the one that the caller has imported.
 macro_rules! put_partitions {
     ($part:expr, $ctx:expr, $partitions:expr => $response:ident, $topic:ident) => {
-        let mut leaders = $crate::api::current_leader::CurrentLeaders::new(&$part.records, $ctx);
+        let mut leaders =
+            $crate::api::current_leader::CurrentLeaders::new(&$part.context.records, $ctx);
         for (id @ (topic_id, index), mut data) in $partitions {
             let leader = &mut data.current_leader;
             (leader.leader_id, leader.leader_epoch) =

@@ -46,7 +46,7 @@ pub fn handle(
             }));
         }
     };
-    let settings = part.settings(&member.group_id);
+    let settings = part.context.settings(&member.group_id);
     let all = take_acknowledgements!(request);
     let begun = PendingAcks::begin(part, ctx, (&member, &settings), all, request.is_renew_ack);
     if epoch == FINAL_EPOCH {

@@ -47,7 +47,7 @@ pub fn handle(
         Ok(entered) => entered,
         Err(failure) => return refuse(part, ctx, failure, deadline),
     };
-    let settings = part.settings(&member.group_id);
+    let settings = part.context.settings(&member.group_id);
     let begun = PendingAcks::begin(
         part,
         ctx,
@@ -59,7 +59,7 @@ pub fn handle(
         part.close_session(&member);
     }
     let bytes = |value: i32| usize::try_from(value).unwrap_or(0);
-    let mut max_bytes = bytes(request.max_bytes.min(part.records.fetch_max_bytes));
+    let mut max_bytes = bytes(request.max_bytes.min(part.context.records.fetch_max_bytes));
     // The quota is applied before anything is acquired, because acquired records must be sent.
     if let Some(allowance) = &ctx.allowance {
         max_bytes = if QUOTAS.iter().any(|kind| allowance.throttle_ms(*kind) > 0) {
@@ -81,7 +81,7 @@ pub fn handle(
         min_bytes: bytes(request.min_bytes).min(max_bytes),
         max_bytes,
         deadline,
-        checked_at: part.records.controller.publisher().peek().offset(),
+        checked_at: part.context.records.controller.publisher().peek().offset(),
         takes_one_partition: false,
         targets: Vec::new(),
     };
@@ -167,7 +167,7 @@ fn enter(
     if epoch == FINAL_EPOCH {
         return Ok((member, Vec::new()));
     }
-    let partitions = sessions.update(&member, &named, &forgotten, part.max_bytes / 2);
+    let partitions = sessions.update(&member, &named, &forgotten, part.context.max_bytes / 2);
     drop(registry);
     match partitions {
         Ok(partitions) => Ok((member, partitions)),
@@ -191,7 +191,7 @@ fn refuse(part: &SharePart, ctx: &RequestContext, failure: Failure, deadline: In
         error_message,
         ..Default::default()
     };
-    let (stop, ctx) = (part.records.stop.clone(), ctx.clone());
+    let (stop, ctx) = (part.context.records.stop.clone(), ctx.clone());
     ctx.session.parks(PARKED_TARGET_BYTES);
     reply(async move {
         if waits {

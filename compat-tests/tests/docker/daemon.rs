@@ -20,7 +20,7 @@ pub(crate) const DEBIAN: &str = "highwater:latest";
 /// The image without a distribution.
 pub(crate) const MINIMAL: &str = "highwater:minimal";
 /// What the images are built from where nothing can be pulled.
-const BASE: &str = "debian:bookworm-slim";
+pub(crate) const BASE: &str = "debian:bookworm-slim";
 /// The binary, in the build context.
 const BINARY: &str = "docker/highwater";
 

@@ -11,7 +11,7 @@ use compat_tests::process::eventually;
 use regex::Regex;
 
 use crate::daemon::{Docker, LIMIT, Project, docker, second_docker};
-use crate::examples;
+use crate::{examples, monitoring};
 
 const NODES: [&str; 6] = [
     "controller1",
@@ -42,6 +42,7 @@ fn our_demonstrations_show_what_they_say_and_leave_nothing() {
     let Some(docker) = docker() else { return };
     let _ports = docker.ports();
     on_three_brokers(docker, |project, python| {
+        monitoring::watches_every_node(docker, &NODES);
         by_hand(project);
         our_demonstrations(docker, project, python);
     });

@@ -10,5 +10,6 @@ mod demonstrations;
 mod drop_in;
 mod examples;
 mod images;
+mod monitoring;
 mod single;
 mod testcontainers;

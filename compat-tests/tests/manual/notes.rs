@@ -14,8 +14,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/docker.md", "docker exec secured ", "the same; that test runs this tool in the container"),
     ("docs/groups.md", "highwater consumer-groups $group ", "it needs a Streams application; the `clients` suite follows these steps with one"),
     ("docs/groups.md", "highwater streams-groups $group ", "the same"),
-    ("docs/monitoring.md", "docker compose ", "it pulls images of other makers; `metrics` of the `cluster` suite runs Prometheus with these alerts"),
-    ("docs/production.md", "useradd ", "it changes the machine; no suite runs it"),
+    ("docs/monitoring.md", "docker compose ", "it needs a Docker daemon; `demonstrations` of the `docker` suite runs it as it stands"),
     ("docs/production.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),
     ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
     ("docs/test-cluster.md", "python3 -m ", "a build of the wheel, which `python/check` makes and installs"),
@@ -134,6 +133,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/production.md", "install highwater ", After("
         mkdir /usr/local/bin /etc/systemd/system
         ln -s $(command -v highwater) $DOCS/../docker .")),
+    ("docs/production.md", "useradd ", After("mkdir -p machine/etc && touch machine/etc/passwd machine/etc/group")),
+    ("docs/production.md", "useradd ", With("--prefix $PWD/machine && grep ^highwater: machine/etc/group")),
     ("docs/production.md", "install -d ", With("-g $(id -g)")),
     ("docs/production.md", "echo \"CLUSTER_ID=", After(PRODUCTION_CLUSTER)),
     ("docs/production.md", "systemctl ", As(UNIT)),

@@ -105,7 +105,11 @@ impl Terminal {
             .env("HOME", folder)
             .env("DOCS", workspace_root().join("docs"))
             .env("HIGHWATER_PID_DIR", folder.join(".pids"))
-            .env("PATH", format!("{}/.path:{path}", folder.display()));
+            // Some examples are for root, whose PATH has /usr/sbin.
+            .env(
+                "PATH",
+                format!("{}/.path:{path}:/usr/sbin", folder.display()),
+            );
         shell
     }
 

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::DynamicConfig;
-use highwater_host::clock;
+use highwater_host::{clock, task};
 use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::delegation_tokens::sweep_tokens;
 use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_unclean_leaders};
@@ -80,28 +80,28 @@ impl ControllerBackground {
         election_log::follow(controller, sessions);
         let current = config.current();
         let mut tasks = JoinSet::new();
-        tasks.spawn(work.clone().check_sessions());
-        tasks.spawn(work.clone().recover_partitions());
-        tasks.spawn(work.clone().finalize_features());
-        tasks.spawn(provide_salt_secret(controller.clone()));
+        tasks.spawn(task::boxed(work.clone().check_sessions()));
+        tasks.spawn(task::boxed(work.clone().recover_partitions()));
+        tasks.spawn(task::boxed(work.clone().finalize_features()));
+        tasks.spawn(task::boxed(provide_salt_secret(controller.clone())));
         if current.auto_leader_rebalance_enable {
             let seconds = current.leader_imbalance_check_interval_seconds;
-            tasks.spawn(every(millis(seconds.saturating_mul(1000)), {
+            tasks.spawn(task::boxed(every(millis(seconds.saturating_mul(1000)), {
                 let work = work.clone();
                 move || work.clone().run_elections("preferred", balance_leaders)
-            }));
+            })));
         }
         if current.delegation_token_secret().is_some() {
             let interval_ms = current.delegation_token_expiry_check_interval_ms;
-            tasks.spawn(every(millis(interval_ms), {
+            tasks.spawn(task::boxed(every(millis(interval_ms), {
                 let work = work.clone();
                 move || work.clone().sweep_tokens()
-            }));
+            })));
         }
         let interval_ms = current.unclean_leader_election_interval_ms;
-        tasks.spawn(every(millis(interval_ms), move || {
+        tasks.spawn(task::boxed(every(millis(interval_ms), move || {
             work.clone().run_elections("unclean", elect_unclean_leaders)
-        }));
+        })));
         Self { _tasks: tasks }
     }
 }

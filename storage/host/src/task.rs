@@ -1,5 +1,6 @@
 //! Runtimes, tasks, threads and blocking work.
 
+use std::pin::Pin;
 use std::{io, thread};
 
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -38,7 +39,15 @@ fn build_inheriting(builder: &mut Builder) -> io::Result<Runtime> {
 /// Runs a task on the current runtime. Tasks that end with their owner go into a `JoinSet` of the same runtime.
 #[track_caller]
 pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
-    tokio::spawn(task)
+    tokio::spawn(boxed(task))
+}
+
+/// Hides the type of a task that is about to be spawned. tokio's task code, more than a hundred functions, is then
+/// compiled once for each result type and not for each caller.
+pub fn boxed<'a, T>(
+    task: impl Future<Output = T> + Send + 'a,
+) -> Pin<Box<dyn Future<Output = T> + Send + 'a>> {
+    Box::pin(task)
 }
 
 /// Runs work that may wait for the disk where it holds up no task.
@@ -46,7 +55,7 @@ pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) 
 pub fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
-    // Boxed, so that tokio's task code is compiled once for each result type and not for each caller.
+    // Boxed for the reason that `boxed` gives.
     let work: Box<dyn FnOnce() -> T + Send> = Box::new(host::inherit(work));
     tokio::task::spawn_blocking(work)
 }

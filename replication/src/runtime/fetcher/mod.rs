@@ -39,6 +39,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use highwater_host::task::boxed;
 use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -176,7 +177,7 @@ impl ReplicaFetcherManager {
         };
         // Reaps the tasks of fetchers that have ended for lack of partitions.
         while fetchers.tasks.try_join_next().is_some() {}
-        fetchers.tasks.spawn_on(run(fetcher), &self.runtime);
+        fetchers.tasks.spawn_on(boxed(run(fetcher)), &self.runtime);
         fetchers.running.insert(id, followed);
     }
 }

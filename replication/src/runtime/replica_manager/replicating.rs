@@ -4,6 +4,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use highwater_host::task;
 use highwater_storage::StorageError;
 use tokio::runtime::Handle;
 
@@ -39,11 +40,11 @@ impl ReplicaManager {
         let context = Arc::clone(&self.context);
         let mut tasks = self.tasks.lock();
         tasks.spawn_on(
-            async move { context.proposals().run(peers.controller).await },
+            task::boxed(async move { context.proposals().run(peers.controller).await }),
             runtime,
         );
-        tasks.spawn_on(watch_lag(Arc::downgrade(self)), runtime);
-        tasks.spawn_on(self.watch_log_failures(), runtime);
+        tasks.spawn_on(task::boxed(watch_lag(Arc::downgrade(self))), runtime);
+        tasks.spawn_on(task::boxed(self.watch_log_failures()), runtime);
         // Replicas that became followers before there were fetchers.
         for partition in self.partitions() {
             self.follow_leader_of(&partition);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use highwater_host::task;
 use highwater_metadata::MetadataError;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -36,7 +37,7 @@ impl Quorum {
             return;
         };
         let node = Arc::clone(&self.server.node);
-        self.runtime.spawn(async move {
+        self.runtime.spawn(task::boxed(async move {
             let result = match raft.client_write(entry).await {
                 Ok(written) => Ok(written.data),
                 Err(error) => Err(match error.forward_to_leader() {
@@ -47,7 +48,7 @@ impl Quorum {
                 }),
             };
             node.report(QuorumEvent::Proposed { number, result });
-        });
+        }));
     }
 
     /// Whether this node, as the leader, still holds its lease: a majority has answered recently.
@@ -68,8 +69,11 @@ impl Quorum {
     pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
         let node = Arc::clone(&self.server.node);
         let (sender, reserved) = std::sync::mpsc::channel();
-        let reserve = async move { sender.send(node.disk_space.reserve(bytes, may_use_reserve)) };
-        self.runtime.spawn(reserve);
+        let reserve = async move {
+            // The caller waits for this below.
+            let _ = sender.send(node.disk_space.reserve(bytes, may_use_reserve));
+        };
+        self.runtime.spawn(task::boxed(reserve));
         // After Raft has shut down, no entry is written that would need the space.
         reserved.recv().unwrap_or(Ok(()))
     }

@@ -162,10 +162,12 @@ async fn run(
     copy_detector.advance(0);
     let mut tasks = JoinSet::new();
     let watcher = watch_consensus(raft.clone(), node.clone(), machine.clone(), copy_detector);
-    tasks.spawn(watcher);
-    tasks.spawn(Reconfigurer::new(raft.clone(), node.clone()).run(changes));
-    tasks.spawn(lead(raft.clone(), node.clone(), threads));
-    tasks.spawn(find_leaders(raft.clone(), node.clone()));
+    tasks.spawn(task::boxed(watcher));
+    tasks.spawn(task::boxed(
+        Reconfigurer::new(raft.clone(), node.clone()).run(changes),
+    ));
+    tasks.spawn(task::boxed(lead(raft.clone(), node.clone(), threads)));
+    tasks.spawn(task::boxed(find_leaders(raft.clone(), node.clone())));
     let _ = stopped.await;
     tasks.abort_all();
     if let Err(error) = raft.shutdown().await {

@@ -218,7 +218,8 @@ impl<S: StateMachine> Coordinator<S> {
             shard.activate(shard.new_state(), None);
         }
         // The caller may be a thread outside the runtime.
-        self.tasks.spawn(self.clone().serve(shard, is_empty));
+        self.tasks
+            .spawn(task::boxed(self.clone().serve(shard, is_empty)));
     }
 
     /// This broker no longer leads a partition: whoever waits is sent to the next leader.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use highwater_host::task;
 use highwater_test_cluster::network::Links;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, interval, sleep};
@@ -313,7 +314,7 @@ impl World {
                     return;
                 };
                 let world = Arc::clone(&self);
-                tokio::spawn(async move {
+                task::spawn(async move {
                     let acks = world.state.lock().acks;
                     world.produce(1, acks, None, None).await;
                     drop(permit);
@@ -338,7 +339,7 @@ impl World {
         };
         self.say(format!("Lesson: {}.", lesson.title));
         let world = Arc::clone(self);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let prepared = world.prepare(lesson.lag_ms, lesson.replicas, lesson.min_isr);
             let prepared = prepared.await;
             world.in_lesson(run, |progress| progress.on_prepared(prepared));
@@ -423,7 +424,7 @@ impl World {
             (step, before, number, run)
         };
         let world = Arc::clone(self);
-        tokio::spawn(async move { world.do_step(run, step, &before, number).await });
+        task::spawn(async move { world.do_step(run, step, &before, number).await });
         Ok(())
     }
 

@@ -28,6 +28,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use highwater_host::task;
 use highwater_test_cluster::Cluster;
 use highwater_web::WebServer;
 use tokio::net::TcpListener;
@@ -79,7 +80,7 @@ impl Playground {
         let web = WebServer::on_socket(TcpListener::from_std(page_socket)?, Arc::new(site))?;
 
         let of_logs = Arc::clone(&world);
-        tokio::spawn(async move {
+        task::spawn(async move {
             while let Some((node, line)) = log_lines.recv().await {
                 of_logs.on_log(&node, &line);
             }
@@ -97,8 +98,8 @@ impl Playground {
             world.set_lag(broker, LAG_MS);
         }
         world.cluster.start().await?;
-        tokio::spawn(observer::observe(Arc::clone(world)));
-        tokio::spawn(Arc::clone(world).produce_at_rate());
+        task::spawn(observer::observe(Arc::clone(world)));
+        task::spawn(Arc::clone(world).produce_at_rate());
         let prepared = world.prepare(LAG_MS, &BROKERS, 2).await;
         prepared
             .map_err(|error| anyhow::anyhow!("{error}; --logs tells more"))

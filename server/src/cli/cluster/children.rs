@@ -7,6 +7,7 @@ use std::process::{ExitStatus, Stdio};
 
 use anyhow::Context as _;
 use highwater_host::java;
+use highwater_host::task;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
@@ -60,7 +61,7 @@ impl Node {
         let stdin = child.stdin.take();
         let events = events.clone();
         let id = plan.id;
-        tokio::spawn(async move {
+        task::spawn(async move {
             let status = follow(id, &mut child, on_log, &events).await;
             // Nobody listens any more when this process ends.
             let _ = events.send(NodeEvent::Exited { id, status }).await;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use highwater_host::task;
 use highwater_web::host::requested_host;
 use highwater_web::{Body, Handler, response};
 use http_body_util::{BodyExt as _, Limited};
@@ -124,7 +125,7 @@ impl ControlApi {
         };
         tracing::info!(arguments = %format_args!("{:.MAX_LOGGED_CHARS$}", json!(fields).to_string()), "{name}");
         // A task of its own, so that a caller who hangs up leaves no call half done.
-        let called = tokio::spawn(async move {
+        let called = task::spawn(async move {
             let (cluster, fields) = (&self.cluster, Fields(fields));
             if name == "reset" {
                 fields.end()?;

@@ -4,6 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::BoxFuture;
+use highwater_host::task;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::calls::Upkeep;
@@ -108,8 +110,15 @@ impl EmbeddedCluster {
         Ok(this)
     }
 
-    /// On another thread, because tokio refuses to block one that runs an async test.
     fn wait<T: Send>(&self, call: impl Future<Output = T> + Send) -> T {
+        // The result goes around `block_on`, so that its thread and its runtime code are compiled only once.
+        let mut result = None;
+        self.block_on(task::boxed(async { result = Some(call.await) }));
+        result.expect("the call has ended")
+    }
+
+    /// On another thread, because tokio refuses to block one that runs an async test.
+    fn block_on(&self, call: BoxFuture<'_, ()>) {
         let runtime = self.runtime.as_ref().expect("it is taken last, in drop");
         let done = std::thread::scope(|scope| scope.spawn(|| runtime.block_on(call)).join());
         done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))

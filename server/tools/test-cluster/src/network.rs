@@ -9,6 +9,7 @@ use std::io;
 use std::time::Duration;
 
 use highwater_host::net::Stream;
+use highwater_host::task;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, duplex, split};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
@@ -226,7 +227,7 @@ impl Network {
         let (target, inner) = duplex(PIECE_BYTES);
         let mut links = self.links.subscribe();
         let runs = links.borrow().runs(there);
-        self.runtime.spawn(async move {
+        self.runtime.spawn(task::boxed(async move {
             let ((from, to), (back_from, back_to)) = (split(source), split(inner));
             let requests = pass(from, back_to, there, links.clone());
             let responses = pass(back_from, to, (there.1, there.0), links.clone());
@@ -236,7 +237,7 @@ impl Network {
                 () = wait(&mut links, |links| runs.is_none() || links.runs(there) != runs) => {}
                 _ = async { tokio::join!(requests, responses) } => {}
             }
-        });
+        }));
         Stream::custom(target)
     }
 }

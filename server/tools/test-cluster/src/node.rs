@@ -7,6 +7,7 @@ use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroke
 use highwater_broker::log_dirs;
 use highwater_config::DynamicConfig;
 use highwater_console::Console;
+use highwater_host::task;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -55,7 +56,7 @@ impl Serving {
             runtime,
             ..
         } = self;
-        let done = runtime.spawn(work(broker)).await;
+        let done = runtime.spawn(task::boxed(work(broker))).await;
         done.map_err(|_| CallError::conflict(format!("{} has ended meanwhile", node_name(id))))
     }
 }

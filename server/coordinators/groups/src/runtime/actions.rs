@@ -32,7 +32,8 @@ impl Actions {
     pub(super) fn perform(self: &Arc<Self>, shard: &Arc<Shard<Groups>>, action: Action) {
         match action {
             Action::Search(search) => {
-                self.tasks.spawn(self.clone().search(shard.clone(), search));
+                self.tasks
+                    .spawn(task::boxed(self.clone().search(shard.clone(), search)));
             }
             Action::CountRebalance => {
                 self.rebalances.fetch_add(1, Ordering::Relaxed);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::{Either, select};
 use highwater_config::share::ShareGroupConfig;
 use highwater_coordinator::{Answer, Shard, Waiting};
+use highwater_host::task;
 use highwater_share::{Failure, Persister};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
@@ -65,7 +66,9 @@ impl GroupCoordinator {
             if is_round_due {
                 // A later heartbeat finds what this round leaves undone.
                 let round = self.runner(group_id, Intent::Follow)?;
-                self.actions.tasks.spawn(async move { round.run().await });
+                self.actions
+                    .tasks
+                    .spawn(task::boxed(async move { round.run().await }));
             }
             Ok(waiting)
         }))
@@ -122,7 +125,7 @@ impl GroupCoordinator {
     /// The round has a task of its own, so it ends even if its client does not wait.
     fn administer(&self, group_id: &GroupId, intent: Intent) -> Answer<Result<Results, Refusal>> {
         let task = match self.runner(group_id, intent) {
-            Ok(runner) => self.actions.tasks.spawn(runner.run_in_turn()),
+            Ok(runner) => self.actions.tasks.spawn(task::boxed(runner.run_in_turn())),
             Err(error) => return Answer::Ready(Err(error.into())),
         };
         let unavailable = || Err(ResponseError::CoordinatorNotAvailable.into());

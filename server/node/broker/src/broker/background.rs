@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
@@ -30,6 +31,10 @@ const MAX_CALL: Duration = Duration::from_secs(15);
 /// was forgotten is stored twice.
 const IDLE_PRODUCER_MS: i64 = 300_000;
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+
+/// Makes the future that ends when a job is due ahead of its interval.
+type Event = Box<dyn Fn(Arc<ReplicaManager>) -> BoxFuture<'static, ()> + Send>;
+type Work = Arc<dyn Fn(&Arc<ReplicaManager>) + Send + Sync>;
 
 pub(super) struct Background {
     replicas: Arc<ReplicaManager>,
@@ -189,7 +194,7 @@ impl Background {
     }
 
     /// As [`every`](Self::every), and also each time that `event` comes.
-    fn every_and_on<E: Future<Output = ()> + Send>(
+    fn every_and_on<E: Future<Output = ()> + Send + 'static>(
         &mut self,
         name: &'static str,
         first: Duration,
@@ -197,9 +202,21 @@ impl Background {
         event: impl Fn(Arc<ReplicaManager>) -> E + Send + 'static,
         work: impl Fn(&Arc<ReplicaManager>) + Send + Sync + 'static,
     ) {
-        let mut stop = self.stop.subscribe();
-        let (work, replicas) = (Arc::new(work), Arc::clone(&self.replicas));
-        self.tasks.spawn(async move {
+        let event = Box::new(move |replicas| task::boxed(event(replicas)));
+        self.spawn(name, first, interval, event, Arc::new(work));
+    }
+
+    /// The part of [`every_and_on`](Self::every_and_on) that is compiled once for all jobs.
+    fn spawn(
+        &mut self,
+        name: &'static str,
+        first: Duration,
+        interval: Duration,
+        event: Event,
+        work: Work,
+    ) {
+        let (mut stop, replicas) = (self.stop.subscribe(), Arc::clone(&self.replicas));
+        self.tasks.spawn(task::boxed(async move {
             let start = clock::now() + first;
             let mut ticks = interval_at(start, interval.max(Duration::from_millis(1)));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -216,7 +233,7 @@ impl Background {
                     tracing::error!(name, %error, "periodic work failed");
                 }
             }
-        });
+        }));
     }
 
     /// Stops all periodic work and waits for what is running.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use highwater_config::BrokerConfig;
 use highwater_controller::Controller;
-use highwater_host::clock;
+use highwater_host::{clock, task};
 use highwater_peer::alter_partition::PeerAlterPartition;
 use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
@@ -65,12 +65,19 @@ impl Membership {
             lifecycle.set_ready_to_unfence();
         }
         let mut tasks = JoinSet::new();
-        tasks.spawn(publish_broker_epoch(Arc::clone(broker)));
-        tasks.spawn(watch_session(Arc::clone(broker), Arc::clone(&lifecycle)));
+        tasks.spawn(task::boxed(publish_broker_epoch(Arc::clone(broker))));
+        tasks.spawn(task::boxed(watch_session(
+            Arc::clone(broker),
+            Arc::clone(&lifecycle),
+        )));
         let channel = broker
             .controllers
             .channel("heartbeat", session_timeout(config) / 2);
-        tasks.spawn(Arc::clone(&lifecycle).run(registration.request, channel, handle));
+        tasks.spawn(task::boxed(Arc::clone(&lifecycle).run(
+            registration.request,
+            channel,
+            handle,
+        )));
         Ok(Self {
             lifecycle,
             incarnation_id,
@@ -108,19 +115,22 @@ impl Membership {
             .channel("directories", session_timeout(config));
         let lifecycle = Arc::clone(&self.lifecycle);
         replicas.start(peers(broker, config), &Handle::current());
-        self.tasks
-            .spawn(Arc::clone(&lifecycle).report_log_ends(Arc::clone(&replicas)));
-        self.tasks.spawn(async move {
+        self.tasks.spawn(task::boxed(
+            Arc::clone(&lifecycle).report_log_ends(Arc::clone(&replicas)),
+        ));
+        self.tasks.spawn(task::boxed(async move {
             // Before it is unfenced: a replica without a usable log must not be elected.
             send_assignments(&replicas, &controller, &channel).await;
             lifecycle.set_ready_to_unfence();
             replicas.context().places_changed().await;
             tell_directories(replicas, controller, channel).await;
-        });
+        }));
         // One session for the controller to miss a broker, and one for that broker to come back.
         let warn_after = 2 * session_timeout(config);
-        self.tasks
-            .spawn(leadership_log::run(broker.controller.clone(), warn_after));
+        self.tasks.spawn(task::boxed(leadership_log::run(
+            broker.controller.clone(),
+            warn_after,
+        )));
         self.lifecycle.until_running().await
     }
 

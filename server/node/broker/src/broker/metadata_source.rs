@@ -10,6 +10,7 @@ use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
     QuorumSettings, QuorumView, replication_defaults,
 };
+use highwater_host::task;
 use highwater_metadata::{MetadataPublisher, MetadataReplica};
 use highwater_peer::controller_registration::keep_registered;
 use highwater_peer::observer::MetadataObserver;
@@ -136,10 +137,12 @@ impl MetadataSource {
                 .controllers
                 .channel("registration", REGISTRATION_TIMEOUT);
             let handle = controller.handle().clone();
+            self.registering.spawn(task::boxed(on_caught_up(
+                Arc::clone(broker),
+                registration.clone(),
+            )));
             self.registering
-                .spawn(on_caught_up(Arc::clone(broker), registration.clone()));
-            self.registering
-                .spawn(keep_registered(registration, channel, handle));
+                .spawn(task::boxed(keep_registered(registration, channel, handle)));
             self.background = Some(ControllerBackground::start(
                 controller.handle(),
                 &broker.broker_sessions,

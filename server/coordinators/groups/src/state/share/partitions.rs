@@ -126,7 +126,7 @@ impl Change<'_> {
         let mut looked_up = HashMap::new();
         for member in stored.members.values() {
             looked_up.entry(&member.topics).or_insert_with(|| {
-                BTreeSet::from_iter(self.existing_topics(member.topics.iter()).into_keys())
+                BTreeSet::cold_from_iter(self.existing_topics(member.topics.iter()).into_keys())
             });
         }
         let members = stored.members.iter().map(|(member_id, member)| Subscriber {

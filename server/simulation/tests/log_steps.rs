@@ -50,7 +50,12 @@ fn with_logs<T: Send + 'static>(
         assert!(logs.load_logs(&|_| config(), 0).is_empty(), "two logs");
         sender.send(work(&logs, &own)).expect("sent");
     };
-    Process::spawn("node", main).wait();
+    // A process ends without the destructors of its thread-locals, but a thread runs them. Each that arc-swap is left
+    // with makes its later writes slower, and these tests start thousands of processes.
+    Process::spawn("node", || {
+        std::thread::spawn(main).join().expect("no panic")
+    })
+    .wait();
     disk.release();
     disk.clear_faults();
     result.try_recv().ok()

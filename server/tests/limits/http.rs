@@ -12,20 +12,12 @@ use super::*;
 
 /// Runs `test` beside the HTTP port of a broker that has one record in the topic `t`. Both share one thread and its clock.
 fn with_port(test: impl AsyncFnOnce(SocketAddr)) {
-    with_port_of(&with_console(), test);
-}
-
-fn with_console() -> Node {
     let node = Node::with(&[
         ("http.console.access", "read"),
         ("http.listeners", "127.0.0.1:0"),
     ]);
     node.create_topic("t", 1, &[]);
     assert_eq!(node.append("t", &zeros(Compression::None, 1)), 0);
-    node
-}
-
-fn with_port_of(node: &Node, test: impl AsyncFnOnce(SocketAddr)) {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = highwater_host::task::build_runtime(&mut builder).unwrap();
     runtime.block_on(async {
@@ -130,18 +122,4 @@ fn a_third_call_that_reads_records_waits_and_gives_up() {
         drop(closed);
         assert_eq!(calls.join_all().await, [200; 2]);
     });
-}
-
-#[test]
-fn a_chart_may_have_20_000_partitions() {
-    let node = with_console();
-    node.create_topic("a", 9_990, &[]);
-    node.create_topic("b", 9_990, &[]);
-    for (topic, partitions, expected) in [("c", 19, 200), ("d", 1, 400)] {
-        node.create_topic(topic, partitions, &[]);
-        with_port_of(&node, async |address| {
-            let mut stream = send(address, &call("traffic", "{}")).await;
-            assert_eq!(status(&mut stream).await, expected);
-        });
-    }
 }

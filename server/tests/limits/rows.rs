@@ -184,7 +184,7 @@ one such call
     refused server/tests/cli/console.rs::cursors_follow_retention_and_the_tail_never_falls_behind
     served  server/pages/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
 partitions in a chart
-    both    server/tests/limits/http.rs::a_chart_may_have_20_000_partitions
+    both    server/tests/memory/routes.rs::a_chart_may_have_20_000_partitions
 ";
 
 fn read(path: &str) -> Option<String> {

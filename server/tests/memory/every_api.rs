@@ -102,6 +102,7 @@ fn repeat(node: &Node, api: Api, version: i16, maker: &mut Maker) -> Client {
 
 /// `HIGHWATER_MEMORY_SEED` gives other names and lengths, and `HIGHWATER_MEMORY_API` chooses one API.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
     let _turn = take_turn();
     let first_seed = std::env::var("HIGHWATER_MEMORY_SEED").map_or(1, |seed| seed.parse().unwrap());
@@ -172,6 +173,7 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
 
 /// A few bytes of a request can name megabytes of state.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn no_response_about_a_full_broker_takes_it_beyond_its_memory() {
     let _turn = take_turn();
     let series = |name_bytes, elements| Series {

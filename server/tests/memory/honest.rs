@@ -23,6 +23,7 @@ fn join(client: &mut Client, group: &str, member: &str) -> ConsumerGroupHeartbea
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let _turn = take_turn();
     let node = Node::start();
@@ -57,6 +58,7 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
 
 /// Names of three bytes are the shortest of which there are many, and their hashes are larger than they are.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn classic_groups_that_complete_together_stay_within_the_budget() {
     const TOPICS: u32 = 100_000;
     let _turn = take_turn();
@@ -111,6 +113,7 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_flood_of_producers_stops_no_known_one() {
     use highwater_storage::record_batch::RecordBatchBuilder;
     use produce_request::{PartitionProduceData, TopicProduceData};
@@ -154,6 +157,7 @@ fn a_flood_of_producers_stops_no_known_one() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
     use write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 
@@ -180,20 +184,14 @@ fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted() {
     use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
     let _turn = take_turn();
     let node = Node::start();
     let mut client = node.connect();
-    let create = |client: &mut Client, name: &str| {
-        let topic = create_topics_request::CreatableTopic::default().with_name(text(name).into());
-        let topics = vec![topic.with_num_partitions(2000).with_replication_factor(1)];
-        client
-            .call(&CreateTopicsRequest::default().with_topics(topics), 7)
-            .topics
-            .remove(0)
-    };
+    let create = |client: &mut Client, name: &str| create_topic(client, name, 2000);
     assert_eq!(create(&mut client, "a").error_code, 0);
     let refused = create(&mut client, "b");
     assert!(

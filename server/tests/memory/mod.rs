@@ -2,6 +2,7 @@
 //! low fails here, and so does a new API or route that keeps something outside every budget.
 //!
 //! The tests take turns, because the allocator is the process's. `--nocapture` shows what each series has left behind.
+//! Unoptimised they take ten minutes, so they run with `cargo test --release -p memory-tests`.
 
 mod allocations;
 #[path = "../support/client.rs"]
@@ -129,6 +130,23 @@ impl Node {
         self.broker.stop().unwrap();
         Self::start_in(self.dir, self.memory)
     }
+}
+
+fn create_topic(
+    client: &mut Client,
+    name: &str,
+    partitions: i32,
+) -> create_topics_response::CreatableTopicResult {
+    let topic = create_topics_request::CreatableTopic::default().with_name(text(name).into());
+    let topics = vec![
+        topic
+            .with_num_partitions(partitions)
+            .with_replication_factor(1),
+    ];
+    client
+        .call(&CreateTopicsRequest::default().with_topics(topics), 7)
+        .topics
+        .remove(0)
 }
 
 fn is_share_state_loaded(client: &mut Client, topic_id: Uuid) -> bool {

@@ -1,4 +1,5 @@
-//! Each route of the HTTP port, many times at once, on a broker that has a record of twice its memory.
+//! Each route of the HTTP port, many times at once, on a broker that has a record of twice its memory; and the largest
+//! chart.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -7,6 +8,7 @@ use highwater::broker::BrokerPages;
 use highwater::web::{BrokerSite, WebServer};
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 
 use super::*;
 
@@ -55,13 +57,7 @@ fn ask(address: SocketAddr, path: &str, arguments: Option<&Value>) -> (u16, usiz
     (status, response.len())
 }
 
-#[test]
-fn no_route_takes_a_broker_beyond_its_budgets() {
-    let _turn = take_turn();
-    let node = Node::start();
-    produce_zeros(&node, 0, 2 * MEMORY);
-    produce_zeros(&node, 1, MEMORY / 8);
-    let _host = highwater_host::enter(Arc::new(Small(MEMORY)));
+fn serve_pages(node: &Node) -> (Runtime, WebServer) {
     let runtime =
         highwater_host::task::build_runtime(&mut tokio::runtime::Builder::new_multi_thread())
             .unwrap();
@@ -70,6 +66,18 @@ fn no_route_takes_a_broker_beyond_its_budgets() {
         let pages = BrokerPages::new(Arc::clone(node.broker.broker()));
         WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap()
     });
+    (runtime, server)
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
+fn no_route_takes_a_broker_beyond_its_budgets() {
+    let _turn = take_turn();
+    let node = Node::start();
+    produce_zeros(&node, 0, 2 * MEMORY);
+    produce_zeros(&node, 1, MEMORY / 8);
+    let _host = highwater_host::enter(Arc::new(Small(MEMORY)));
+    let (_runtime, server) = serve_pages(&node);
     let address = server.addresses()[0];
     let record = |partition| json!({"topic": TOPIC, "partition": partition, "offset": 0});
     let page = json!({"topic": TOPIC, "start": "newest"});
@@ -111,4 +119,25 @@ fn no_route_takes_a_broker_beyond_its_budgets() {
     assert_eq!(ask(address, "/console/download", Some(&record(0))).0, 409);
     let (status, bytes) = ask(address, "/console/download", Some(&record(1)));
     assert!(status == 200 && bytes > MEMORY / 8);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
+fn a_chart_may_have_20_000_partitions() {
+    let _turn = take_turn();
+    let node = Node::within(2048 * MIB);
+    let (_runtime, server) = serve_pages(&node);
+    let chart = |wanted| ask(server.addresses()[0], "/console/traffic", Some(&wanted)).0;
+    for (name, partitions, expected) in [
+        ("a", 10_000, 200),
+        ("b", 10_000 - PARTITIONS, 200),
+        ("c", 1, 400),
+    ] {
+        assert_eq!(
+            create_topic(&mut node.connect(), name, partitions).error_code,
+            0
+        );
+        until(|| chart(json!({"topic": name})) == 200);
+        assert_eq!(chart(json!({})), expected, "with {name}");
+    }
 }

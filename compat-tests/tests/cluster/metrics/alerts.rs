@@ -10,8 +10,8 @@ use compat_tests::raw::{Acknowledgement, Batch, code};
 use serde_json::Value;
 
 use super::prometheus::{Prometheus, shipped};
-use super::share::Consumer;
 use super::{commit, outsider, with_http};
+use crate::share_consumer::Consumer;
 use crate::support::{LONG, elect, fetch, one, produce, produce_all};
 
 /// It has all that needs escaping in a label, and more.

@@ -539,8 +539,10 @@ impl LedPartition {
                 tracing::warn!(group_id, %topic_partition, %error, "dead letters wait until they can be written");
                 logged = error.message;
             }
-            let is_in_the_way = || !error.is_transient || self.has_successor.load(Acquire);
-            if self.context.records.stop.is_set() || (self.is_retired() && is_in_the_way()) {
+            // A late release can start this task after the share partition has ended. No successor finds it then.
+            let may_have_successor = self.has_successor.load(Acquire) || *self.has_ended.borrow();
+            let is_in_the_way = !error.is_transient || may_have_successor;
+            if self.context.records.stop.is_set() || (self.is_retired() && is_in_the_way) {
                 return self.change(&settings, |guarded| {
                     guarded.letters = Letters::LeftToSuccessor;
                 });

@@ -1,0 +1,55 @@
+//! Dead letters that have to wait for their topic's leader.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
+use compat_tests::process::eventually;
+use compat_tests::raw::{Acknowledgement, ShareSession, code};
+
+use crate::share_consumer::Consumer;
+use crate::support::{offset_at, produce_all};
+
+const LATEST: i64 = -1;
+/// Several of the broker's attempts to write a letter. On a slower machine the test only misses a second letter.
+const SOME_ATTEMPTS: Duration = Duration::from_secs(1);
+
+/// The first member's release lets the share partition end, and only the second's gives the record up. The ended
+/// partition must leave the letter to its successor, which does not know of it.
+#[test]
+fn a_record_that_is_given_up_after_its_share_partition_has_ended_gets_one_letter() {
+    let options = ClusterOptions::new()
+        .set("offsets.topic.replication.factor", 2)
+        .set("share.coordinator.state.topic.replication.factor", 2);
+    for_highwater_cluster(&options, |cluster| {
+        let takes_letters = [("errors.deadletterqueue.group.enable", "true")];
+        cluster.create_topic("dlq.jobs", &[&[2]], &takes_letters);
+        cluster.create_topic("jobs", &[&[1]], &[]);
+        produce_all(&mut cluster.connect(1).unwrap(), "jobs", "job");
+        cluster.stop(2).unwrap();
+
+        let settings = "share.delivery.count.limit=2,errors.deadletterqueue.topic.name=dlq.jobs";
+        let mut holder = Consumer::start(cluster, "g", "jobs", settings);
+        holder.acknowledge(0, 0, Acknowledgement::RELEASE);
+        holder.acquire();
+        let partitions = [holder.partition];
+        // The sessions of a connection end in the order of their members' ids.
+        ShareSession::new("g", "a")
+            .fetch(&mut holder.leader, &partitions, &[])
+            .unwrap();
+        drop(holder);
+        sleep(SOME_ATTEMPTS);
+
+        let mut connection = cluster.connect(1).unwrap();
+        ShareSession::new("g", "next")
+            .fetch(&mut connection, &partitions, &[])
+            .unwrap();
+        cluster.start_again(2).unwrap();
+        let letters = || offset_at(&mut cluster.connect(2).unwrap(), "dlq.jobs", LATEST);
+        eventually(Cluster::PATIENCE, "a letter", || {
+            (letters().1 > 0).then_some(())
+        });
+        sleep(SOME_ATTEMPTS);
+        assert_eq!(letters(), (code::NONE, 1));
+    });
+}

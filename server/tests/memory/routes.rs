@@ -128,11 +128,8 @@ fn a_chart_may_have_20_000_partitions() {
     let node = Node::within(2048 * MIB);
     let (_runtime, server) = serve_pages(&node);
     let chart = |wanted| ask(server.addresses()[0], "/console/traffic", Some(&wanted)).0;
-    for (name, partitions, expected) in [
-        ("a", 10_000, 200),
-        ("b", 10_000 - PARTITIONS, 200),
-        ("c", 1, 400),
-    ] {
+    let half = (20_000 - PARTITIONS) / 2;
+    for (name, partitions, expected) in [("a", half, 200), ("b", half, 200), ("c", 1, 400)] {
         assert_eq!(
             create_topic(&mut node.connect(), name, partitions).error_code,
             0

@@ -207,6 +207,17 @@ fn assert_has_every_state(broker: &Broker) {
 
 fn assert_answers(broker: &Broker, usual: &Usual, name: &str) {
     let mut connection = connect(broker);
+    // A broker that does not lead the coordinators' partitions yet has nothing to load, and lists nothing without an
+    // error. The lives do not retry.
+    eventually(Duration::from_secs(60), "the coordinators are led", || {
+        let all = MetadataRequest::default().with_topics(None);
+        let topics = connection.call(12, &all).unwrap().topics;
+        let internal = topics.iter().filter(|topic| topic.is_internal);
+        let mut partitions = internal.flat_map(|topic| &topic.partitions);
+        partitions
+            .all(|partition| partition.leader_id == NODE_ID)
+            .then_some(())
+    });
     eventually(Duration::from_secs(60), "all is loaded", || {
         let groups = connection.call(5, &ListGroupsRequest::default()).unwrap();
         let ids = connection.call(0, &ListTransactionsRequest::default());

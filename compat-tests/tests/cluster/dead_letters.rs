@@ -27,6 +27,10 @@ fn a_record_that_is_given_up_after_its_share_partition_has_ended_gets_one_letter
         cluster.create_topic("jobs", &[&[1]], &[]);
         produce_all(&mut cluster.connect(1).unwrap(), "jobs", "job");
         cluster.stop(2).unwrap();
+        // Otherwise the internal topics could get replicas on it.
+        eventually(Cluster::PATIENCE, "broker 2 is fenced", || {
+            (cluster.metadata(1, &[]).ok()?.brokers.len() == 2).then_some(())
+        });
 
         let settings = "share.delivery.count.limit=2,errors.deadletterqueue.topic.name=dlq.jobs";
         let mut holder = Consumer::start(cluster, "g", "jobs", settings);
@@ -41,12 +45,13 @@ fn a_record_that_is_given_up_after_its_share_partition_has_ended_gets_one_letter
         sleep(SOME_ATTEMPTS);
 
         let mut connection = cluster.connect(1).unwrap();
-        ShareSession::new("g", "next")
-            .fetch(&mut connection, &partitions, &[])
-            .unwrap();
+        let mut next = ShareSession::new("g", "next");
+        next.fetch(&mut connection, &partitions, &[]).unwrap();
         cluster.start_again(2).unwrap();
         let letters = || offset_at(&mut cluster.connect(2).unwrap(), "dlq.jobs", LATEST);
         eventually(Cluster::PATIENCE, "a letter", || {
+            // A fetch loads the share partition again if its broker was fenced for a moment.
+            next.fetch(&mut connection, &partitions, &[]).unwrap();
             (letters().1 > 0).then_some(())
         });
         sleep(SOME_ATTEMPTS);

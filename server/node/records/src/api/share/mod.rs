@@ -31,20 +31,13 @@ fn admit<'a>(
     group_id: Option<&'a str>,
     member_id: Option<&'a str>,
 ) -> Result<(&'a str, &'a str), Failure> {
-    if part
-        .context
-        .records
-        .controller
-        .publisher()
-        .peek()
-        .share_version()
-        == 0
-    {
+    let records = &part.context.records;
+    if records.controller.publisher().peek().share_version() == 0 {
         let cause = "Share groups are turned off: the feature share.version is 0.";
         return Err(Failure::new(ResponseError::UnsupportedVersion, cause));
     }
     let group_id = group_id.ok_or_else(|| invalid("The group id is null."))?;
-    let authorizer = &part.context.records.authorizer;
+    let authorizer = &records.authorizer;
     authorizer
         .check(ctx, Resource::Group(group_id))
         .map_err(bare)?;

@@ -13,6 +13,8 @@ use highwater_storage::{Log, ReadError};
 use super::context::{Context, kib};
 use super::settings::Settings;
 
+/// The target of all log lines about dead letters, also of those from other modules, so that one filter selects them.
+pub(super) const LOG_TARGET: &str = module_path!();
 /// The most letters in one attempt.
 const MAX_LETTERS: usize = 2000;
 /// An attempt takes no more letters once their keys and values have this size.

@@ -527,6 +527,7 @@ impl LedPartition {
                 };
                 let (first_offset, last_offset) = (first.offset, left[left.len() - 1].offset);
                 tracing::error!(
+                    target: dead_letters::LOG_TARGET,
                     group_id, %topic_partition, first_offset, last_offset, records = left.len(), %error,
                     "records are archived without their dead letters"
                 );
@@ -536,7 +537,10 @@ impl LedPartition {
             }
             failures = failures.saturating_add(1);
             if (!error.is_transient || failures > QUIET_ATTEMPTS) && error.message != logged {
-                tracing::warn!(group_id, %topic_partition, %error, "dead letters wait until they can be written");
+                tracing::warn!(
+                    target: dead_letters::LOG_TARGET,
+                    group_id, %topic_partition, %error, "dead letters wait until they can be written"
+                );
                 logged = error.message;
             }
             // A late release can start this task after the share partition has ended. No successor finds it then.

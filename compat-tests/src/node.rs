@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::process::ExitStatus;
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -40,6 +40,20 @@ pub(crate) struct JavaOptions {
     pub(crate) start: JvmStart,
 }
 
+/// `command`, which takes the place of a shell that has run `prelude`.
+fn after(prelude: &str, command: &Command) -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("{prelude} && exec \"$@\""), "sh"]);
+    shell.arg(command.get_program()).args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => shell.env(name, value),
+            None => shell.env_remove(name),
+        };
+    }
+    shell
+}
+
 /// A process with its properties, its folder and its log; killed when dropped.
 #[derive(Debug)]
 pub struct Node {
@@ -48,6 +62,7 @@ pub struct Node {
     binary: Option<PathBuf>,
     properties: BTreeMap<String, String>,
     variables: BTreeMap<String, String>,
+    prelude: Option<String>,
     folder: PathBuf,
     removed_with_tests: PathBuf,
     java: JavaOptions,
@@ -73,6 +88,7 @@ impl Node {
             binary: None,
             properties,
             variables: BTreeMap::new(),
+            prelude: None,
             folder: folder.to_owned(),
             removed_with_tests: removed_with_tests.to_owned(),
             java,
@@ -87,6 +103,11 @@ impl Node {
     /// Variables of the process, besides those of the tests.
     pub(crate) fn set_variables(&mut self, variables: BTreeMap<String, String>) {
         self.variables = variables;
+    }
+
+    /// A command that a shell runs before it becomes this process.
+    pub(crate) fn set_prelude(&mut self, prelude: Option<String>) {
+        self.prelude = prelude;
     }
 
     /// Levels of features that Apache Kafka's directories are formatted with, in place of its defaults.
@@ -138,6 +159,9 @@ impl Node {
                 self.java.start,
             )?,
         };
+        if let Some(prelude) = &self.prelude {
+            command = after(prelude, &command);
+        }
         command.envs(&self.variables);
         let of_script = ["KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "EXTRA_ARGS"];
         let options = of_script

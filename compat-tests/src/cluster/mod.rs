@@ -150,6 +150,7 @@ impl Cluster {
             let kind = options.kinds.get(&id).copied().unwrap_or(kind);
             let mut node = Node::new(kind, properties, &own, folder.path(), java);
             node.set_features(options.features.clone());
+            node.set_prelude(options.preludes.get(&id).cloned());
             if options.clocks {
                 node.set_clock(Clock::new(&own)?);
             }

@@ -60,6 +60,7 @@ pub struct ClusterOptions {
     pub(super) shape: Shape,
     pub(super) properties: BTreeMap<String, String>,
     pub(super) node_properties: BTreeMap<(i32, String), String>,
+    pub(super) preludes: BTreeMap<i32, String>,
     pub(super) kinds: BTreeMap<i32, BrokerKind>,
     pub(super) features: BTreeMap<String, i16>,
     pub(super) network: bool,
@@ -106,6 +107,7 @@ impl ClusterOptions {
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
                 .into(),
             node_properties: BTreeMap::new(),
+            preludes: BTreeMap::new(),
             kinds: BTreeMap::new(),
             features: BTreeMap::new(),
             network: false,
@@ -115,6 +117,16 @@ impl ClusterOptions {
             disk_mib: None,
             heap_mib: 256,
             start: JvmStart::Quick,
+        }
+    }
+
+    /// Nodes with the default of every setting.
+    #[must_use]
+    pub fn with_defaults(shape: Shape) -> Self {
+        Self {
+            shape,
+            properties: BTreeMap::new(),
+            ..Self::new()
         }
     }
 
@@ -154,6 +166,13 @@ impl ClusterOptions {
     pub fn set_on(mut self, node: i32, key: &str, value: impl Display) -> Self {
         self.node_properties
             .insert((node, key.to_owned()), value.to_string());
+        self
+    }
+
+    /// Has a shell run `command`, such as `ulimit`, and then become this node.
+    #[must_use]
+    pub fn started_after(mut self, node: i32, command: &str) -> Self {
+        self.preludes.insert(node, command.to_owned());
         self
     }
 

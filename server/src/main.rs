@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use tikv_jemalloc_ctl::{epoch, stats};
+
 /// Reserves address space without memory behind it until it is used, so that a length claimed by a client costs
 /// nothing, and gives unused memory back.
 #[global_allocator]
@@ -13,6 +15,15 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static ALLOCATOR_OPTIONS: &u8 = &highwater_host::system::ALLOCATOR_OPTIONS.to_bytes_with_nul()[0];
 
+/// The bytes that jemalloc has handed out. If frees have left its pages more than an eighth empty, the rest of that waste
+/// counts too, since only allocations of the same sizes can use it.
+fn allocated_bytes() -> Option<usize> {
+    // Its figures are those of the last epoch.
+    epoch::advance().ok()?;
+    Some((stats::allocated::read().ok()?).max(stats::active::read().ok()? / 8 * 7))
+}
+
 fn main() -> ExitCode {
+    highwater_host::memory::ALLOCATOR.get_or_init(|| allocated_bytes);
     highwater::cli::run(std::env::args_os())
 }

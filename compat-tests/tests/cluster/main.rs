@@ -22,6 +22,7 @@ mod in_flight;
 mod isr_proposals;
 mod librdkafka;
 mod markers;
+mod memory;
 mod metrics;
 mod mixed;
 mod other_systems;

@@ -45,8 +45,6 @@ pub mod assign_dirs;
 pub mod broker_changes;
 pub mod brokers;
 #[doc(hidden)]
-pub mod budget;
-#[doc(hidden)]
 pub mod catch_up;
 pub mod codec;
 pub mod configs;

@@ -7,6 +7,7 @@ mod connections;
 mod fetches;
 mod groups;
 mod http;
+mod memory;
 mod requests;
 mod rows;
 mod share;
@@ -50,7 +51,11 @@ impl Node {
     }
 
     fn within(memory_bytes: usize, settings: &[(&str, &str)]) -> Self {
-        let _host = highwater_host::enter(Arc::new(Memory(memory_bytes)));
+        Self::on(Arc::new(Memory(memory_bytes)), settings)
+    }
+
+    fn on(host: Arc<dyn highwater_host::Host>, settings: &[(&str, &str)]) -> Self {
+        let _host = highwater_host::enter(host);
         let quick = [
             ("offsets.topic.num.partitions", "1"),
             ("transaction.state.log.num.partitions", "1"),

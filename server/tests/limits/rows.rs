@@ -6,6 +6,23 @@ use std::path::Path;
 /// The first words of a row, without backticks and brackets, and below them its tests as `path::function`. A test shows
 /// that abuse is `refused`, that an honest client is `served`, or `both`.
 const TESTS: &str = "\
+60 %
+    both    server/tests/memory/honest.rs::a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back
+    both    compat-tests/tests/cluster/memory/mod.rs::operators_are_warned_of_a_takeover_and_after_it_idle_groups_get_members
+68 %
+    both    storage/host/src/memory/tests.rs::the_measured_figure_decides_whatever_the_count_says
+    both    server/node/records/src/fetch_session/cache.rs::a_node_that_is_short_of_memory_opens_sessions_only_for_followers
+    both    server/pages/web/src/broker_pages.rs::a_node_that_is_short_of_memory_holds_one_scrape_at_a_time
+72 %
+    both    storage/host/src/memory/tests.rs::the_kind_that_fills_the_memory_is_refused_before_the_others_and_they_before_its_members
+    both    compat-tests/tests/cluster/memory/full.rs::after_a_flood_of_groups_every_other_kind_gets_its_share
+76 %
+    both    compat-tests/tests/cluster/memory/full.rs::beside_the_most_partitions_every_other_kind_gets_its_share
+    both    server/coordinators/coordinator/src/budget.rs::members_return_to_a_shard_that_was_loaded_above_the_marks
+80 %
+    both    server/tests/limits/memory.rs::a_full_broker_takes_a_rebalance_that_adds_nothing_and_a_shorter_retention
+    both    storage/host/src/memory/tests.rs::the_measured_figure_decides_whatever_the_count_says
+    both    storage/host/src/memory/tests.rs::only_members_that_return_may_take_the_room_of_a_takeover
 queued.max.request.bytes
     refused server/tests/network/limits.rs::a_large_request_waits_for_memory_and_small_ones_do_not
     refused server/tests/network/memory.rs::a_client_that_only_trickles_loses_its_memory_to_one_that_waits
@@ -28,7 +45,7 @@ coordinator.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back
     both    server/tests/memory/honest.rs::classic_groups_that_complete_together_stay_within_the_budget
 producer.state.max.bytes
-    both    server/tests/memory/honest.rs::a_flood_of_producers_stops_no_known_one
+    both    server/tests/memory/honest.rs::a_flood_of_producers_stops_no_known_one_and_no_new_group
     both    server/tests/memory/honest.rs::a_flood_of_markers_is_written_and_stays_within_the_budget
 metadata.state.max.bytes
     both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
@@ -38,7 +55,8 @@ http.max.response.bytes
 max.connections, also
     both    server/tests/network/serving.rs::at_max_connections_a_client_waits_until_another_ends
     both    server/tests/network/limits.rs::a_listener_at_its_own_limit_accepts_again_when_a_connection_ends
-    both    server/tests/network/memory.rs::connections_beyond_the_default_borrow_and_then_small_frames_count_too
+    both    server/tests/network/memory.rs::among_many_connections_small_frames_count_too
+    both    server/node/network/src/memory/mod.rs::requests_and_connections_get_less_as_state_fills_the_memory_unless_they_are_set
 max.connections.before.login
     refused server/tests/network/limits.rs::connections_that_do_not_log_in_are_few_and_leave_the_others_alone
     served  server/tests/network/limits.rs::a_fleet_that_returns_at_once_logs_in_in_turn
@@ -191,7 +209,7 @@ fn read(path: &str) -> Option<String> {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)).ok()
 }
 
-/// The first cell of each row of limits.
+/// The first cell of each row of limits. The table of loads has measurements.
 fn rows(page: &str) -> Vec<String> {
     let lines = Vec::from_iter(page.lines());
     let first_cell = |line: &&str| {
@@ -203,6 +221,7 @@ fn rows(page: &str) -> Vec<String> {
     };
     let tables = lines.split(|line| !line.starts_with('|'));
     tables
+        .filter(|table| table.first().is_some_and(|head| first_cell(head) != "load"))
         .flat_map(|table| table.iter().skip(2).map(first_cell))
         .collect()
 }

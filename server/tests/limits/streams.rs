@@ -161,20 +161,20 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
     };
     let node = start(64 * MIB, &[]);
     let mut client = node.connect();
-    let response = client.call(&joining("above", parts(825)), 0);
+    let response = client.call(&joining("above", parts(854)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
-    assert!(detail.contains("52800 tasks") && detail.contains("queued.max.request.bytes"));
-    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(824)));
-    assert_eq!(tasks, 52_736);
-    heartbeat.active_tasks = Some(all_tasks(parts(824), 64));
+    assert!(detail.contains("54656 tasks") && detail.contains("queued.max.request.bytes"));
+    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(853)));
+    assert_eq!(tasks, 54_592);
+    heartbeat.active_tasks = Some(all_tasks(parts(853), 64));
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
     for key in ["queued.max.request.bytes", "coordinator.state.max.bytes"] {
         let node = start(64 * MIB, &[(key, "134217728")]);
-        assert_eq!(run(&mut node.connect(), joining("g", parts(825))).1, 52_800);
+        assert_eq!(run(&mut node.connect(), joining("g", parts(854))).1, 54_656);
     }
 }
 

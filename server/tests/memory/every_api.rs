@@ -5,7 +5,6 @@ use std::io::{Read, Write};
 
 use highwater::api::apis;
 use highwater::network::ListenerKind;
-use highwater_storage::producer_state::producer_state_bytes;
 use highwater_wire::Api;
 
 use super::*;
@@ -13,8 +12,10 @@ use crate::requests::{Maker, Series};
 
 /// So little that each budget fills within seconds.
 const MEMORY: usize = 16 * MIB;
-/// The largest budget of what stays, what it may borrow, and a broker without clients.
-const MAX_KEPT: usize = MEMORY / 3 + LENT * MEMORY / 64 + 3 * MIB / 2;
+/// The mark at which all growth is refused.
+const MAX_KEPT: usize = MEMORY / 5 * 4;
+/// A broker without clients.
+const BASE: usize = 3 * MIB / 2;
 /// A list begins with so many elements, and is halved until the request is not too heavy.
 const MOST: usize = 1 << 11;
 /// These have to fill a budget. Otherwise their requests have not got far enough to test anything.
@@ -85,14 +86,13 @@ fn repeat(node: &Node, api: Api, version: i16, maker: &mut Maker) -> Client {
     let is_large = maker.series.elements != [1, 1];
     let mut requests = if is_large { 1 } else { 16 };
     loop {
-        let (before, producers) = (node.meter.in_use(), producer_state_bytes());
+        let before = node.meter.in_use();
         for _ in 0..requests {
             if !is_served(node, &mut client, api, version, &maker.next_body()) {
                 client = node.connect();
             }
         }
-        let has_grown =
-            node.meter.in_use() >= before + 64 * requests || producer_state_bytes() > producers;
+        let has_grown = node.meter.in_use() >= before + 64 * requests;
         if !has_grown || node.meter.peak() > MEMORY {
             return client;
         }
@@ -145,9 +145,15 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
                 peak >> 10
             );
             let mut is_fault = kept > MAX_KEPT || peak > MEMORY;
+            let is_filled = kept > MEMORY / 8;
+            if is_filled {
+                // An embedded broker, a budget that is set and the room for a takeover have only the counts.
+                let counted = node.counted(".max.bytes");
+                line += &format!(", {} counted", counted >> 10);
+                is_fault |= counted + BASE < kept / 3 * 2;
+            }
             drop(client);
-            // Producers are counted at more than they take, so their budget is full before that shows.
-            if kept.max(producer_state_bytes()) > MEMORY / 8 || is_fault {
+            if is_filled || is_fault {
                 filled.insert(entry.name);
                 has_filled_by_lists |= index == 3 && kept > MEMORY / 5;
                 node = node.restart();

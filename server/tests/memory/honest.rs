@@ -26,7 +26,22 @@ fn join(client: &mut Client, group: &str, member: &str) -> ConsumerGroupHeartbea
 #[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let _turn = take_turn();
-    let node = Node::start();
+    let half = MEMORY / 2..MEMORY / 8 * 5;
+    flood_of_groups(&Node::start(), half.clone(), "the node is short of memory");
+    flood_of_groups(
+        &Node::embedded(&[]),
+        half.start..MEMORY / 4 * 3,
+        "the node is short of memory",
+    );
+    let set = Node::embedded(&[("coordinator.state.max.bytes", "16777216")]);
+    flood_of_groups(
+        &set,
+        8 * MIB..12 * MIB,
+        "coordinator.state.max.bytes=16777216",
+    );
+}
+
+fn flood_of_groups(node: &Node, admitted: std::ops::Range<usize>, cause: &str) {
     let mut client = node.connect();
     assert_eq!(commit(&mut client, "known", 1), 0);
     assert_eq!(join(&mut client, "consumers", "first").error_code, 0);
@@ -34,20 +49,19 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let names = (0..).map(|index| format!("flood-{index}"));
     let flood = Vec::from_iter(names.take_while(|name| commit(&mut client, name, 1) == 0));
     let taken = node.meter.in_use() - before;
-    assert!(
-        taken > MEMORY / 3,
-        "refused while most of the budget is free: {taken}"
-    );
+    assert!(admitted.contains(&taken), "{taken}");
 
     let refused = join(&mut client, &"new".repeat(10_000), "first");
     assert_eq!(refused.error_code, COORDINATOR_NOT_AVAILABLE);
     let message = refused.error_message.unwrap();
     assert!(
-        message.contains("ConsumerGroupHeartbeat")
-            && message.contains("coordinator.state.max.bytes=22369621")
+        message.contains("ConsumerGroupHeartbeat") && message.contains(cause),
+        "{message}"
     );
     assert_eq!(commit(&mut client, "known", PARTITIONS), 0);
     assert_eq!(join(&mut client, "consumers", "second").error_code, 0);
+    // This group has offsets and no member.
+    assert_eq!(join(&mut client, "known", "first").error_code, 0);
 
     for names in flood.chunks(1000) {
         let names = names.iter().map(|name| text(name).into()).collect();
@@ -107,19 +121,28 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
     }
     let taken = node.meter.in_use() - before;
     assert!(
-        joined >= 20 && taken < MEMORY / 4 + LENT * MEMORY / 64,
+        joined >= 20 && taken < MEMORY / 5 * 4,
         "{joined} groups take {taken}"
     );
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "needs --release")]
-fn a_flood_of_producers_stops_no_known_one() {
+fn a_flood_of_producers_stops_no_known_one_and_no_new_group() {
+    let _turn = take_turn();
+    assert!(flood_of_producers(&Node::start(), "the node is short of memory") > 100_000);
+    let set = Node::embedded(&[("producer.state.max.bytes", "2560000")]);
+    assert_eq!(
+        flood_of_producers(&set, "producer.state.max.bytes=2560000"),
+        6_464
+    );
+}
+
+/// Returns how many pairs of a producer and a partition were admitted.
+fn flood_of_producers(node: &Node, cause: &str) -> i64 {
     use highwater_storage::record_batch::RecordBatchBuilder;
     use produce_request::{PartitionProduceData, TopicProduceData};
 
-    let _turn = take_turn();
-    let node = Node::start();
     let mut client = node.connect();
     let mut produce = |producer_id, sequence| {
         let mut batch = RecordBatchBuilder::new().producer(producer_id, 0, sequence);
@@ -146,14 +169,11 @@ fn a_flood_of_producers_stops_no_known_one() {
         .map(|id| (id, produce(id, 0)))
         .find(|(_, answer)| answer.error_code != 0);
     let (served, refused) = refused.unwrap();
-    assert!(served * i64::from(PARTITIONS) > 75_000);
-    assert!(
-        refused
-            .error_message
-            .unwrap()
-            .contains("producer.state.max.bytes: producers may hold 30408704 bytes")
-    );
+    let message = refused.error_message.unwrap();
+    assert!(message.contains(cause), "{message}");
     assert_eq!(produce(0, 1).error_code, 0);
+    assert_eq!(commit(&mut node.connect(), "new", 1), 0);
+    served * i64::from(PARTITIONS)
 }
 
 #[test]
@@ -174,13 +194,14 @@ fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
         let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
         client.call(&request, 1).markers[0].topics[0].partitions[0].error_code
     };
-    // The budget has room for 1,188 producers in each partition.
-    (0..1300).for_each(|id| assert_eq!(abort(id), 0));
-    let kept = highwater_storage::producer_state::producer_state_bytes();
+    // There is room for some 1,900 producers in each partition.
+    (0..3000).for_each(|id| assert_eq!(abort(id), 0));
+    let counted = node.counted("producer.state.max.bytes");
     assert!(
-        kept.abs_diff(MEMORY / 8 + LENT * MEMORY / 64) < 1000,
-        "{kept}"
+        (1500..3000).contains(&(counted / 400 / PARTITIONS as usize)),
+        "{counted}"
     );
+    assert!(node.meter.in_use() < MEMORY / 8 * 5);
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Whatever clients ask for, a broker stays within its memory. The allocator measures that, so an estimate that is too
-//! low fails here, and so does a new API or route that keeps something outside every budget.
+//! Whatever clients ask for, a broker stays within its memory. A new API or route that keeps something without asking for
+//! room fails here. The brokers are handed the figure of the tests' allocator, as the binary is handed jemalloc's.
 //!
 //! The tests take turns, because the allocator is the process's. `--nocapture` shows what each series has left behind.
 //! Unoptimised they take ten minutes, so they run with `cargo test --release -p memory-tests`.
@@ -17,6 +17,8 @@ use std::sync::Arc;
 use allocations::Meter;
 use client::Client;
 use highwater::EmbeddedBroker;
+use highwater::broker::BrokerPages;
+use highwater::web::Pages as _;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -26,17 +28,20 @@ use uuid::Uuid;
 const MIB: usize = 1 << 20;
 /// What the broker is told that it has.
 const MEMORY: usize = 64 * MIB;
-/// How many 64ths of it state may borrow.
-const LENT: usize = 21;
 const TOPIC: &str = "t";
 const PARTITIONS: i32 = 64;
 const COORDINATOR_NOT_AVAILABLE: i16 = 15;
 
-struct Small(usize);
+/// So much memory, and what measures its use. An embedded broker has nothing that does.
+struct Small(usize, Option<Meter>);
 
 impl highwater_host::Host for Small {
     fn memory_limit(&self) -> Option<u64> {
         Some(self.0 as u64)
+    }
+
+    fn allocated_bytes(&self) -> Option<usize> {
+        self.1.map(Meter::in_use)
     }
 }
 
@@ -65,14 +70,18 @@ impl Node {
     }
 
     fn within(memory: usize) -> Self {
-        Self::start_in(tempfile::tempdir().unwrap(), memory)
+        Self::start_in(tempfile::tempdir().unwrap(), memory, true, &[])
     }
 
-    fn start_in(dir: TempDir, memory: usize) -> Self {
-        let _host = highwater_host::enter(Arc::new(Small(memory)));
+    fn embedded(settings: &[(&str, &str)]) -> Self {
+        Self::start_in(tempfile::tempdir().unwrap(), MEMORY, false, settings)
+    }
+
+    fn start_in(dir: TempDir, memory: usize, is_measured: bool, settings: &[(&str, &str)]) -> Self {
         let meter = Meter::begin();
+        let _host = highwater_host::enter(Arc::new(Small(memory, is_measured.then_some(meter))));
         let partitions = PARTITIONS.to_string();
-        let broker = EmbeddedBroker::start_with(&[
+        let own = [
             ("log.dirs", dir.path().to_str().unwrap()),
             ("num.partitions", &partitions),
             ("offsets.topic.num.partitions", "2"),
@@ -88,7 +97,8 @@ impl Node {
             ("http.console.access", "write"),
             ("http.console.principal", "User:ANONYMOUS"),
             ("http.listeners", "127.0.0.1:0"),
-        ]);
+        ];
+        let broker = EmbeddedBroker::start_with(&[&own, settings].concat());
         let mut node = Node {
             broker: broker.unwrap(),
             topic_id: Uuid::nil(),
@@ -128,7 +138,22 @@ impl Node {
 
     fn restart(self) -> Self {
         self.broker.stop().unwrap();
-        Self::start_in(self.dir, self.memory)
+        Self::start_in(self.dir, self.memory, true, &[])
+    }
+
+    /// The coarse counts of the budgets whose names end with `suffix`, added up.
+    fn counted(&self, suffix: &str) -> usize {
+        let _host = highwater_host::enter(Arc::new(Small(self.memory, Some(self.meter))));
+        let page = BrokerPages::new(Arc::clone(self.broker.broker()))
+            .metrics()
+            .unwrap();
+        let used = page
+            .lines()
+            .filter_map(|line| line.strip_prefix("highwater_memory_used_bytes"));
+        let values = used.filter_map(|line| line.split_once(&format!("{suffix}\"}} ")));
+        values
+            .map(|(_, value)| value.parse::<usize>().unwrap())
+            .sum()
     }
 }
 

@@ -4,7 +4,6 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use highwater::broker::BrokerPages;
 use highwater::web::{BrokerSite, WebServer};
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use serde_json::{Value, json};
@@ -76,7 +75,7 @@ fn no_route_takes_a_broker_beyond_its_budgets() {
     let node = Node::start();
     produce_zeros(&node, 0, 2 * MEMORY);
     produce_zeros(&node, 1, MEMORY / 8);
-    let _host = highwater_host::enter(Arc::new(Small(MEMORY)));
+    let _host = highwater_host::enter(Arc::new(Small(MEMORY, Some(node.meter))));
     let (_runtime, server) = serve_pages(&node);
     let address = server.addresses()[0];
     let record = |partition| json!({"topic": TOPIC, "partition": partition, "offset": 0});

@@ -91,9 +91,9 @@ fn a_client_that_only_trickles_loses_its_memory_to_one_that_waits() {
     assert_eq!(served.closed_for("request_stalled"), 1);
 }
 
-/// 8 MiB have room for 256 connections, and lend enough for 384 more.
+/// 8 MiB have room for 640 plain connections. From the 129th on, they report less than 8 KiB.
 #[test]
-fn connections_beyond_the_default_borrow_and_then_small_frames_count_too() {
+fn among_many_connections_small_frames_count_too() {
     let served = Served::within(8 * MIB, &["PLAINTEXT"], NetworkConfig::default());
     let connect = |_| {
         let mut client = served.connect();
@@ -106,11 +106,11 @@ fn connections_beyond_the_default_borrow_and_then_small_frames_count_too() {
         let begun = framed(&request(Ask::Answer, 1, 8000));
         client.stream.write_all(&begun[..7000]).unwrap();
     }
-    served.wait_until("all is read", |served| {
-        served.metrics.bytes_in.load(Relaxed) == before + 256 * 7000
+    served.wait_until("their account is full", |served| {
+        served.metrics.bytes_in.load(Relaxed) >= before + MIB as u64
     });
     let mut beyond = Vec::from_iter((0..20).map(connect));
-    // The frames hold twice their account, which is noticed once somebody needs it.
+    // They are closed once somebody needs their memory.
     served.wait_until("the silent ones give way", |served| {
         beyond[0].write_frame(&request(Ask::Answer, 9, 100_000));
         assert_eq!(beyond[0].receive(), 9);

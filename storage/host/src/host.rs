@@ -45,6 +45,13 @@ pub trait Host: Send + Sync + 'static {
         system::memory_limit()
     }
 
+    /// The bytes that the allocator has handed out, by which a node [admits state](crate::memory). `None` if that is not
+    /// known, or says nothing about this node.
+    #[doc(hidden)]
+    fn allocated_bytes(&self) -> Option<usize> {
+        crate::memory::ALLOCATOR.get()?()
+    }
+
     /// See [`crate::node_name`].
     #[doc(hidden)]
     fn node_name(&self) -> Option<&str> {

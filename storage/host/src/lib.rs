@@ -19,7 +19,7 @@ mod host;
 #[doc(hidden)]
 pub mod java;
 #[doc(hidden)]
-pub mod loan;
+pub mod memory;
 #[cfg(feature = "tokio")]
 pub mod net;
 pub mod random;

@@ -209,7 +209,7 @@ impl Log {
         if header.is_transactional() {
             writer.producers.verifications.on_append(&header, check);
         }
-        let is_flush_due = self.publish(&mut writer, &active, &placed, &config, now_ms)?;
+        let is_flush_due = self.publish(&mut writer, &active, &placed, origin, &config, now_ms)?;
         drop(writer);
         let log_start_offset = self.log_start_offset();
         let infos = taken().map(|(batch, (_, header, _))| AppendInfo {
@@ -279,6 +279,7 @@ impl Log {
         writer: &mut Writer,
         active: &Segment,
         batches: &[(u32, BatchHeader, &[u8])],
+        origin: AppendOrigin,
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<bool, StorageError> {
@@ -290,6 +291,9 @@ impl Log {
             if header.has_producer_id() {
                 has_producers = true;
                 Self::apply_to_producers(&mut writer.producers, active, header, bytes)?;
+                if origin == AppendOrigin::Replication {
+                    writer.producers.thin_out(now_ms);
+                }
             }
             writer.roll_clock.on_batch(header.max_timestamp);
             // A batch that compaction has emptied moves the log's end too, and so must be flushed like any other.

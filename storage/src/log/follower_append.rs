@@ -8,7 +8,7 @@ use highwater_host::aside;
 use parking_lot::MutexGuard;
 
 use super::append::check_offsets_left;
-use super::{AppendInfo, Log, Writer};
+use super::{AppendInfo, AppendOrigin, Log, Writer};
 use crate::errors::AppendError;
 use crate::index::can_index;
 use crate::log_config::LogConfig;
@@ -140,7 +140,14 @@ impl Log {
             "a run does not begin with its first batch"
         );
         self.write(writer, active, &mut [IoSlice::new(bytes)])?;
-        self.publish(writer, active, &run.batches, config, now_ms)?;
+        self.publish(
+            writer,
+            active,
+            &run.batches,
+            AppendOrigin::Replication,
+            config,
+            now_ms,
+        )?;
         run.start += run.size_bytes as usize;
         run.size_bytes = 0;
         run.batches.clear();

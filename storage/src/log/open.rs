@@ -36,7 +36,7 @@ use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
-use crate::producer_state::ProducerStateManager;
+use crate::producer_state::{ProducerMemory, ProducerStateManager};
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
@@ -56,6 +56,7 @@ pub(crate) struct OpenLog {
     /// From the checkpoint, if there.
     pub(crate) high_watermark: Option<i64>,
     pub(crate) producer_id_expiration_ms: i64,
+    pub(crate) producer_memory: Option<Arc<ProducerMemory>>,
     pub(crate) now_ms: i64,
 }
 
@@ -384,7 +385,14 @@ impl OpenLog {
             end_offset: log_end_offset,
         };
         check.run(&mut epochs)?;
-        let mut producers = ProducerStateManager::new(self.topic_partition.clone());
+        let mut producers = ProducerStateManager::within(
+            self.topic_partition.clone(),
+            self.producer_memory.as_ref(),
+        );
+        let high_watermark = self
+            .high_watermark
+            .unwrap_or(log_start_offset)
+            .clamp(log_start_offset, log_end_offset);
         let replay = Replay {
             dir: &self.dir,
             may_have_snapshots: !listing.snapshots.is_empty(),
@@ -392,6 +400,7 @@ impl OpenLog {
             mark,
             log_start_offset,
             end_offset: log_end_offset,
+            high_watermark,
             now_ms: self.now_ms,
             expiration_ms: self.producer_id_expiration_ms,
         };
@@ -406,10 +415,6 @@ impl OpenLog {
             },
             ..Rewrites::default()
         };
-        let high_watermark = self
-            .high_watermark
-            .unwrap_or(log_start_offset)
-            .clamp(log_start_offset, log_end_offset);
         let clock = if log_end_offset == first_offset {
             RollClock::new(self.now_ms)
         } else {

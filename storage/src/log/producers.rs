@@ -185,6 +185,12 @@ impl Log {
         removed
     }
 
+    /// Frees memory that replication needs: forgets the older half of the producers without an open transaction.
+    #[doc(hidden)]
+    pub fn forget_older_producers(&self) {
+        self.writer.lock().producers.remove_older_half();
+    }
+
     pub fn producer_count(&self) -> usize {
         aside::lock(&self.writer).producers.len()
     }
@@ -260,10 +266,14 @@ impl Log {
                 0
             };
             is_complete &= segment.scan_readable(start, |header, bytes| {
-                if (from..replay.end_offset).contains(&header.base_offset)
-                    && let Some(txn) = producers.apply(header, bytes)
-                {
-                    on_completed(segment, &txn);
+                if (from..replay.end_offset).contains(&header.base_offset) {
+                    if let Some(txn) = producers.apply(header, bytes) {
+                        on_completed(segment, &txn);
+                        if txn.last_offset < replay.high_watermark {
+                            producers.on_high_watermark_updated(replay.high_watermark);
+                        }
+                    }
+                    producers.thin_out(replay.now_ms);
                 }
             })?;
         }
@@ -282,8 +292,7 @@ impl Log {
 impl Writer {
     /// The state of each producer as DescribeProducers shows it, ordered by producer id.
     pub(super) fn producer_views(&self) -> Vec<ProducerStateView> {
-        let mut views: Vec<_> = self
-            .producers
+        self.producers
             .entries()
             .map(|(producer_id, entry)| ProducerStateView {
                 producer_id,
@@ -293,9 +302,7 @@ impl Writer {
                 coordinator_epoch: entry.coordinator_epoch,
                 current_txn_start_offset: entry.current_txn_first_offset,
             })
-            .collect();
-        views.sort_unstable_by_key(|view| view.producer_id);
-        views
+            .collect()
     }
 }
 
@@ -311,6 +318,8 @@ pub(super) struct Replay<'a> {
     pub(super) mark: Option<&'a RecoveryMark>,
     pub(super) log_start_offset: i64,
     pub(super) end_offset: i64,
+    /// The transactions that end below it are not remembered.
+    pub(super) high_watermark: i64,
     pub(super) now_ms: i64,
     pub(super) expiration_ms: i64,
 }
@@ -351,7 +360,7 @@ fn load_snapshot(
     }
     if let Some(mark) = replay.mark {
         // Loaded as of `first_offset`, not the mark's offset, so that a snapshot stays due: no snapshot file has this
-        // state. As in a replay, no producer expires.
+        // state. As in a replay, expired producers stay unless they are many.
         producers.load(&mark.producers, first_offset, replay.now_ms, i64::MAX);
         return Ok(mark.offset());
     }

@@ -132,16 +132,19 @@ impl RecoveryMark {
 
     /// The bytes of the `recovery-mark` file: checksum and length, then a version and the fields.
     fn encode(&self) -> Vec<u8> {
-        let mut body = vec![VERSION];
+        // The first eight bytes become the checksum and the length.
+        let mut body = vec![0; 8];
+        body.put_u8(VERSION);
         body.put_i64(self.last_batch.next_offset);
         body.put_i32(self.last_batch.epoch);
         body.put_u32(self.last_batch.crc);
         self.index_bytes.iter().for_each(|len| body.put_u64(*len));
         body.put_u32(self.cache_id.len() as u32);
         body.put_slice(&self.cache_id);
-        body.put_slice(&self.producers.encode());
-        let head = [crc32c::crc32c(&body), body.len() as u32].map(u32::to_be_bytes);
-        [head.as_flattened(), &body].concat()
+        self.producers.encode_to(&mut body);
+        let head = [crc32c::crc32c(&body[8..]), body.len() as u32 - 8].map(u32::to_be_bytes);
+        body[..8].copy_from_slice(head.as_flattened());
+        body
     }
 
     /// Parses the bytes of a `recovery-mark` file; `None` if they are cut off, or the checksum or version is wrong.

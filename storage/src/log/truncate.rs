@@ -225,7 +225,6 @@ impl Log {
 
     /// Rebuilds producer state for a log that was truncated to `end_offset`.
     fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
-        let now_ms = writer.unflushed_since_ms.unwrap_or(0);
         let replay = Replay {
             dir: &self.location().dir,
             may_have_snapshots: true,
@@ -233,8 +232,9 @@ impl Log {
             mark: None,
             log_start_offset: self.log_start_offset(),
             end_offset,
-            // No producer expires here; the next retention check does that.
-            now_ms,
+            high_watermark: self.high_watermark(),
+            now_ms: highwater_host::clock::now_ms(),
+            // The next retention check forgets expired producers.
             expiration_ms: i64::MAX,
         };
         let segments = self.segments.load_full();

@@ -17,7 +17,7 @@ use parking_lot::MutexGuard;
 use super::gaps::Gaps;
 use super::listing::Listing;
 use super::open::OpenLog;
-use super::{Log, Writer};
+use super::{AppendOrigin, Log, Writer};
 use crate::errors::{AppendError, StorageError};
 use crate::index::can_index;
 use crate::log_config::LogConfig;
@@ -57,8 +57,15 @@ impl Log {
         let new = Arc::new(staged.reopen_in(dir, config));
         new.txn_index.assume_empty();
         self.switch_to(writer, &old, &new, now_ms);
-        self.publish(writer, &new, &[(0, header, batch)], config, now_ms)
-            .inspect_err(|error| self.set_failed(error.clone()))?;
+        self.publish(
+            writer,
+            &new,
+            &[(0, header, batch)],
+            AppendOrigin::Replication,
+            config,
+            now_ms,
+        )
+        .inspect_err(|error| self.set_failed(error.clone()))?;
         Ok(new)
     }
 }

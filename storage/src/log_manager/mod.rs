@@ -44,8 +44,8 @@ mod upkeep;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use cleaner::Passes;
@@ -53,6 +53,7 @@ pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
 use folders::{MoveFolder, is_present};
 pub use folders::{check_link, is_same_dir};
 use highwater_host::fs;
+use highwater_host::memory::Account;
 use moves::Moves;
 use parking_lot::{Mutex, RwLock};
 pub use types::{
@@ -66,6 +67,7 @@ use crate::log::{Log, LogsInUse, Throttle};
 use crate::log_config::LogConfig;
 pub use crate::log_dir::is_in_use;
 use crate::log_dir::{FailureListener, LogDir};
+use crate::producer_state::ProducerMemory;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicId, TopicPartition};
 pub use crate::upkeep::{UpkeepQueue, UpkeepSettings};
 
@@ -92,6 +94,7 @@ pub struct LogManager {
     next_dir: AtomicUsize,
     /// The absolute paths of those of `log.dirs` that get no new logs.
     cordoned: ArcSwap<Vec<PathBuf>>,
+    producer_memory: OnceLock<Arc<ProducerMemory>>,
 }
 
 impl LogManager {
@@ -162,6 +165,7 @@ impl LogManager {
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),
             cordoned: ArcSwap::default(),
+            producer_memory: OnceLock::new(),
         }
     }
 
@@ -169,7 +173,23 @@ impl LogManager {
     pub fn reconfigure(&self, settings: LogManagerSettings) {
         self.set_cleaner_io_max_bytes_per_second(settings.cleaner_io_max_bytes_per_second);
         self.moves.throttle.set_rate(settings.move_bytes_per_second);
+        if let Some(memory) = self.producer_memory.get() {
+            (memory.expiration_ms).store(settings.producer_id_expiration_ms, Ordering::Relaxed);
+        }
         self.settings.store(Arc::new(settings));
+    }
+
+    /// Has the producers of the logs that are opened from now on count against `account`. Only the first call counts.
+    #[doc(hidden)]
+    pub fn limit_producers(&self, account: Account) -> &Arc<ProducerMemory> {
+        self.producer_memory.get_or_init(|| {
+            Arc::new(ProducerMemory {
+                account,
+                expiration_ms: self.settings.load().producer_id_expiration_ms.into(),
+                needs_room: false.into(),
+                forgotten_at_work: 0.into(),
+            })
+        })
     }
 
     /// The directories for the logs of topics.
@@ -259,6 +279,7 @@ impl LogManager {
             log_start_offset: log_dir.log_start_offsets.get(topic_partition),
             high_watermark: log_dir.high_watermarks.get(topic_partition),
             producer_id_expiration_ms: self.settings.load().producer_id_expiration_ms,
+            producer_memory: self.producer_memory.get().cloned(),
             now_ms,
         }
         .open()
@@ -381,6 +402,7 @@ impl LogManager {
             log_start_offset: None,
             high_watermark: None,
             producer_id_expiration_ms: self.settings.load().producer_id_expiration_ms,
+            producer_memory: self.producer_memory.get().cloned(),
             now_ms,
         }
         .open();

@@ -1,13 +1,15 @@
 //! All producers of a partition.
 
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
+use highwater_host::memory::{Growth, Tally};
 use tracing::warn;
 
 use super::entry::{BatchMetadata, ProducerStateEntry};
 use super::history::HistoryScan;
-use super::memory::Counted;
+use super::memory::{ProducerMemory, count_of};
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
 use super::verification::{TxnCheck, VerificationGuard, Verifications};
 use crate::errors::AppendError;
@@ -16,6 +18,12 @@ use crate::record_batch::{
     NO_SEQUENCE, RawRecord, increment_sequence,
 };
 use crate::types::{AppendOrigin, TopicPartition};
+
+/// [`thin_out`](ProducerStateManager::thin_out) spares at least so many of a log's latest producers.
+const ALWAYS_SPARED: usize = 16;
+/// So many of the latest stay until the next sweep even if they have expired: they may be at work with old timestamps, as a
+/// mirror of another cluster is.
+const EXPIRED_SPARED: usize = 1024;
 
 /// What is to be done with a batch that passed the checks.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,7 +58,8 @@ pub struct CompletedTxn {
 #[derive(Debug)]
 pub struct ProducerStateManager {
     topic_partition: TopicPartition,
-    producers: HashMap<i64, ProducerStateEntry>,
+    /// A tree, because a hash table takes twice its memory at once when it grows.
+    producers: BTreeMap<i64, ProducerStateEntry>,
     /// First offset of each open transaction, and whose it is.
     ongoing_txns: BTreeMap<i64, i64>,
     /// First offset of each ended transaction whose marker is not below the high watermark yet, and
@@ -60,7 +69,10 @@ pub struct ProducerStateManager {
     pub(crate) verifications: Verifications,
     map_end_offset: i64,
     last_snapshot_offset: i64,
-    counted: Counted,
+    /// `None` in a log that belongs to no broker, which has no limit.
+    memory: Option<(Arc<ProducerMemory>, Tally)>,
+    /// How many producers there were when [`thin_out`](Self::thin_out) last looked, or fewer if some have gone since.
+    thinned_len: usize,
     /// The time and the end of the log at which [`remove_idle`](Self::remove_idle) began to watch.
     watched_since: Option<(i64, i64)>,
 }
@@ -68,15 +80,24 @@ pub struct ProducerStateManager {
 impl ProducerStateManager {
     /// No producers, at the start of an empty log.
     pub fn new(topic_partition: TopicPartition) -> Self {
+        Self::within(topic_partition, None)
+    }
+
+    /// As [`new`](Self::new), and counted in `memory`.
+    pub(crate) fn within(
+        topic_partition: TopicPartition,
+        memory: Option<&Arc<ProducerMemory>>,
+    ) -> Self {
         Self {
             topic_partition,
-            producers: HashMap::new(),
+            producers: BTreeMap::new(),
             ongoing_txns: BTreeMap::new(),
             unreplicated_txns: BTreeMap::new(),
             verifications: Verifications::default(),
             map_end_offset: 0,
             last_snapshot_offset: 0,
-            counted: Counted::default(),
+            memory: memory.map(|it| (Arc::clone(it), Tally::new(&it.account))),
+            thinned_len: 0,
             watched_since: None,
         }
     }
@@ -158,19 +179,23 @@ impl ProducerStateManager {
         guard
     }
 
-    /// Reports the number of producers and verifications to the process-wide memory count.
+    /// Reports the number of producers and verifications to the node's memory.
     fn count(&mut self) {
-        (self.counted).set(self.producers.len() + self.verifications.len());
+        self.count_with(0);
+    }
+
+    fn count_with(&mut self, more: usize) {
+        if let Some((_, tally)) = &mut self.memory {
+            tally.set(count_of(
+                self.producers.len() + self.verifications.len() + more,
+            ));
+        }
     }
 
     /// The state of the batch's producer, which is created if the producer is new.
     fn entry(&mut self, header: &BatchHeader) -> &mut ProducerStateEntry {
-        let (known, id) = (
-            self.producers.len() + self.verifications.len(),
-            header.producer_id,
-        );
-        let entry = self.producers.entry(id);
-        (self.counted).set(known + usize::from(matches!(entry, Entry::Vacant(_))));
+        self.count_with(usize::from(!self.has(header.producer_id)));
+        let entry = self.producers.entry(header.producer_id);
         entry.or_insert_with(|| ProducerStateEntry::new(header.producer_epoch))
     }
 
@@ -263,9 +288,9 @@ impl ProducerStateManager {
             // Markers cannot be refused, so when memory is short, one of an unknown producer is not remembered. It ends
             // no transaction here, and the coordinator fences the producer too.
             let id = header.producer_id;
-            if super::exceeded_producer_limit().is_some()
-                && !self.has(id)
+            if !self.has(id)
                 && !self.verifications.has(id)
+                && (self.memory.as_ref()).is_some_and(|(memory, _)| memory.is_short_after(0))
             {
                 return None;
             }
@@ -399,21 +424,63 @@ impl ProducerStateManager {
         })
     }
 
+    /// Keeps the producers within bounds where batches cannot be refused: in replication and recovery. To be called after
+    /// each batch; it looks again whenever the producers have grown by an eighth. Its mark is above those at which a
+    /// leader refuses, so a broker forgets nobody who may be at work unless it gets more than it would have admitted.
+    pub(crate) fn thin_out(&mut self, now_ms: i64) {
+        let is_due = self.len() > self.thinned_len + self.thinned_len / 8 + ALWAYS_SPARED;
+        let Some((memory, _)) = self.memory.as_ref().filter(|_| is_due) else {
+            return;
+        };
+        let memory = Arc::clone(memory);
+        self.remove_oldest(EXPIRED_SPARED, now_ms, memory.expiration_ms.load(Relaxed));
+        if memory.are_too_many(Growth::Member) {
+            memory.needs_room.store(true, Relaxed);
+            // A log with few producers waits for the large ones to make room, for as long as there is any.
+            let is_large = count_of(self.len()).total() >= memory.account.used() / 64;
+            if is_large || memory.are_too_many(Growth::Change) {
+                self.remove_older_half();
+            }
+        }
+        self.thinned_len = self.len();
+    }
+
+    /// For want of memory: forgets the older half of the producers, but not this log's part of those that are assured.
+    pub(crate) fn remove_older_half(&mut self) {
+        let Some(memory) = self.memory.as_ref().map(|(memory, _)| Arc::clone(memory)) else {
+            return;
+        };
+        let spared = (self.len() / 2).max(memory.assured_in_a_log());
+        let removed = self.remove_oldest(spared.max(ALWAYS_SPARED), 0, i64::MIN);
+        memory.forgotten_at_work.fetch_add(removed, Relaxed);
+    }
+
+    /// Forgets the producers that have [expired](is_expired), except the `spared` latest. Offsets tell which those are,
+    /// since timestamps are the clients' own. A producer whose epoch began with its last marker has only a timestamp.
+    fn remove_oldest(&mut self, spared: usize, now_ms: i64, expiration_ms: i64) -> usize {
+        let Some(last_unspared) = self.len().checked_sub(spared + 1) else {
+            return 0;
+        };
+        let age =
+            |it: &ProducerStateEntry| (it.last_data_offset().unwrap_or(-1), it.last_timestamp);
+        let mut ages = Vec::from_iter(self.producers.values().map(age));
+        let last_unspared = *ages.select_nth_unstable(last_unspared).1;
+        self.remove(|it| age(it) <= last_unspared && is_expired(it, now_ms, expiration_ms))
+    }
+
     /// Forgets the producers for which `is_meant` holds, and returns their number.
     fn remove(&mut self, is_meant: impl Fn(&ProducerStateEntry) -> bool) -> usize {
         let before = self.producers.len();
         self.producers.retain(|_, entry| !is_meant(entry));
-        let removed = before - self.producers.len();
-        if removed > 0 {
-            self.producers.shrink_to_fit();
-        }
+        self.thinned_len = self.thinned_len.min(self.producers.len());
         self.count();
-        removed
+        before - self.producers.len()
     }
 
     /// Forgets all producers and transactions, and continues as if the batches below `offset` were applied.
     pub fn clear(&mut self, offset: i64) {
-        self.producers = HashMap::new();
+        self.producers.clear();
+        self.thinned_len = 0;
         self.ongoing_txns.clear();
         self.unreplicated_txns.clear();
         self.verifications.clear();
@@ -442,18 +509,17 @@ impl ProducerStateManager {
                 self.ongoing_txns.insert(first_offset, restored.producer_id);
             }
             self.producers.insert(restored.producer_id, entry);
+            self.count();
+            self.thin_out(now_ms);
         }
-        self.count();
     }
 
     /// The state as a snapshot at [`ProducerStateManager::map_end_offset`], by producer id.
     pub fn snapshot(&self) -> ProducerSnapshot {
-        let mut entries: Vec<_> = self
-            .producers
-            .iter()
-            .map(|(producer_id, entry)| SnapshotEntry::of(*producer_id, entry))
+        let entries = self
+            .entries()
+            .map(|(id, entry)| SnapshotEntry::of(id, entry))
             .collect();
-        entries.sort_unstable_by_key(|entry| entry.producer_id);
         ProducerSnapshot { entries }
     }
 
@@ -487,7 +553,7 @@ impl ProducerStateManager {
         self.producers.get(&producer_id)
     }
 
-    /// All producers, in no order.
+    /// All producers, by id.
     pub fn entries(&self) -> impl Iterator<Item = (i64, &ProducerStateEntry)> {
         self.producers
             .iter()

@@ -1,73 +1,58 @@
-//! Counts the memory that the producers of all logs take, and limits it. The count is global, since memory is shared by
-//! the whole process.
+//! The memory that the producers of all logs of a node may take.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
 
-use arc_swap::ArcSwapOption;
-use highwater_host::loan::Loan;
+use highwater_host::memory::{Account, Count, Growth};
 
-/// The estimated memory of one producer in one partition, with its last batches and its slot in the table.
-const PRODUCER_BYTES: usize = 400;
-
-static PRODUCERS: AtomicUsize = AtomicUsize::new(0);
-static MAX_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
-static LOAN: ArcSwapOption<Box<dyn Loan>> = ArcSwapOption::const_empty();
-
-/// About the bytes that all logs of this process keep for their producers.
-#[doc(hidden)]
-pub fn producer_state_bytes() -> usize {
-    PRODUCERS.load(Relaxed) * PRODUCER_BYTES
+/// The coarse count of so many producers in one partition. A snapshot and a recovery mark may each copy them.
+pub(super) fn count_of(producers: usize) -> Count {
+    Count::new(200 * producers, 200 * producers)
 }
 
-/// Sets the memory limit for the producer state of all logs in the process. Above `max_bytes`, a log no longer
-/// remembers a producer of which it has seen nothing but a transaction marker.
-#[doc(hidden)]
-pub fn limit_producer_state(max_bytes: usize) {
-    MAX_BYTES.store(max_bytes, Relaxed);
+/// What the logs of a node share to keep their producers within its memory.
+#[derive(Debug)]
+pub struct ProducerMemory {
+    pub account: Account,
+    /// `producer.id.expiration.ms`.
+    pub(crate) expiration_ms: AtomicI64,
+    /// Replication or recovery has found no room, so the logs with the most producers should forget some.
+    pub needs_room: AtomicBool,
+    /// How many producers the logs have forgotten although they may be at work.
+    pub forgotten_at_work: AtomicUsize,
 }
 
-/// Lets producer state exceed the limit of [`limit_producer_state`] by the memory that `loan` can spare at the time.
-#[doc(hidden)]
-pub fn lend_to_producers(loan: Option<Box<dyn Loan>>) {
-    LOAN.store(loan.map(Arc::new));
-}
-
-/// The bytes that the producer state of all logs may take now: its configured limit, plus what another memory budget
-/// can spare for it (see `lend_to_producers`). The call also releases such extra memory that is no longer used.
-#[doc(hidden)]
-pub fn producer_limit() -> usize {
-    let own = MAX_BYTES.load(Relaxed);
-    let beyond = producer_state_bytes().saturating_sub(own);
-    own + (LOAN.load().as_ref()).map_or(0, |loan| loan.draw(beyond))
-}
-
-/// The memory limit in bytes for the producer state of all logs, if that state now exceeds it; otherwise `None`.
-#[doc(hidden)]
-pub fn exceeded_producer_limit() -> Option<usize> {
-    let bytes = producer_state_bytes();
-    let limit = (bytes > MAX_BYTES.load(Relaxed)).then(producer_limit);
-    limit.filter(|limit| bytes > *limit)
-}
-
-/// One log's share of the global count of producers, which is given back on drop.
-#[derive(Debug, Default)]
-pub(super) struct Counted(usize);
-
-impl Counted {
-    /// Sets this log's number of `producers` in the process-wide count, from which their memory is estimated.
-    #[inline]
-    pub(super) fn set(&mut self, producers: usize) {
-        if producers != self.0 {
-            PRODUCERS.fetch_add(producers.wrapping_sub(self.0), Relaxed);
-            self.0 = producers;
-        }
+impl ProducerMemory {
+    /// Whether new producers would be refused once all have grown by so many eighths.
+    pub fn is_short_after(&self, eighths: usize) -> bool {
+        !(self.account).has_room(self.account.used() / 8 * eighths, Growth::New)
     }
-}
 
-impl Drop for Counted {
-    fn drop(&mut self) {
-        self.set(0);
+    /// Admits a producer that is new to its partition.
+    ///
+    /// # Errors
+    /// A message for the client that names the limit.
+    pub fn admit(&self) -> Result<(), String> {
+        (self.account).admit("A new producer", count_of(1).total(), Growth::New)
+    }
+
+    /// So many bytes of producers are never forgotten at work.
+    fn assured_bytes(&self) -> usize {
+        let eighth = self.account.memory.limit / 8;
+        self.account
+            .bound
+            .limit
+            .map_or(eighth, |limit| limit.min(eighth))
+    }
+
+    /// Whether the producers are beyond what is assured, and about to pass the mark of `growth`.
+    pub fn are_too_many(&self, growth: Growth) -> bool {
+        let used = self.account.used();
+        used > self.assured_bytes() && !self.account.has_room(used / 16, growth)
+    }
+
+    /// Each log's part of the producers that are assured. Every log holds this value.
+    pub(super) fn assured_in_a_log(self: &Arc<Self>) -> usize {
+        self.assured_bytes() / count_of(1).total() / Arc::strong_count(self)
     }
 }

@@ -36,9 +36,7 @@ pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;
 pub use manager::{CompletedTxn, ProducerStateManager, SequenceCheck};
-pub use memory::{
-    exceeded_producer_limit, lend_to_producers, limit_producer_state, producer_limit,
-    producer_state_bytes,
-};
+#[doc(hidden)]
+pub use memory::ProducerMemory;
 pub use snapshot::{ProducerSnapshot, SnapshotEntry, SnapshotError};
 pub use verification::{TxnCheck, VerificationGuard};

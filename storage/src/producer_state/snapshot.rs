@@ -141,7 +141,15 @@ impl ProducerSnapshot {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(ENTRIES_AT + 4 + self.entries.len() * ENTRY_BYTES);
+        let mut out = Vec::new();
+        self.encode_to(&mut out);
+        out
+    }
+
+    /// Appends the snapshot's bytes to `out`.
+    pub(crate) fn encode_to(&self, out: &mut Vec<u8>) {
+        let start = out.len();
+        out.reserve_exact(ENTRIES_AT + 4 + self.entries.len() * ENTRY_BYTES);
         out.extend_from_slice(&VERSION.to_be_bytes());
         out.extend_from_slice(&[0; 4]);
         out.extend_from_slice(&(self.entries.len() as i32).to_be_bytes());
@@ -155,8 +163,8 @@ impl ProducerSnapshot {
             out.extend_from_slice(&entry.coordinator_epoch.to_be_bytes());
             out.extend_from_slice(&entry.current_txn_first_offset.to_be_bytes());
         }
+        let out = &mut out[start..];
         let crc = crc32c::crc32c(&out[ENTRIES_AT..]);
         out[CRC_AT..ENTRIES_AT].copy_from_slice(&crc.to_be_bytes());
-        out
     }
 }

@@ -34,8 +34,8 @@ pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
 pub use codec::{
-    Compression, CompressionCodec, DecompressLimits, EXPENSIVE_COST, EXTREME_COST, decoder_waits,
-    limit_decoders,
+    Compression, CompressionCodec, DecompressLimits, EXPENSIVE_COST, EXTREME_COST, decoder_memory,
+    decoder_waits, limit_decoders,
 };
 pub use control::{ControlRecord, EndTransactionMarker};
 pub use cost::inflating_cost;

@@ -3,7 +3,7 @@
 mod alerts;
 mod clients;
 mod cost;
-mod page;
+pub(crate) mod page;
 mod prometheus;
 mod share;
 mod streams;
@@ -18,7 +18,10 @@ use compat_tests::raw::code;
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 
 /// Gives each of `nodes` an HTTP port, and returns the ports by node.
-fn with_http(mut options: ClusterOptions, nodes: &[i32]) -> (ClusterOptions, BTreeMap<i32, u16>) {
+pub(crate) fn with_http(
+    mut options: ClusterOptions,
+    nodes: &[i32],
+) -> (ClusterOptions, BTreeMap<i32, u16>) {
     let ports = BTreeMap::from_iter(nodes.iter().map(|id| (*id, free_port().unwrap())));
     for (id, port) in &ports {
         options = options.set_on(*id, "http.listeners", format!("127.0.0.1:{port}"));

@@ -8,7 +8,7 @@ use compat_tests::cluster::Cluster;
 use compat_tests::process::{eventually, poll};
 
 /// The body of the answer to a GET on a port of this machine.
-pub(super) fn get(port: u16, path: &str) -> io::Result<String> {
+pub(crate) fn get(port: u16, path: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(Cluster::PATIENCE))?;
     stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n").as_bytes())?;
@@ -22,11 +22,11 @@ pub(super) fn get(port: u16, path: &str) -> io::Result<String> {
 
 /// The values of one scrape, by the name and labels as they are written.
 #[derive(Debug)]
-pub(super) struct Page(BTreeMap<String, f64>);
+pub(crate) struct Page(BTreeMap<String, f64>);
 
 impl Page {
     /// Scrapes a node. No family and no series may come twice.
-    pub(super) fn of(port: u16) -> Self {
+    pub(crate) fn of(port: u16) -> Self {
         let text = eventually(Cluster::PATIENCE, "a scrape", || get(port, "/metrics").ok());
         let (mut families, mut values) = (BTreeSet::new(), BTreeMap::new());
         for line in text.lines() {
@@ -53,7 +53,7 @@ impl Page {
 
     /// The value of the only such series.
     #[track_caller]
-    pub(super) fn one(&self, name: &str, labels: &[&str]) -> f64 {
+    pub(crate) fn one(&self, name: &str, labels: &[&str]) -> f64 {
         let all = self.all(name, labels);
         assert_eq!(all.len(), 1, "{name} {labels:?}: {all:?}");
         all[0]

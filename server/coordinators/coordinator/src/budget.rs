@@ -1,323 +1,221 @@
-//! `coordinator.state.max.bytes`: what the shards of all three coordinators may hold together.
+//! What the shards of the coordinators may add to [the node's memory](highwater_host::memory).
 //!
-//! A shard counts with the [footprint](crate::Footprint) that it had when it was last measured. A request that would add to it
-//! is admitted by a rough estimate from above, and the shard is measured again when those estimates have become a
-//! noticeable part of it. So the walks cost a constant share of the requests' work, and no error adds up. Loading is never
-//! refused.
-//!
-//! A budget that is not set has a [`Loan`], which raises each of its thresholds by what can be borrowed at the time.
+//! A shard counts itself by a walk, which is repeated when the requests that it has admitted are a noticeable part of it.
+//! So the walks cost a constant share of the requests' work, and no error adds up. Loading is never refused.
 
+use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
-use highwater_host::loan::Loan;
+use highwater_host::memory::{Account, Count, Growth, Tally};
 use kafka_protocol::ResponseError;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// What a client is told at the limit. It tries again, so it waits until something has ended or expired.
 pub const NO_ROOM: ResponseError = ResponseError::CoordinatorNotAvailable;
 
-#[derive(Debug)]
+/// The coarse count of a request or a part of the state: the bytes of each field, and 16 more for padding, pointers and
+/// the nodes of trees. A derived [`Hash`] visits every field, so none can be forgotten.
+pub fn weigh(value: impl Hash) -> usize {
+    struct Scale(usize);
+    impl Hasher for Scale {
+        #[inline]
+        fn write(&mut self, bytes: &[u8]) {
+            self.0 += 16 + bytes.len();
+        }
+
+        fn finish(&self) -> u64 {
+            self.0 as u64
+        }
+    }
+    let mut scale = Scale(0);
+    value.hash(&mut scale);
+    scale.0
+}
+
+/// What the shards of one coordinator share.
+#[derive(Debug, Clone)]
 pub struct StateBudget {
-    limit: usize,
-    max_weight: usize,
-    loan: Option<Box<dyn Loan>>,
-    /// What the state has used of the loan. It is not taken back, or existing groups and producers would lose their
-    /// reserve.
-    borrowed: AtomicUsize,
-    used: AtomicUsize,
-    /// What the shards have [set aside](Charge::set_aside).
-    working: AtomicUsize,
-    has_warned: AtomicBool,
+    pub account: Account,
+    /// The memory that one request may take while it is worked on.
+    pub max_weight: usize,
+    /// The most that one operation may [work with](Charge::take_turn), so that its result leaves room for others.
+    pub max_working: usize,
+    turn: Arc<Semaphore>,
+    /// The minute in which a refusal was last logged.
+    warned_in: Arc<AtomicI64>,
 }
 
 impl StateBudget {
-    /// A budget of `limit` bytes, on a broker where one request may have `max_weight`.
-    pub fn new(limit: usize, max_weight: usize) -> Arc<Self> {
-        Self::with_loan(limit, max_weight, None)
-    }
-
-    /// Like `new`, but the state may also grow into what `loan` gives.
-    #[doc(hidden)]
-    pub fn with_loan(limit: usize, max_weight: usize, loan: Option<Box<dyn Loan>>) -> Arc<Self> {
-        let (used, working, has_warned) = Default::default();
-        Arc::new(StateBudget {
-            limit,
+    pub fn new(account: Account, max_weight: usize) -> Self {
+        let default = account.memory.limit / 16 * 5;
+        StateBudget {
+            max_working: account.bound.limit.map_or(default, |limit| limit / 4),
+            account,
             max_weight,
-            loan,
-            borrowed: AtomicUsize::new(0),
-            used,
-            working,
-            has_warned,
-        })
-    }
-
-    /// The size of the budget in bytes.
-    pub fn limit(&self) -> usize {
-        self.limit
-    }
-
-    /// Tells the lender what is held beyond the part for [new](Growth::New) names, and returns what can be borrowed now.
-    fn draw(&self) -> usize {
-        let beyond = self.used.load(Relaxed).saturating_sub(self.limit / 8 * 5);
-        let offered = self.loan.as_ref().map_or(0, |loan| loan.draw(beyond));
-        let allowed = offered.max(self.borrowed.load(Relaxed));
-        self.borrowed.store(allowed.min(beyond), Relaxed);
-        allowed
+            turn: Arc::new(Semaphore::new(1)),
+            warned_in: Arc::default(),
+        }
     }
 }
 
-/// What a request does to the state. The last part of the budget is kept for existing groups and producers, so that a
-/// flood of new ids does not stop them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Growth {
-    /// A new group or id.
-    New,
-    /// A new member or offset of a known group.
-    Addition,
-    /// What known members and ids need to go on: a rebalance, or the next transaction.
-    Change,
-}
-
-/// One shard's part of the budget. Without a budget it admits everything.
+/// One shard's part of the memory. Without a budget it admits everything.
 #[derive(Debug, Default)]
 pub struct Charge {
-    budget: Option<Arc<StateBudget>>,
-    measured: usize,
-    /// The sum of the estimates since the last measurement.
-    changed: usize,
-    /// What the operation under way has [set aside](Self::set_aside).
-    working: usize,
-    /// When to measure in any case, because state that expires is not covered by any estimate.
-    measure_at_ms: Option<i64>,
+    budget: Option<(StateBudget, Tally)>,
+    /// The count from when the shard was loaded, or got another part in a takeover.
+    loaded: usize,
+    /// What has been admitted since the last count.
+    added: usize,
+    turn: Option<OwnedSemaphorePermit>,
+    /// When to count in any case, because state also expires.
+    pub(crate) count_at_ms: Option<i64>,
 }
 
 impl Charge {
-    /// Whether so many bytes more fit.
-    pub fn has_room(&self, bytes: usize, growth: Growth) -> bool {
-        self.budget.as_ref().is_none_or(|budget| {
-            let eighths = match growth {
-                // A broker that has taken over another's groups may be above the limit.
-                Growth::Change if bytes <= budget.limit / 256 => 12,
-                Growth::Change if Some(bytes.saturating_mul(4)) <= self.max_working_bytes() => 8,
-                Growth::Addition if bytes <= budget.limit / 256 => 6,
-                _ => 5,
-            };
-            let missing =
-                (budget.used.load(Relaxed) + bytes).saturating_sub(budget.limit / 8 * eighths);
-            bytes == 0 || missing == 0 || missing <= budget.draw()
-        })
+    /// Has the shard count so much against `budget`.
+    pub fn set(&mut self, budget: &StateBudget, count: Count) {
+        let is_first = self.budget.is_none();
+        let (_, tally) =
+            (self.budget).get_or_insert_with(|| (budget.clone(), Tally::new(&budget.account)));
+        let takeovers = tally.get().takeovers;
+        tally.set(count);
+        if is_first || tally.get().takeovers != takeovers {
+            self.loaded = count.total();
+        }
+        (self.added, self.count_at_ms) = (0, None);
     }
 
-    /// Takes note that a request of this API adds so many bytes at most.
+    pub fn budget(&self) -> Option<&StateBudget> {
+        self.budget.as_ref().map(|(budget, _)| budget)
+    }
+
+    /// The last count, with what has been admitted since.
+    pub fn estimate(&self) -> usize {
+        self.added + (self.budget.as_ref()).map_or(0, |(_, tally)| tally.get().total())
+    }
+
+    /// Takes note that a request of this API adds about so many bytes.
     ///
     /// # Errors
-    /// The message to go with [`NO_ROOM`], if there is no [room](Self::has_room).
-    pub fn admit(&mut self, api: &str, bytes: usize, growth: Growth) -> Result<(), String> {
-        let Some(budget) = self
-            .budget
-            .as_ref()
-            .filter(|_| !self.has_room(bytes, growth))
-        else {
-            self.note(bytes);
-            return Ok(());
-        };
-        let (limit, used, loan) = (budget.limit, budget.used.load(Relaxed), budget.draw());
-        let message = format!(
-            "{api} needs {bytes} bytes, but the coordinators hold {used}. They may borrow {loan} beyond \
-             coordinator.state.max.bytes={limit}, of which three eighths are kept for members and ids that they know."
-        );
-        if !budget.has_warned.swap(true, Relaxed) {
-            tracing::warn!(
-                "{message} Requests that add to the state are refused until it has shrunk."
-            );
+    /// The message to go with [`NO_ROOM`], if there is no room for them.
+    pub fn admit(&mut self, api: &str, bytes: usize, mut growth: Growth) -> Result<(), String> {
+        if let Some(budget) = self.budget() {
+            // Loading may have taken the state past any mark. The members of its groups must be able to return.
+            let most = self.loaded + self.loaded / 8 + budget.max_working / 256;
+            let may_return = growth >= Growth::Member && self.estimate() + bytes <= most;
+            if may_return && !budget.account.has_room(bytes, growth) {
+                growth = Growth::Return;
+            }
+            budget.account.admit(api, bytes, growth).inspect_err(|message| {
+                let minute = highwater_host::clock::now_ms() / 60_000;
+                if budget.warned_in.swap(minute, Relaxed) != minute {
+                    tracing::warn!("{message} Requests that add to the state are refused until it has shrunk.");
+                }
+            })?;
         }
-        Err(message)
+        self.added += bytes;
+        Ok(())
     }
 
-    /// The most that an operation should [set aside](Self::set_aside), so that its result leaves most of the room to
-    /// others. `None` without a budget.
-    pub fn max_working_bytes(&self) -> Option<usize> {
-        let budget = self.budget.as_ref()?;
-        Some(budget.limit / 4 + budget.loan.as_ref().map_or(0, |loan| loan.most() / 3 * 2))
-    }
-
-    /// Reserves working memory until the end of this operation, such as for an assignment. False if there is no room. A
-    /// [change](Growth::Change) needs no room while no other shard has working memory, so it gets its turn however
-    /// large the state is.
-    pub fn set_aside(&mut self, bytes: usize, growth: Growth) -> bool {
-        let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
+    /// Whether this operation may work with so many bytes, such as for an assignment. Shards take turns at large work. A
+    /// [change](Growth::Change) needs only its turn, so that a group goes on however large the state is.
+    pub fn take_turn(&mut self, bytes: usize, growth: Growth) -> bool {
+        let Some((budget, _)) =
+            (self.budget.as_ref()).filter(|(it, _)| bytes > it.max_working / 64)
         else {
             return true;
         };
-        let free = (budget.limit + budget.draw()).saturating_sub(budget.used.load(Relaxed));
-        let has_turn = |all| growth == Growth::Change && all == self.working;
-        let add = |all| (has_turn(all) || all + bytes <= free).then_some(all + bytes);
-        let fits = budget.working.fetch_update(Relaxed, Relaxed, add).is_ok();
-        self.working += if fits { bytes } else { 0 };
-        fits
+        self.turn = (self.turn.take()).or_else(|| budget.turn.clone().try_acquire_owned().ok());
+        self.turn.is_some()
+            && (growth == Growth::Change || budget.account.has_room(bytes, Growth::Change))
     }
 
-    /// Gives back what was set aside.
-    fn end_operation(&mut self) {
-        if let Some(budget) = self.budget.as_ref().filter(|_| self.working > 0) {
-            (budget.working).fetch_sub(std::mem::take(&mut self.working), Relaxed);
-        }
-    }
-
-    /// The memory that one request may take while it is worked on; `None` without a budget.
-    pub fn max_weight(&self) -> Option<usize> {
-        self.budget.as_ref().map(|budget| budget.max_weight)
-    }
-
-    /// An upper bound of the shard's memory.
-    #[doc(hidden)]
-    pub fn estimate(&self) -> usize {
-        self.measured.saturating_add(self.changed)
-    }
-
-    /// Takes note that the state has grown or shrunk by about so many bytes.
-    pub fn note(&mut self, bytes: usize) {
-        self.changed = self.changed.saturating_add(bytes);
-    }
-
-    /// To be called after each operation. Whether the state is to be measured.
+    /// To be called after each operation. Whether the state is to be counted again.
     pub(crate) fn is_due(&mut self, now_ms: i64) -> bool {
-        self.end_operation();
-        let Some(budget) = &self.budget else {
-            return false;
-        };
-        let least = budget.limit / 2048;
-        if self.measured > least {
-            let pause_ms = (self.measured / 4096).max(1000) as i64;
-            self.measure_at_ms.get_or_insert(now_ms + pause_ms);
+        self.turn = None;
+        let least = self.budget().map_or(usize::MAX, |it| it.max_working / 2048);
+        if self.estimate() > least {
+            let pause_ms = (self.estimate() / 4096).max(1000) as i64;
+            self.count_at_ms.get_or_insert(now_ms + pause_ms);
         }
-        let free = (budget.limit / 8 * 5).saturating_sub(budget.used.load(Relaxed));
-        self.changed > (self.measured / 8).max(free / 256).max(least)
-            || self.measure_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
-    }
-
-    pub(crate) fn deadline_ms(&self) -> Option<i64> {
-        self.measure_at_ms
-    }
-
-    /// Has the shard count against `budget` from now on.
-    pub fn begin(&mut self, budget: Arc<StateBudget>) {
-        (self.budget, self.changed) = (Some(budget), usize::MAX);
-    }
-
-    pub(crate) fn set(&mut self, bytes: usize) {
-        if let Some(budget) = &self.budget {
-            let change = bytes.wrapping_sub(self.measured);
-            if budget.used.fetch_add(change, Relaxed).wrapping_add(change) < budget.limit / 2 {
-                budget.has_warned.store(false, Relaxed);
-            }
-            budget.draw();
-            (self.measured, self.changed, self.measure_at_ms) = (bytes, 0, None);
-        }
+        self.added > (self.estimate() / 9).max(least)
+            || self.count_at_ms.is_some_and(|at| at <= now_ms)
     }
 }
 
-impl Drop for Charge {
-    fn drop(&mut self) {
-        self.end_operation();
-        self.set(0);
+/// Gives back the memory of a table that has lost most of its entries.
+pub fn shrink<K: Eq + Hash, V>(table: &mut HashMap<K, V>) {
+    if table.capacity() > 4 * table.len() + 16 {
+        table.shrink_to(2 * table.len());
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use highwater_host::memory::{Bound, NodeMemory};
+
     use super::*;
 
     const MIB: usize = 1 << 20;
 
-    fn charge_of(budget: &Arc<StateBudget>, bytes: usize) -> Charge {
+    fn budget(memory_mib: usize, limit: Option<usize>) -> StateBudget {
+        let bound = Bound {
+            key: "",
+            limit,
+            is_set: limit.is_some(),
+            eighths: |growth| if growth < Growth::Return { 7 } else { 12 },
+        };
+        StateBudget::new(Account::new(&NodeMemory::new(memory_mib * MIB), bound), MIB)
+    }
+
+    fn loaded(budget: &StateBudget, bytes: usize) -> Charge {
         let mut charge = Charge::default();
-        charge.begin(Arc::clone(budget));
-        assert!(charge.is_due(0));
-        charge.set(bytes);
+        charge.set(budget, Count::new(bytes, 0));
         charge
     }
 
     #[test]
-    fn the_end_of_the_budget_is_for_those_who_are_at_work() {
-        let budget = StateBudget::new(64 * MIB, MIB);
-        let (mut own, mut other) = (charge_of(&budget, MIB), charge_of(&budget, 39 * MIB));
-        let refusal = own.admit("JoinGroup", 1, Growth::New).unwrap_err();
-        assert!(
-            refusal.contains("JoinGroup")
-                && refusal.contains("coordinator.state.max.bytes=67108864")
-        );
-        let fits = |growth| [1000, MIB, 5 * MIB].map(|bytes| own.has_room(bytes, growth));
-        assert_eq!(fits(Growth::Addition), [true, false, false]);
-        other.set(50 * MIB);
-        assert_eq!(fits(Growth::Addition), [false; 3]);
-        assert_eq!(fits(Growth::Change), [true, true, false]);
-        other.set(70 * MIB);
-        assert_eq!(fits(Growth::Change), [true, false, false]);
-        other.set(96 * MIB);
-        assert!(own.has_room(0, Growth::New) && !own.has_room(1, Growth::Change));
-        drop(other);
-        assert!(own.has_room(39 * MIB, Growth::New));
-    }
-
-    /// Gives so many bytes.
-    #[derive(Debug)]
-    struct Fixed(Arc<AtomicUsize>);
-
-    impl Loan for Fixed {
-        fn most(&self) -> usize {
-            60 * MIB
+    fn members_return_to_a_shard_that_was_loaded_above_the_marks() {
+        for (budget, takeovers) in [(budget(200, None), 2), (budget(200, Some(64 * MIB)), 0)] {
+            let (mut own, mut other) = (loaded(&budget, 8 * MIB), Charge::default());
+            other.set(
+                &budget,
+                Count {
+                    takeovers,
+                    ..Count::new(60 * MIB, 0)
+                },
+            );
+            assert!(own.admit("OffsetCommit", 1, Growth::Addition).is_err());
+            assert_eq!(own.admit("JoinGroup", MIB / 2, Growth::Member), Ok(()));
+            assert_eq!(own.admit("SyncGroup", MIB / 2, Growth::Change), Ok(()));
+            // They get their eighth once, and not again with each count.
+            own.set(&budget, Count::new(9 * MIB, 0));
+            assert!(own.admit("JoinGroup", MIB, Growth::Member).is_err());
         }
-
-        fn draw(&self, _: usize) -> usize {
-            self.0.load(Relaxed)
-        }
-    }
-
-    #[test]
-    fn a_loan_raises_each_threshold_and_what_is_used_of_it_is_not_taken_back() {
-        let spare = Arc::new(AtomicUsize::new(60 * MIB));
-        let loan = Box::new(Fixed(Arc::clone(&spare)));
-        let budget = StateBudget::with_loan(64 * MIB, MIB, Some(loan));
-        let mut own = charge_of(&budget, 90 * MIB);
-        assert!(own.has_room(10 * MIB, Growth::New) && !own.has_room(11 * MIB, Growth::New));
-        assert!(own.has_room(14 * MIB, Growth::Change) && !own.has_room(15 * MIB, Growth::Change));
-        spare.store(0, Relaxed);
-        assert!(!own.has_room(1, Growth::New) && own.has_room(1, Growth::Addition));
-        assert!(!own.set_aside(25 * MIB, Growth::New) && own.set_aside(24 * MIB, Growth::New));
-        // Additions get their eighth once, and not again with each measuring.
-        own.set(98 * MIB);
-        assert!(!own.has_room(1, Growth::Addition) && own.has_room(1, Growth::Change));
-        own.set(MIB);
-        assert!(!own.has_room(40 * MIB, Growth::New));
     }
 
     #[test]
     fn large_work_takes_turns_and_stops_no_request() {
-        let budget = StateBudget::new(64 * MIB, MIB);
-        let (mut own, mut other) = (charge_of(&budget, 30 * MIB), charge_of(&budget, MIB));
-        assert!(!own.set_aside(40 * MIB, Growth::New) && own.set_aside(40 * MIB, Growth::Change));
-        assert!(other.has_room(MIB, Growth::New));
-        assert!(!other.set_aside(MIB, Growth::Change) && other.set_aside(1000, Growth::New));
+        let budget = budget(80, None);
+        let (mut own, mut other) = (loaded(&budget, 30 * MIB), loaded(&budget, MIB));
+        assert!(!own.take_turn(40 * MIB, Growth::New) && own.take_turn(40 * MIB, Growth::Change));
+        assert_eq!(other.admit("JoinGroup", MIB, Growth::New), Ok(()));
+        assert!(!other.take_turn(MIB, Growth::Change) && other.take_turn(1000, Growth::New));
         own.is_due(0);
-        assert!(other.set_aside(20 * MIB, Growth::New) && own.set_aside(10 * MIB, Growth::New));
-        drop((own, other));
-        assert_eq!(budget.working.load(Relaxed), 0);
+        assert!(other.take_turn(20 * MIB, Growth::New));
     }
 
     #[test]
-    fn a_shard_is_measured_after_much_has_changed_or_some_time() {
-        let budget = StateBudget::new(64 * MIB, MIB);
-        let mut large = charge_of(&budget, 8 * MIB);
-        large.note(MIB);
+    fn a_shard_is_counted_after_much_has_been_added_or_some_time() {
+        let budget = budget(256, None);
+        let mut large = loaded(&budget, 8 * MIB);
         assert!(!large.is_due(0) && large.is_due(2048));
-        large.set(8 * MIB);
-        large.note(MIB + 1);
+        large.set(&budget, Count::new(8 * MIB, 0));
+        large.admit("JoinGroup", MIB + 100, Growth::New).unwrap();
         assert!(large.is_due(2048));
-        let mut small = charge_of(&budget, 1000);
-        assert!(!small.is_due(0));
-        assert_eq!(small.deadline_ms(), None);
+        let mut small = loaded(&budget, 1000);
+        assert!(!small.is_due(0) && small.count_at_ms.is_none());
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use highwater_host::{clock, task};
-use highwater_replication::cluster::{ClusterDelta, ClusterImage};
+use highwater_replication::cluster::{ClusterDelta, ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use highwater_wire::java::java_hash;
 use kafka_protocol::ResponseError;
@@ -36,6 +36,26 @@ pub fn leader_for(image: &ClusterImage, topic: &str, key: &str) -> Option<Broker
     let topic = image.topic(topic)?;
     let partitions = i32::try_from(topic.partitions.len()).ok()?;
     topic.partition(partition_for(key, partitions))?.leader
+}
+
+/// For each partition that `broker` leads, how many times its state a takeover would add.
+///
+/// A broker's own share is as many partitions as it is the preferred leader of. When other brokers stop, it gets those of
+/// which it is a follower, and room is kept for up to two more shares. What it leads beyond its share is taken over.
+fn takeovers(image: &ClusterImage, topic: &str, broker: BrokerId) -> BTreeMap<i32, isize> {
+    let is_preferred = |it: &PartitionImage| it.replicas.first() == Some(&broker);
+    let partitions = image.topic(topic).into_iter().flat_map(|it| &it.partitions);
+    let mut all = Vec::from_iter((0..).zip(partitions));
+    let share = all.iter().filter(|(_, it)| is_preferred(it)).count();
+    let hosted = all
+        .iter()
+        .filter(|(_, it)| it.replicas.contains(&broker))
+        .count();
+    let others = ((hosted - share + share / 2) / share.max(1)).min(2) as isize;
+    all.retain(|(_, it)| it.leader == Some(broker));
+    all.sort_by_key(|(_, it)| !is_preferred(it));
+    let factors = std::iter::repeat_n(others, share).chain(std::iter::repeat(-1));
+    all.iter().map(|(number, _)| *number).zip(factors).collect()
 }
 
 /// Serves the partitions of [`StateMachine::TOPIC`] that this broker leads.
@@ -71,6 +91,7 @@ impl<S: StateMachine> Coordinator<S> {
                     start: clock::now(),
                 },
                 budget: Default::default(),
+                takeovers: Mutex::default(),
             }),
             tasks: Handle::current(),
             partitions: AtomicI32::new(partitions),
@@ -83,8 +104,10 @@ impl<S: StateMachine> Coordinator<S> {
 
     /// Has the shards that are loaded from now on count against `budget`. Only the first call counts.
     #[doc(hidden)]
-    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
-        self.shared.budget.get_or_init(|| Arc::clone(budget));
+    pub fn set_budget(&self, budget: &StateBudget) {
+        let mut own = budget.clone();
+        own.account = budget.account.sibling();
+        self.shared.budget.get_or_init(|| own);
     }
 
     /// How long partitions with records took to load.
@@ -146,6 +169,7 @@ impl<S: StateMachine> Coordinator<S> {
         let partitions = image
             .topic(S::TOPIC)
             .map_or(0, |topic| topic.partitions.len());
+        *self.shared.takeovers.lock() = takeovers(image, S::TOPIC, local_broker);
         for partition in 0..partitions {
             self.follow(image, local_broker, partition as i32);
         }
@@ -170,6 +194,9 @@ impl<S: StateMachine> Coordinator<S> {
         }
         let topic = image.topic(S::TOPIC);
         let changed = topic.and_then(|topic| delta.changed_partitions.get(&topic.id));
+        if changed.is_some() {
+            *self.shared.takeovers.lock() = takeovers(image, S::TOPIC, local_broker);
+        }
         for partition in changed.into_iter().flatten() {
             self.follow(image, local_broker, *partition);
         }
@@ -353,6 +380,55 @@ mod tests {
         assert_eq!(
             partition_for("\u{1F600}", 1_000_000),
             (0xD83D * 31 + 0xDE00) % 1_000_000
+        );
+    }
+
+    /// The partitions have these replicas and leaders.
+    fn takeovers_of_broker_1(partitions: &[(&[i32], i32)]) -> Vec<(i32, isize)> {
+        use highwater_replication::cluster::records::{PartitionRecord, TopicRecord};
+        let (name, topic_id) = ("t".to_owned(), uuid::Uuid::from_u128(7));
+        let mut records = vec![TopicRecord { name, topic_id }.into()];
+        records.extend(
+            (0..)
+                .zip(partitions)
+                .map(|(partition_id, (replicas, leader))| {
+                    let (replicas, isr) = (replicas.to_vec(), replicas.to_vec());
+                    PartitionRecord {
+                        topic_id,
+                        partition_id,
+                        replicas,
+                        isr,
+                        leader: *leader,
+                        ..PartitionRecord::default()
+                    }
+                    .into()
+                }),
+        );
+        let (image, _) = ClusterImage::empty("c").apply(&records, 1, 1).unwrap();
+        Vec::from_iter(takeovers(&image, "t", BrokerId(1)))
+    }
+
+    #[test]
+    fn a_brokers_own_share_keeps_room_for_a_takeover_and_the_rest_uses_it() {
+        let led_by = |[first, second, third]: [i32; 3]| {
+            takeovers_of_broker_1(&[
+                (&[2, 3, 1], first),
+                (&[1, 2, 3], second),
+                (&[3, 1, 2], third),
+            ])
+        };
+        assert_eq!(led_by([2, 1, 3]), [(1, 2)]);
+        assert_eq!(led_by([1, 1, 1]), [(0, -1), (1, 2), (2, -1)]);
+        // After a rolling restart, each broker may lead another's share.
+        assert_eq!(led_by([3, 2, 1]), [(2, 2)]);
+        assert_eq!(
+            takeovers_of_broker_1(&[(&[1, 2], 1), (&[2, 1], 2), (&[2, 3], 2)]),
+            [(0, 1)]
+        );
+        // A broker that leads all has nothing to take over.
+        assert_eq!(
+            takeovers_of_broker_1(&[(&[1, 2, 3], 1), (&[1, 3, 2], 1)]),
+            [(0, 0), (1, 0)]
         );
     }
 }

@@ -13,7 +13,6 @@ mod answer;
 mod batches;
 mod budget;
 mod coordinator;
-mod footprint;
 mod log;
 mod replicated_log;
 mod shard;
@@ -27,12 +26,12 @@ pub use answer::{Answer, Waiting};
 #[doc(hidden)]
 pub use batches::{RecordSize, append_batches, cut_into_batches, room_for_largest};
 #[doc(hidden)]
-pub use budget::{Charge, Growth, NO_ROOM, StateBudget};
+pub use budget::{Charge, NO_ROOM, StateBudget, shrink, weigh};
 #[doc(hidden)]
 pub use coordinator::leader_for;
 pub use coordinator::{Coordinator, partition_for};
 #[doc(hidden)]
-pub use footprint::{Footprint, shrink};
+pub use highwater_host::memory::{Count, Growth};
 pub use log::{Appended, Commit, CoordinatorLog, LoadedChunk, coordinator_error};
 pub use replicated_log::ReplicatedLog;
 pub use shard::Shard;

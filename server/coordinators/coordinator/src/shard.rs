@@ -1,5 +1,6 @@
 //! One partition of a coordinator's topic, from its loading to its end.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -25,7 +26,9 @@ pub(crate) struct Shared<S: StateMachine> {
     pub(crate) new_state: Box<dyn Fn(i32, i32) -> S + Send + Sync>,
     pub(crate) perform: Box<Perform<S>>,
     pub(crate) clock: Clock,
-    pub(crate) budget: OnceLock<Arc<StateBudget>>,
+    pub(crate) budget: OnceLock<StateBudget>,
+    /// [`takeovers`](crate::Count::takeovers) of each partition that this broker leads.
+    pub(crate) takeovers: Mutex<BTreeMap<i32, isize>>,
 }
 
 /// A partition that this broker leads. Each loading makes a new shard, so a late result never reaches a later state.
@@ -148,7 +151,7 @@ impl<S: StateMachine> Shard<S> {
         effects: Effects<S>,
         now: Now,
     ) {
-        let actions = inner.advance(effects, now, false);
+        let actions = inner.advance(self, effects, now, false);
         if inner.arm() {
             inner.task.wake_by_ref();
         }
@@ -192,13 +195,24 @@ impl<S: StateMachine> Shard<S> {
         }
         let now = self.shared.clock.now();
         let effects = state.on_loaded(now);
-        if let (Some(charge), Some(budget)) = (state.charge(), self.shared.budget.get()) {
-            charge.begin(Arc::clone(budget));
-        }
+        self.count(&mut state);
         let log = self.shared.log.clone();
         let active = Active::new(state, self.partition, self.leader_epoch, log, loaded);
         inner.phase = Phase::Active(Box::new(active));
         self.finish(inner, effects, now);
+    }
+
+    fn count(&self, state: &mut S) {
+        let mut count = state.count();
+        count.takeovers = *self
+            .shared
+            .takeovers
+            .lock()
+            .get(&self.partition)
+            .unwrap_or(&0);
+        if let Some((charge, budget)) = state.charge().zip(self.shared.budget.get()) {
+            charge.set(budget, count);
+        }
     }
 
     /// Ends the shard: requests that wait are answered, and later ones are refused.
@@ -240,7 +254,7 @@ impl<S: StateMachine> Shard<S> {
         if due.is_some() {
             inner.next_pass_ms = now.monotonic_ms + 1;
         }
-        let actions = inner.advance(effects, now, true);
+        let actions = inner.advance(self, effects, now, true);
         inner.arm();
         let armed_ms = inner.armed_ms;
         drop(inner);
@@ -250,7 +264,13 @@ impl<S: StateMachine> Shard<S> {
 }
 
 impl<S: StateMachine> Inner<S> {
-    fn advance(&mut self, effects: Effects<S>, now: Now, is_task: bool) -> Vec<S::Action> {
+    fn advance(
+        &mut self,
+        shard: &Shard<S>,
+        effects: Effects<S>,
+        now: Now,
+        is_task: bool,
+    ) -> Vec<S::Action> {
         let mut actions = Vec::new();
         if let Phase::Active(active) = &mut self.phase
             && active
@@ -263,12 +283,7 @@ impl<S: StateMachine> Inner<S> {
         if let Phase::Active(active) = &mut self.phase
             && (active.state.charge()).is_some_and(|charge| charge.is_due(now.monotonic_ms))
         {
-            let bytes = active.state.measure();
-            active
-                .state
-                .charge()
-                .into_iter()
-                .for_each(|charge| charge.set(bytes));
+            shard.count(&mut active.state);
         }
         actions
     }
@@ -279,15 +294,12 @@ impl<S: StateMachine> Inner<S> {
         let Phase::Active(active) = &mut self.phase else {
             return false;
         };
-        let measure_ms = active
-            .state
-            .charge()
-            .and_then(|charge| charge.deadline_ms());
+        let count_ms = active.state.charge().and_then(|charge| charge.count_at_ms);
         let next_ms = active
             .state
             .next_deadline_ms()
             .into_iter()
-            .chain(measure_ms)
+            .chain(count_ms)
             .min();
         let next_ms = next_ms.map(|next_ms| next_ms.max(self.next_pass_ms));
         let is_earlier = next_ms.unwrap_or(i64::MAX) < self.armed_ms.unwrap_or(i64::MAX);

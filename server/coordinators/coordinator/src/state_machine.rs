@@ -1,5 +1,6 @@
 //! What a coordinator's state must offer, and what it may ask for.
 
+use highwater_host::memory::Count;
 use kafka_protocol::ResponseError;
 
 use crate::budget::Charge;
@@ -72,10 +73,10 @@ pub trait StateMachine: Sized + Send + 'static {
         None
     }
 
-    /// Its [footprint](crate::Footprint).
+    /// A coarse count of its memory.
     #[doc(hidden)]
-    fn measure(&self) -> usize {
-        0
+    fn count(&self) -> Count {
+        Count::default()
     }
 
     /// Last answers to parked requests. All others end without a reply.

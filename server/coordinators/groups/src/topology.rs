@@ -77,13 +77,3 @@ pub fn by_subtopology<'a>(
     }
     subtopologies
 }
-
-highwater_coordinator::footprint! {
-    Topology { subtopologies; epoch }
-    Subtopology {
-        id, source_topics, source_topic_regex, state_changelog_topics, repartition_sink_topics,
-        repartition_source_topics, copartition_groups;
-    }
-    TopicInfo { name, topic_configs; partitions, replication_factor }
-    CopartitionGroup { source_topics, source_topic_regex, repartition_source_topics; }
-}

@@ -83,9 +83,10 @@ impl TransactionCoordinator {
 
     /// Has its state count against `budget`. To be called before the start.
     #[doc(hidden)]
-    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
+    pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
-        self.marker_room.limit_to(budget.limit() / 4);
+        let default = budget.account.memory.limit / 3;
+        (self.marker_room).limit_to(budget.account.bound.limit.unwrap_or(default) / 4);
     }
 
     /// Takes up the partitions that `local_broker` leads when the broker starts.

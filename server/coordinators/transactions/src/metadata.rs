@@ -115,11 +115,3 @@ impl TransactionMetadata {
         }
     }
 }
-
-highwater_coordinator::footprint! {
-    TransactionMetadata {
-        partitions;
-        producer, previous_producer_id, next_producer_id, last_epoch, timeout_ms, state, last_update_ms, start_ms,
-        transaction_version
-    }
-}

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use highwater_client::ClientConfig;
-use highwater_console::Node;
 pub(crate) use highwater_console::Peers;
+use highwater_console::{MemoryUse, Node};
 use highwater_peer::controller_channel::LocalController;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, Handler};
@@ -38,8 +38,19 @@ impl Console {
             version: release::VERSION,
             commit: release::commit(),
         };
+        let console = highwater_console::Console::new(node, listener_name, client);
+        (broker.parts.memory.console).get_or_init(|| console.response_budget().clone());
+        let shown = Arc::downgrade(&broker);
+        console.show_memory(Box::new(move || {
+            shown
+                .upgrade()
+                .map_or_else(MemoryUse::default, |broker| MemoryUse {
+                    state: broker.state_usage(),
+                    requests: broker.request_usage(),
+                })
+        }));
         Console {
-            console: highwater_console::Console::new(node, listener_name, client),
+            console,
             _broker: broker,
         }
     }

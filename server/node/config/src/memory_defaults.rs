@@ -1,5 +1,7 @@
 //! Defaults that follow the memory of the process.
 
+use highwater_host::memory::{Bound, Growth};
+
 use crate::error::Findings;
 use crate::{BrokerConfig, StaticConfig};
 
@@ -22,9 +24,9 @@ impl Budget {
     pub const FETCH_SESSIONS: Self = Self::new("fetch.sessions.max.bytes", 16);
     /// Share sessions, and share partitions on their leader.
     pub const SHARE_SESSIONS: Self = Self::new("share.sessions.max.bytes", 8);
-    /// The state of the three coordinators.
+    /// The state of the three coordinators. Its default only sizes their queue of markers.
     pub const COORDINATORS: Self = Self::new("coordinator.state.max.bytes", 3);
-    /// The state of idempotent producers.
+    /// The state of idempotent producers. Unless it is set, only the memory of the process limits them.
     pub const PRODUCERS: Self = Self::new("producer.state.max.bytes", 8);
     /// The metadata, and the replicas that it gives this node.
     pub const METADATA: Self = Self::new("metadata.state.max.bytes", 3);
@@ -55,6 +57,18 @@ impl StaticConfig {
     pub fn given_budget(&self, budget: Budget) -> Option<usize> {
         let given = self.entries().get(budget.key)?.trim().parse().ok();
         given.filter(|bytes| *bytes > 0)
+    }
+
+    /// A budget as the bound of a kind of state, which has no limit unless it is set.
+    #[doc(hidden)]
+    pub fn bound(&self, budget: Budget, eighths: fn(Growth) -> usize) -> Bound {
+        let (key, limit) = (budget.key, self.given_budget(budget));
+        Bound {
+            key,
+            limit,
+            is_set: limit.is_some(),
+            eighths,
+        }
     }
 
     /// Warns of a default that the memory has lowered below a setting that needs it.

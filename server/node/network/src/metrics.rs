@@ -210,6 +210,12 @@ impl NetworkMetrics {
         self.refused[reason as usize].fetch_add(1, Relaxed);
     }
 
+    /// How much of their budgets requests and responses use.
+    #[doc(hidden)]
+    pub fn memory_usage(&self) -> impl Iterator<Item = highwater_host::memory::Usage> {
+        self.memory.get().into_iter().flat_map(|it| it.usage())
+    }
+
     /// How many connections the broker ended for the sake of its memory, by the name of the reason.
     #[doc(hidden)]
     pub fn refused_for_memory(&self) -> impl Iterator<Item = (&'static str, u64)> {

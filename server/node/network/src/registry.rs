@@ -13,7 +13,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use highwater_config::settings::NetworkConfig;
 use highwater_host::clock;
-use highwater_host::loan::Loan;
+use highwater_host::memory::NodeMemory;
 use highwater_quotas::Crowd;
 use highwater_wire::CloseReason;
 use parking_lot::Mutex;
@@ -25,7 +25,7 @@ use self::entry::StopSignal;
 pub(super) use self::room::{MAX_SILENCE, NoRoom};
 use super::connection_rates::{AddressRates, ConnectionRates, Pace};
 use super::listener::{Listener, ListenerConfig, ListenerKind};
-use super::memory::{Borrower, Memory};
+use super::memory::Memory;
 use super::metrics::NetworkMetrics;
 use super::security::ListenerSecurity;
 
@@ -179,8 +179,7 @@ impl Shared {
         let limit = *limit.unwrap_or(&config.max_connections_per_ip);
         let id = self.next_connection_id.fetch_add(1, Ordering::Relaxed);
         let signal = Arc::new(StopSignal::new(listener, ip, self.ms_at(clock::now())));
-        let max_connections =
-            self.memory.max_connections(&config) + self.memory.borrowed_connections(&config);
+        let max_connections = self.memory.connections_allowed(&config, true);
         let (max_strangers, reason) = match self.max_logins(listener, &config) {
             Some(limit) => (limit, CloseReason::TooManyLogins),
             None => (self.max_silent, CloseReason::MadeRoom),
@@ -244,10 +243,7 @@ impl Shared {
     }
 
     fn note_count(&self, open: &OpenConnections) {
-        let count = open.by_kind[ListenerKind::Broker as usize];
-        if self.memory.on_connections(count, &self.config.load()) {
-            open.signals.values().for_each(|signal| signal.nudge());
-        }
+        (self.memory).on_connections(open.by_kind[ListenerKind::Broker as usize]);
     }
 
     fn wake_all(&self) {
@@ -291,11 +287,10 @@ impl NetworkSettings {
         self.0.memory.responses.set(response_bytes.into());
     }
 
-    /// Lets one more kind of state borrow what requests and responses leave free.
+    /// The memory that the server shares with the node's state.
     #[doc(hidden)]
-    pub fn loan(&self) -> Box<dyn Loan> {
-        let (memory, drawn) = (Arc::clone(&self.0.memory), 0.into());
-        Box::new(Borrower { memory, drawn })
+    pub fn node_memory(&self) -> &Arc<NodeMemory> {
+        &self.0.memory.node
     }
 
     /// Gives listeners, by name, their TLS and SASL for the connections to come.

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use highwater_authorizer::Authorizer;
 use highwater_controller::ControllerHandle;
+use highwater_host::memory::NodeMemory;
 use highwater_network::StopFlag;
 use highwater_peer::transactions::{MarkerWriter, TxnVerifier};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::producer_state::ProducerMemory;
 
 use crate::blocking_jobs::BlockingJobs;
 use crate::fetch_session::FetchSessionCache;
@@ -25,6 +27,10 @@ pub struct RecordsPart {
     pub controller: ControllerHandle,
     /// Asks coordinators about transactional batches.
     pub verifier: Arc<TxnVerifier>,
+    /// Admits share sessions and share partitions.
+    pub memory: Arc<NodeMemory>,
+    /// Admits producers that are new to a partition.
+    pub producer_memory: Arc<ProducerMemory>,
     /// Ends transactions in the partitions.
     pub marker_writer: MarkerWriter,
     /// Validates produced batches that are too costly to decompress on a network thread.

@@ -242,6 +242,7 @@ pub(crate) async fn report(caller: &Caller<'_>) -> Value {
     let defaults = replication_defaults(&node.config.current());
     // Taken anew, since the pings may have taken seconds.
     let mut problems = health.problems(&node.controller.image(), &defaults);
+    problems.extend(caller.console.memory().problems().map(|text| (WARN, text)));
     let injected = caller.console.injected_faults.get().map(|list| list());
     problems.extend(injected.into_iter().flatten().map(|text| ("info", text)));
     json!({"doubt": health.doubt(), "findings": problems})

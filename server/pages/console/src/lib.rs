@@ -14,6 +14,7 @@ mod failure;
 mod groups;
 mod health;
 pub mod lag;
+mod memory;
 mod metadata;
 pub mod offsets;
 mod overview;
@@ -40,6 +41,8 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
 use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
+#[doc(hidden)]
+pub use self::memory::MemoryUse;
 pub use self::metadata::address;
 pub use self::peers::Peers;
 
@@ -84,10 +87,17 @@ struct Shared {
     pings: health::LastPings,
     topic_readers: groups::LastReaders,
     injected_faults: OnceLock<InjectedFaults>,
+    memory: OnceLock<Box<dyn Fn() -> MemoryUse + Send + Sync>>,
     /// The overview's groups and transactions, and when they were asked for.
     coordinated: Mutex<Option<(Instant, Rows)>>,
     readers: Arc<Semaphore>,
     responses: ResponseBudget,
+}
+
+impl Shared {
+    fn memory(&self) -> MemoryUse {
+        self.memory.get().map(|usage| usage()).unwrap_or_default()
+    }
 }
 
 impl Console {
@@ -113,6 +123,7 @@ impl Console {
             pings: Default::default(),
             topic_readers: Default::default(),
             injected_faults: OnceLock::new(),
+            memory: OnceLock::new(),
             listener_name,
             coordinated: Mutex::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
@@ -127,6 +138,18 @@ impl Console {
     /// Has every page show these faults. Only the first call counts.
     pub fn show_faults(&self, faults: InjectedFaults) {
         self.0.injected_faults.get_or_init(|| faults);
+    }
+
+    /// Has the pages show the memory that `usage` reports. Only the first call counts.
+    #[doc(hidden)]
+    pub fn show_memory(&self, usage: Box<dyn Fn() -> MemoryUse + Send + Sync>) {
+        self.0.memory.get_or_init(|| usage);
+    }
+
+    /// `http.max.response.bytes`.
+    #[doc(hidden)]
+    pub fn response_budget(&self) -> &ResponseBudget {
+        &self.0.responses
     }
 
     /// Has this node's broker serve a request, which no ACL limits.

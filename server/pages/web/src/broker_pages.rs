@@ -17,6 +17,8 @@ use super::rows::Rows;
 use super::scrape_format::ScrapeFormat;
 use super::{Body, Handler, ResponseBudget, events, page, text};
 
+/// Well below the 10 s for which Prometheus waits.
+const MAX_WAIT_FOR_SCRAPES: Duration = Duration::from_secs(3);
 /// Pages that may be watched at the same time: half of the connections stay for monitoring.
 const MAX_WATCHERS: usize = 8;
 /// How often a watched page is looked at.
@@ -66,6 +68,11 @@ pub trait Pages: Send + Sync + 'static {
     #[doc(hidden)]
     fn max_response_bytes(&self) -> usize {
         usize::MAX
+    }
+    /// Whether the node's state has left little memory for anything else.
+    #[doc(hidden)]
+    fn is_short_of_memory(&self) -> bool {
+        false
     }
 }
 
@@ -197,7 +204,14 @@ async fn metrics(
     writing: Arc<Mutex<ResponseBudget>>,
     format: ScrapeFormat,
 ) -> Response<Body> {
-    let (write, turn) = (pages.scrape().await, writing.lock_owned().await);
+    let (write, turn) = if pages.is_short_of_memory() {
+        // Nothing is gathered until the earlier scrapes have been sent, unless their client does not read.
+        let turn = writing.lock_owned().await;
+        drop(tokio::time::timeout(MAX_WAIT_FOR_SCRAPES, turn.reserve(usize::MAX)).await);
+        (pages.scrape().await, turn)
+    } else {
+        (pages.scrape().await, writing.lock_owned().await)
+    };
     let encode = move || format.encode(write().map_err(std::io::Error::other)?);
     match task::spawn_blocking(move || (encode(), turn)).await {
         Ok((Ok(body), budget)) => {
@@ -225,6 +239,52 @@ fn status(result: Result<(), String>, fine: &'static str) -> Response<Body> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A node whose page of metrics takes half of the scrapes' budget.
+    struct Large {
+        is_short_of_memory: bool,
+    }
+
+    impl Pages for Large {
+        fn metrics(&self) -> Result<String, std::fmt::Error> {
+            Ok("x".repeat(1 << 20))
+        }
+
+        fn health(&self) -> BoxFuture<'_, Result<(), String>> {
+            Box::pin(async { Ok(()) })
+        }
+
+        fn ready(&self) -> Result<(), String> {
+            Ok(())
+        }
+
+        fn console(&self, _: &ConsoleQuery) -> BoxFuture<'_, Rows> {
+            Box::pin(async { Rows::new() })
+        }
+
+        fn is_short_of_memory(&self) -> bool {
+            self.is_short_of_memory
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_is_short_of_memory_holds_one_scrape_at_a_time() {
+        for is_short_of_memory in [false, true] {
+            let pages = Arc::new(Large { is_short_of_memory });
+            let writing = Arc::new(Mutex::new(ResponseBudget::new(2 << 20)));
+            let scrape = || {
+                let format = ScrapeFormat::of(&hyper::HeaderMap::new());
+                tokio::time::timeout(
+                    Duration::from_secs(1),
+                    metrics(pages.clone(), writing.clone(), format),
+                )
+            };
+            let unsent = scrape().await.unwrap();
+            assert_eq!(scrape().await.is_err(), is_short_of_memory);
+            drop(unsent);
+            assert_eq!(scrape().await.unwrap().status(), StatusCode::OK);
+        }
+    }
 
     #[test]
     fn a_query_is_read_and_what_is_no_query_is_the_first_page() {

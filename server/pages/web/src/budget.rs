@@ -30,6 +30,12 @@ impl ResponseBudget {
         self.limit
     }
 
+    /// The bytes that responses hold now.
+    #[doc(hidden)]
+    pub fn used(&self) -> usize {
+        (units(self.limit) as usize - self.units.available_permits()) * UNIT_BYTES
+    }
+
     /// Waits until earlier responses have left room for so many bytes. One that is larger than the budget takes all of it.
     pub async fn reserve(&self, bytes: usize) -> Reserved {
         let room = Arc::clone(&self.units).acquire_many_owned(units(bytes.min(self.limit)));

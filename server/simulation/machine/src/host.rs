@@ -33,6 +33,10 @@ impl Host for Machine {
         None
     }
 
+    fn allocated_bytes(&self) -> Option<usize> {
+        None
+    }
+
     fn resolve(&self, name: &str, _: u16) -> io::Result<Vec<SocketAddr>> {
         Err(io::Error::new(
             ErrorKind::NotFound,

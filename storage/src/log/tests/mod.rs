@@ -109,6 +109,7 @@ impl Fixture {
             recovery_point,
             high_watermark: None,
             producer_id_expiration_ms: 86_400_000,
+            producer_memory: None,
             now_ms: NOW_MS,
         }
         .open()

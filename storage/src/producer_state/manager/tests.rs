@@ -1,6 +1,7 @@
 //! Sequences, transactions and snapshots, rule by rule, and against what Apache Kafka wrote.
 
 mod model;
+mod thinning;
 
 use std::sync::Arc;
 

@@ -40,6 +40,17 @@ pub fn limit_decoders(max_bytes: usize) {
     GATE.changed.notify_all();
 }
 
+/// The memory that the large decompressors of this process take now.
+#[doc(hidden)]
+pub fn decoder_memory() -> usize {
+    GATE.state
+        .lock()
+        .lanes
+        .iter()
+        .map(|it| it.taken_bytes)
+        .sum()
+}
+
 /// How many decompressors of this process have had to wait for memory so far.
 #[doc(hidden)]
 pub fn decoder_waits() -> u64 {

@@ -9,7 +9,7 @@ mod zstd;
 use std::io::{self, Read};
 use std::str::FromStr;
 
-pub use self::gate::{EXPENSIVE_COST, EXTREME_COST, decoder_waits, limit_decoders};
+pub use self::gate::{EXPENSIVE_COST, EXTREME_COST, decoder_memory, decoder_waits, limit_decoders};
 pub(crate) use self::gate::{Lane, Turn};
 
 use super::error::BatchError;

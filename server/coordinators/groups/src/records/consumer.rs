@@ -30,7 +30,7 @@ pub type TopicNames = BTreeSet<Arc<str>>;
 pub type AssignedPartitions = BTreeMap<TopicIdPartition, i32>;
 
 /// One part of a consumer group; a value of `None` is a tombstone.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ConsumerRecord {
     /// The group's epoch.
     Group(Option<GroupEpoch>),
@@ -49,7 +49,7 @@ pub enum ConsumerRecord {
     Regex(Arc<str>, Option<Arc<ResolvedRegex>>),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct GroupEpoch {
     /// Rises with everything that calls for a new assignment.
     pub epoch: i32,
@@ -57,7 +57,7 @@ pub struct GroupEpoch {
     pub metadata_hash: i64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TargetEpoch {
     /// The group epoch that the target assignment was made for.
     pub epoch: i32,
@@ -66,7 +66,7 @@ pub struct TargetEpoch {
 }
 
 /// The value of [`ConsumerRecord::Member`].
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Subscription {
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,
@@ -88,7 +88,7 @@ pub struct Subscription {
 }
 
 /// What only a member of the classic protocol has.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClassicMember {
     /// The member's own session timeout.
     pub session_timeout_ms: i32,
@@ -97,7 +97,7 @@ pub struct ClassicMember {
 }
 
 /// How far a member has come towards its target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MemberState {
     /// It has the target of its epoch.
     Stable,
@@ -109,7 +109,7 @@ pub enum MemberState {
     Unknown(i8),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CurrentAssignment {
     /// The member epoch; -2 while a static member is away.
     pub epoch: i32,
@@ -123,7 +123,7 @@ pub struct CurrentAssignment {
     pub pending_revocation: AssignedPartitions,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ResolvedRegex {
     /// The topics that matched.
     pub topics: TopicNames,
@@ -431,18 +431,5 @@ impl ResolvedRegex {
         };
         value.skip_tagged_fields()?;
         Ok(Arc::new(resolved))
-    }
-}
-
-highwater_coordinator::footprint! {
-    Subscription { instance_id, rack_id, client_id, client_host, topics, regex, assignor, classic; rebalance_timeout_ms }
-    ClassicMember { protocols; session_timeout_ms }
-    CurrentAssignment { assigned, pending_revocation; epoch, previous_epoch, state }
-}
-
-impl highwater_coordinator::Footprint for ResolvedRegex {
-    /// The names are shared with the metadata only until they are loaded from the log.
-    fn heap_bytes(&self) -> usize {
-        self.topics.iter().map(|name| 64 + name.len()).sum()
     }
 }

@@ -24,7 +24,7 @@ pub(crate) enum RecordRef<'a> {
 }
 
 /// A record of a consumer, a share or a Streams group without the group's id: what the group applies to its state.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Part {
     pub(crate) record: ConsumerRecord,
     /// `Some` in every part of a Streams group, and in no other.

@@ -20,7 +20,7 @@ use crate::topology::{TaskId, Tasks, Topology};
 pub(crate) const NO_EPOCH: i32 = -1;
 
 /// What a record of a Streams group has beyond that of a consumer group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum StreamsFields {
     /// Of a tombstone, and of the epoch of the target assignment.
     Nothing,
@@ -32,7 +32,7 @@ pub(crate) enum StreamsFields {
 }
 
 /// What a group epoch rests on, besides the members and the topics.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct AssignmentBasis {
     /// The topology's epoch if its topics are all there and fit.
     pub(crate) validated_topology_epoch: i32,
@@ -53,7 +53,7 @@ impl Default for AssignmentBasis {
 }
 
 /// What only a member of a Streams group says about itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StreamThread {
     /// The epoch of the topology that it runs.
     pub topology_epoch: i32,
@@ -66,7 +66,7 @@ pub struct StreamThread {
 }
 
 /// Where a process answers interactive queries.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Endpoint {
     pub host: Arc<str>,
     pub port: u16,
@@ -86,7 +86,7 @@ impl Role {
 }
 
 /// The tasks of one member.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TasksByRole {
     /// Those that it processes.
     pub active: Tasks,
@@ -129,7 +129,7 @@ impl TasksByRole {
 }
 
 /// The tasks that a member owns.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CurrentTasks {
     /// What it is told to own.
     pub(crate) assigned: TasksByRole,
@@ -158,13 +158,3 @@ impl Part {
         }
     }
 }
-
-highwater_coordinator::footprint! {
-    AssignmentBasis { settings; validated_topology_epoch, description_epochs }
-    StreamThread { process_id, endpoint, tags; topology_epoch }
-    Endpoint { host; port }
-    TasksByRole { active, standby, warmup; }
-    CurrentTasks { assigned, pending_revocation, active_since; }
-}
-
-impl highwater_coordinator::Footprint for Role {}

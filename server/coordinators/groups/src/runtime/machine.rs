@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use highwater_coordinator::{
-    Appended, Charge, Commit, CoordinatorLog, Effects, Footprint, LoadedChunk, Now, ReplyToken,
+    Appended, Charge, Commit, CoordinatorLog, Count, Effects, LoadedChunk, Now, ReplyToken,
     StateMachine, append_batches, coordinator_error, cut_into_batches,
 };
 use kafka_protocol::ResponseError;
@@ -76,8 +76,8 @@ impl StateMachine for Groups {
         Some(&mut self.0.charge)
     }
 
-    fn measure(&self) -> usize {
-        self.0.heap_bytes()
+    fn count(&self) -> Count {
+        self.0.count()
     }
 }
 

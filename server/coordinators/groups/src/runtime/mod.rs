@@ -75,7 +75,7 @@ impl GroupCoordinator {
 
     /// Has its state count against `budget`. To be called before the start.
     #[doc(hidden)]
-    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
+    pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
     }
 

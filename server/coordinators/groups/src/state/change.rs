@@ -8,6 +8,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use highwater_coordinator::weigh;
 use kafka_protocol::ResponseError;
 
 use super::cluster::Cluster;
@@ -68,8 +69,16 @@ impl Change<'_> {
 
     pub(super) fn put_part(&mut self, part: Part) {
         let replaced = self.group.apply(part.clone());
-        self.added_bytes += part.value_bytes();
-        self.removed_bytes += replaced.value_bytes();
+        // A tombstone has a key, but the state keeps nothing of it.
+        let bytes = |it: &Part| {
+            if it.record.is_tombstone() {
+                0
+            } else {
+                weigh(it)
+            }
+        };
+        self.added_bytes += bytes(&part);
+        self.removed_bytes += bytes(&replaced);
         self.undo.push(replaced);
         self.group.changed_at_ms = Some(self.now.monotonic_ms);
         let record = Record::of_part(self.group_type, self.id.clone(), part);
@@ -119,9 +128,6 @@ impl Change<'_> {
     }
 
     fn end_with<R>(self, then: impl FnOnce(&mut GroupShard, &mut Effects, Changed) -> R) -> R {
-        if !self.is_admitted {
-            (self.shard.charge).note(self.added_bytes.abs_diff(self.removed_bytes));
-        }
         if self.group.stored.exists() {
             let groups = self.shard.appended_mut(self.group_type);
             groups.insert(self.id.clone(), self.group);

@@ -453,16 +453,3 @@ impl Group {
 fn hash_of(topic: &str) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(topic)
 }
-
-highwater_coordinator::footprint! {
-    CommittedOffset {
-        metadata;
-        offset, leader_epoch, commit_timestamp_ms, expire_timestamp_ms, topic_id, record_offset
-    }
-    Group {
-        id, protocol_type, protocol_name, leader, members, static_members, pending_joins, pending_syncs,
-        supported_protocols, subscribed_topics, offsets;
-        state, previous_state, state_timestamp_ms, generation, is_storing_assignment, awaiting_join, new_member_added,
-        join_timer, sync_deadline_ms
-    }
-}

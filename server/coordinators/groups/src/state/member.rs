@@ -9,14 +9,14 @@ use super::replies::ReplyToken;
 use crate::ids::MemberId;
 
 /// A protocol (for consumers: an assignor) that a member supports, with its metadata for it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MemberProtocol {
     pub name: Arc<str>,
     /// Opaque to the broker, but for the topics in the subscription of a consumer.
     pub metadata: Bytes,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Member {
     pub(super) id: MemberId,
     pub(super) instance_id: Option<Arc<str>>,
@@ -75,13 +75,5 @@ impl Member {
     /// Whether waiting for the broker counts as a heartbeat.
     pub(super) fn has_satisfied_heartbeat(&self) -> bool {
         !self.is_new && (self.awaiting_join.is_some() || self.awaiting_sync.is_some())
-    }
-}
-
-highwater_coordinator::footprint! {
-    MemberProtocol { name, metadata; }
-    Member {
-        id, instance_id, client_id, client_host, protocols, assignment;
-        session_timeout_ms, rebalance_timeout_ms, awaiting_join, awaiting_sync, is_new, heartbeat_deadline_ms, timer_at_ms
     }
 }

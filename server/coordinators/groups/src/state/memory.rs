@@ -1,9 +1,10 @@
-//! What requests add to the memory of a shard, and whether its [budget](highwater_coordinator::Charge) has room for that.
+//! The coarse count of a shard's memory, what requests add to it, and whether [there is room](highwater_coordinator::Charge)
+//! for that.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
 
-use highwater_coordinator::{Footprint, Growth, NO_ROOM, shrink};
+use highwater_coordinator::{Count, Growth, NO_ROOM, shrink, weigh};
 use kafka_protocol::ResponseError;
 
 use super::change::{Change, TOO_LARGE};
@@ -11,23 +12,22 @@ use super::consumer::{ConsumerHeartbeat, JOIN, Refusal};
 use super::group::GroupState;
 use super::join::JoinRequest;
 use super::member::MemberProtocol;
-use super::offsets::CommitRequest;
+use super::offsets::{CommitRequest, OffsetToCommit};
 use super::shard::GroupShard;
 use super::sync::SyncRequest;
-use crate::records::streams::StreamsFields;
-use crate::records::{ConsumerRecord, Part};
+use crate::records::ConsumerRecord;
 
-/// Estimates from above, without texts. A group and a topic bring the first nodes of their trees.
-const GROUP_BYTES: usize = 8192;
-const TOPIC_BYTES: usize = 1536;
-const MEMBER_BYTES: usize = 1024;
-const OFFSET_BYTES: usize = 192;
+/// What [`weigh`] misses: a group's own struct, and the first nodes of the trees that its members bring.
+const GROUP_BYTES: usize = 1024;
+const MEMBERS_BYTES: usize = 3072;
+/// A node of a topic's tree of offsets. It has room for eleven, and ascending partitions leave six in each.
+const NODE_BYTES: usize = 1024;
+/// A change of a group that adds less is not refused, unless it adds a member.
+const SMALL_BYTES: usize = 1024;
 /// An offset's tombstone repeats the id of its group, and the tombstones of a whole shard may be made at once.
 const ID_COPIES: usize = 2;
 /// A list of all groups repeats the id and the protocol type of each.
 const LIST_COPIES: usize = 3;
-/// A part is also in the group's index, or is worked out into a form of that size.
-const PART_COPIES: usize = 3;
 /// How many refused heartbeats a shard remembers.
 const MAX_REFUSED: usize = 1024;
 
@@ -36,114 +36,65 @@ const MAX_REFUSED: usize = 1024;
 /// lacked, or `None` if it was too large for the log.
 pub(super) type Refused = HashMap<u64, Option<(usize, Growth)>>;
 
-fn group_bytes(id: &str) -> usize {
-    GROUP_BYTES + (1 + LIST_COPIES) * id.len()
-}
-
-/// The most that a classic member adds to its group's hashes of subscribed topics, which are of one protocol.
-fn hash_bytes(protocols: &[MemberProtocol]) -> usize {
-    // A consumer's subscription has its version, and then the number of its topics. Few names take less than 4 bytes.
-    let topics = protocols
-        .iter()
-        .filter_map(|MemberProtocol { metadata, .. }| {
-            let count = u32::from_be_bytes(*metadata.get(2..)?.first_chunk()?);
-            Some((count as usize).min(metadata.len() / 4))
-        });
-    topics.max().unwrap_or(0) * size_of::<u64>()
-}
-
 /// The most that a classic member takes in its leader's response.
 fn listed_bytes(protocols: &[MemberProtocol], texts: [&str; 2]) -> usize {
     let largest = protocols.iter().map(|it| it.metadata.len()).max();
     largest.unwrap_or(0) + texts[0].len() + texts[1].len()
 }
 
-impl Footprint for GroupShard {
-    fn heap_bytes(&self) -> usize {
-        #[rustfmt::skip]
-        let GroupShard {
-            groups, outgoing, consumers, committed, shares, sessions, timers, pending, groups_by_topic, refused,
-            config: _, cluster: _, streams: _, unserved: _, in_doubt: _, topic_hashes: _, charge: _,
-        } = self;
-        let counted: [&dyn Footprint; _] = [
-            groups,
-            outgoing,
-            consumers,
-            committed,
-            shares,
-            sessions,
-            timers,
-            pending,
-            groups_by_topic,
-            refused,
-        ];
-        let tombstones = groups.values().map(|group| {
-            let offsets = group.offsets.values().map(|partitions| partitions.len());
-            let listed = group.id.len() + group.protocol_type.as_deref().map_or(0, str::len);
-            ID_COPIES * group.id.len() * offsets.sum::<usize>() + LIST_COPIES * listed
-        });
-        // The end of a rebalance makes the hashes, and cannot be refused.
-        let joining =
-            (groups.values()).filter(|group| group.state == GroupState::PreparingRebalance);
-        let joining = joining.flat_map(|group| group.members.values());
-        let listed = consumers.keys().chain(shares.appended.keys());
-        counted
-            .iter()
-            .map(|part| part.heap_bytes())
-            .chain(tombstones)
-            .chain(joining.map(|member| hash_bytes(&member.protocols)))
-            .chain(listed.map(|id| LIST_COPIES * id.len()))
-            .sum()
-    }
-}
-
-impl Part {
-    /// The memory of its value, as if nobody shared it.
-    pub(super) fn value_bytes(&self) -> usize {
-        let record = match &self.record {
-            ConsumerRecord::PartitionMetadata(value) => value.heap_bytes(),
-            ConsumerRecord::Member(id, Some(member)) => {
-                MEMBER_BYTES + id.len() + (**member).heap_bytes() - member.topics.heap_bytes()
-                    + (*member.topics).heap_bytes()
+impl GroupShard {
+    pub(crate) fn count(&self) -> Count {
+        let mut count = Count::default();
+        let committed = self.groups.iter().map(|(id, group)| (id, &group.offsets));
+        for (id, offsets) in committed.chain(self.pending.in_transactions()) {
+            count.held += GROUP_BYTES + id.len();
+            for (topic, all) in offsets {
+                let nodes = if all.len() > 11 { all.len() / 6 + 1 } else { 1 };
+                let texts = all.values().map(|it| 16 + it.metadata.len());
+                count.held += weigh(topic) + nodes * NODE_BYTES + texts.sum::<usize>();
+                count.copies += ID_COPIES * id.len() * all.len();
             }
-            ConsumerRecord::Target(_, Some(target)) => (**target).heap_bytes(),
-            ConsumerRecord::Current(_, Some(current)) => (**current).heap_bytes(),
-            ConsumerRecord::Regex(regex, Some(resolved)) => regex.len() + (**resolved).heap_bytes(),
-            _ => 0,
-        };
-        let streams = match &self.streams {
-            Some(StreamsFields::Topology(topology)) => (**topology).heap_bytes(),
-            Some(StreamsFields::Member(thread)) => (**thread).heap_bytes(),
-            Some(StreamsFields::Target(tasks)) => (**tasks).heap_bytes(),
-            Some(StreamsFields::Current(tasks)) => (**tasks).heap_bytes(),
-            Some(StreamsFields::Group(_) | StreamsFields::Nothing) | None => 0,
-        };
-        PART_COPIES * (record + streams)
+        }
+        for group in self.groups.values() {
+            let members = weigh((&group.members, &group.pending_joins, &group.protocol_type));
+            count.held += members + weigh(&group.subscribed_topics);
+            count.copies +=
+                LIST_COPIES * (group.id.len() + group.protocol_type.as_deref().map_or(0, str::len));
+            // The end of a rebalance makes the hashes of the subscribed topics, and cannot be refused.
+            count.copies +=
+                2 * members * usize::from(group.state == GroupState::PreparingRebalance);
+        }
+        for (id, group) in self.consumers.iter().chain(&self.shares.appended) {
+            // Half as much again for the group's index.
+            count.held += GROUP_BYTES + weigh((id, &group.stored)) / 2 * 3 + group.live.bytes();
+            count.held += MEMBERS_BYTES * usize::from(!group.is_empty());
+            count.copies += LIST_COPIES * id.len();
+        }
+        count
+    }
+
+    /// `known` if the group exists. One that has offsets is idle, and not new.
+    fn growth_of_group(&self, id: &str, known: Growth) -> Growth {
+        let exists = self.groups.contains_key(id) || self.consumers.contains_key(id);
+        if exists { known } else { Growth::New }
     }
 }
 
 impl Change<'_> {
     fn growth(&self) -> (usize, Growth) {
+        use ConsumerRecord::{Member, Target};
         let grown = self.added_bytes.saturating_sub(self.removed_bytes);
+        let replaced = || self.replaced().iter().map(|part| &part.record);
         if self.is_new && self.group.stored.exists() {
-            return (grown + group_bytes(&self.id), Growth::New);
-        }
-        // Whether all members that were put have replaced one, and whether any target has.
-        let (mut members, mut targets) = (None, None);
-        for part in self.replaced() {
-            match &part.record {
-                ConsumerRecord::Member(_, old) => *members.get_or_insert(true) &= old.is_some(),
-                ConsumerRecord::Target(_, old) => *targets.get_or_insert(false) |= old.is_some(),
-                _ => {}
-            }
-        }
-        match (members, targets) {
-            // Partitions that move between the lists of a member, or an epoch with another length.
-            (None, _) if grown < MEMBER_BYTES => (0, Growth::Change),
+            let bytes = grown + GROUP_BYTES + MEMBERS_BYTES + self.id.len();
+            (bytes, self.shard.growth_of_group(&self.id, Growth::Member))
+        } else if grown < SMALL_BYTES && !replaced().any(|it| matches!(it, Member(_, None))) {
+            (0, Growth::Change)
+        } else if replaced().any(|it| matches!(it, Member(..) | Target(_, None))) {
             // A new member, a larger subscription, or the group's first assignment.
-            (Some(true), _) if grown >= MEMBER_BYTES => (grown, Growth::Addition),
-            (Some(false), _) | (_, Some(false)) => (grown, Growth::Addition),
-            _ => (grown, Growth::Change),
+            (grown, Growth::Member)
+        } else {
+            (grown, Growth::Change)
         }
     }
 
@@ -189,14 +140,16 @@ impl Change<'_> {
                     let admitted = self.shard.charge.admit(api, bytes, growth);
                     admitted.map_err(|text| self.refuse_again(request, no_room(text)))?;
                     self.shard.refused.remove(&key);
+                    // After the work, a measurement would include the change, and so count it twice.
+                    self.is_admitted = true;
                 }
                 None => {}
             }
         }
         // A member can always leave.
-        self.is_admitted = request.epoch < JOIN;
+        self.is_admitted |= request.epoch < JOIN;
         let reply = work(self)?;
-        let may_be_refused = self.has_records() && !self.is_admitted;
+        let may_be_refused = self.has_records() && request.epoch >= JOIN;
         self.heartbeat = may_be_refused.then(|| key(&self.shard.refused));
         self.admit_growth(api).inspect_err(|_| {
             let lacked = self.growth();
@@ -241,30 +194,23 @@ impl GroupShard {
 
     /// Checks that the budget has room for a JoinGroup, and that the leader's response would not grow too large.
     pub(super) fn admit_join(&mut self, request: &JoinRequest) -> Result<(), ResponseError> {
-        let of = |protocols: &[MemberProtocol], texts: [&str; 2]| -> usize {
-            let sizes = (protocols.iter()).map(|it| 128 + it.name.len() + it.metadata.len());
-            MEMBER_BYTES
-                + hash_bytes(protocols)
-                + 2 * sizes.chain(texts.map(str::len)).sum::<usize>()
-        };
         let group = self.groups.get(&request.group_id);
         let texts = [&*request.client_id, &request.new_member_id];
-        let bytes = of(&request.protocols, texts);
         let known_type = group.and_then(|group| group.protocol_type.as_deref());
         let longer = (request.protocol_type.len()).saturating_sub(known_type.map_or(0, str::len));
-        let bytes = bytes + (1 + LIST_COPIES) * longer;
         let member = group.map(|group| group.members.get(&request.member_id));
+        let protocols = weigh(&request.protocols);
         let (bytes, growth) = match member {
-            Some(Some(member)) => (
-                bytes.saturating_sub(of(&member.protocols, texts)),
+            Some(Some(it)) => (
+                protocols.saturating_sub(weigh(&it.protocols)),
                 Growth::Change,
             ),
-            Some(None) => (bytes, Growth::Addition),
-            None => (bytes + group_bytes(&request.group_id), Growth::New),
+            Some(None) => (protocols + weigh(texts), Growth::Member),
+            None => (protocols + weigh((texts, &request.group_id)), Growth::New),
         };
-        if let Some((group, weight)) = group.zip(self.charge.max_weight()) {
+        if let Some((group, budget)) = group.zip(self.charge.budget()) {
             // A description of the group, and its record, take three times that.
-            let most = weight / 3 * 2;
+            let most = budget.max_weight / 3 * 2;
             let others = (group.members.values()).filter(|it| it.id != request.member_id);
             let others = others.map(|it| listed_bytes(&it.protocols, [&it.client_id, &it.id]));
             let own = listed_bytes(&request.protocols, texts);
@@ -283,19 +229,18 @@ impl GroupShard {
                 return Err(ResponseError::GroupMaxSizeReached);
             }
         }
-        (self.charge.admit("JoinGroup", bytes, growth)).or(Err(NO_ROOM))
+        (self.charge.admit("JoinGroup", 3 * (bytes + longer), growth)).or(Err(NO_ROOM))
     }
 
     /// Checks that the budget has room for the assignments that the leader of a classic group brings in SyncGroup.
     pub(super) fn admit_sync(&mut self, request: &SyncRequest) -> Result<(), ResponseError> {
-        let group = self.groups.get(&request.group_id);
-        let (mut new, mut old) = (0, 0_usize);
-        for (id, assignment) in &request.assignments {
-            if let Some(member) = group.and_then(|group| group.members.get(id)) {
-                (new, old) = (new + assignment.len(), old + member.assignment.len());
-            }
-        }
-        let bytes = usize::saturating_sub(new, old);
+        let members = self.groups.get(&request.group_id).map(|it| &it.members);
+        let known = (request.assignments.iter())
+            .filter_map(|(id, new)| Some((&members?.get(id)?.assignment, new)));
+        let grown: isize = known
+            .map(|(old, new)| new.len() as isize - old.len() as isize)
+            .sum();
+        let bytes = grown.max(0).cast_unsigned();
         (self.charge.admit("SyncGroup", bytes, Growth::Change)).or(Err(NO_ROOM))
     }
 
@@ -306,44 +251,22 @@ impl GroupShard {
         request: &CommitRequest,
         is_transactional: bool,
     ) -> Result<(), ResponseError> {
-        let group = self.groups.get(&request.group_id);
-        let growth = match group.map(|group| &group.offsets) {
-            Some(known)
-                if is_transactional
-                    && request.offsets.iter().all(|it| {
-                        (known.get(&it.topic))
-                            .is_some_and(|known| known.contains_key(&it.partition))
-                    }) =>
-            {
-                Growth::Change
-            }
-            None if !self.consumers.contains_key(&request.group_id) => Growth::New,
-            _ => Growth::Addition,
+        let (id, group) = (&request.group_id, self.groups.get(&request.group_id));
+        let old = |it: &OffsetToCommit| group?.offsets.get(&it.topic)?.get(&it.partition);
+        let replaces = |it| {
+            old(it).is_some_and(|old| is_transactional || old.metadata.len() >= it.metadata.len())
         };
-        let replaced = group
-            .filter(|_| !is_transactional)
-            .map(|group| &group.offsets);
-        let mut bytes = replaced.map_or(group_bytes(&request.group_id), |_| 0);
-        for of_topic in request
-            .offsets
-            .chunk_by(|one, next| one.topic == next.topic)
-        {
-            let known = replaced.and_then(|offsets| offsets.get(&of_topic[0].topic));
-            bytes += known.map_or(TOPIC_BYTES + of_topic[0].topic.len(), |_| 0);
-            for offset in of_topic {
-                bytes += match known.and_then(|known| known.get(&offset.partition)) {
-                    Some(old) => offset.metadata.len().saturating_sub(old.metadata.len()),
-                    None => {
-                        OFFSET_BYTES + ID_COPIES * request.group_id.len() + offset.metadata.len()
-                    }
-                };
-            }
-        }
-        let api = if is_transactional {
-            "TxnOffsetCommit"
-        } else {
-            "OffsetCommit"
+        let (api, growth) = match (request.offsets.iter().all(replaces), is_transactional) {
+            (true, false) if group.is_some() => return Ok(()),
+            (true, true) if group.is_some() => ("TxnOffsetCommit", Growth::Change),
+            (_, true) => (
+                "TxnOffsetCommit",
+                self.growth_of_group(id, Growth::Addition),
+            ),
+            (_, false) => ("OffsetCommit", self.growth_of_group(id, Growth::Addition)),
         };
+        let each = |it: &OffsetToCommit| ID_COPIES * weigh((id, &it.metadata, &it.topic));
+        let bytes = GROUP_BYTES + NODE_BYTES + request.offsets.iter().map(each).sum::<usize>();
         self.charge.admit(api, bytes, growth).or(Err(NO_ROOM))
     }
 

@@ -31,6 +31,11 @@ pub(super) struct InFlight {
 }
 
 impl PendingOffsets {
+    /// The offsets of each group in each open transaction.
+    pub(super) fn in_transactions(&self) -> impl Iterator<Item = (&GroupId, &TopicOffsets)> {
+        (self.in_transaction.iter()).flat_map(|(id, all)| all.values().map(move |it| (id, it)))
+    }
+
     pub(super) fn shrink(&mut self) {
         shrink(&mut self.in_transaction);
         shrink(&mut self.groups_by_producer);
@@ -170,9 +175,4 @@ pub(super) fn remove(offsets: &mut TopicOffsets, topic: &str, partition: i32) {
             offsets.remove(topic);
         }
     }
-}
-
-highwater_coordinator::footprint! {
-    PendingOffsets { in_transaction, groups_by_producer, in_flight; }
-    InFlight { partitions; is_transactional }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use highwater_coordinator::Footprint;
 pub use highwater_coordinator::Now;
 
 use crate::ids::{GroupId, MemberId};
@@ -94,20 +93,6 @@ impl TimerQueue {
     #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.entries.len()
-    }
-}
-
-highwater_coordinator::footprint! { TimerQueue { entries, due; } }
-
-impl Footprint for TimerKey {
-    fn heap_bytes(&self) -> usize {
-        match self {
-            Self::Heartbeat { group, member } | Self::ConsumerMember { group, member } => {
-                group.heap_bytes() + member.heap_bytes()
-            }
-            Self::Join { group } | Self::Sync { group } => group.heap_bytes(),
-            Self::ExpireOffsets => 0,
-        }
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use highwater_config::share::ShareCoordinatorConfig;
 use highwater_coordinator::{
-    Charge, Effects, Footprint, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
+    Charge, Count, Effects, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
 };
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
 use highwater_share::{Failure, SharePartitionKey, StateBatch, StoredState};
@@ -394,12 +394,12 @@ impl StateMachine for ShareShard {
         Some(&mut self.charge)
     }
 
-    fn measure(&self) -> usize {
+    fn count(&self) -> Count {
         let each = self.entries.iter().map(|(key, entry)| {
             let batches = entry.state.batches.capacity() * size_of::<StateBatch>();
-            ENTRY_BYTES + 3 * key.group_id.heap_bytes() + batches
+            ENTRY_BYTES + 3 * key.group_id.len() / Arc::strong_count(&key.group_id) + batches
         });
-        each.sum()
+        Count::new(each.sum(), 0)
     }
 
     fn on_loaded(&mut self, now: Now) -> Effects<Self> {

@@ -297,10 +297,3 @@ impl Entry {
         step.replies.extend(refused);
     }
 }
-
-highwater_coordinator::footprint! {
-    Entry {
-        id, metadata, waiting;
-        timer_ms, is_completion_unwritten, pending, unused_producer_id, abort_at_ms, retry_at_ms
-    }
-}

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicI16, Ordering};
 
 use highwater_config::settings::TransactionConfig;
 use highwater_coordinator::{
-    Charge, Effects, Footprint, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
+    Charge, Count, Effects, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
+    weigh,
 };
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;
@@ -19,9 +20,8 @@ use crate::markers::MARKER_BYTES;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
 use crate::records::TransactionRecord;
 
-/// The most that an id takes besides its text, and a partition of its transaction besides the topic's name.
-const ENTRY_BYTES: usize = 1536;
-const PARTITION_BYTES: usize = 320;
+/// The coarse count of an id, without its text and its transaction.
+const ENTRY_BYTES: usize = 640;
 /// A list of all transactions repeats their ids.
 const ID_COPIES: usize = 3;
 
@@ -109,27 +109,16 @@ impl TransactionShard {
         now: Now,
     ) -> Effects<Self> {
         let is_known = self.entries.contains_key(id);
-        let (api, bytes) = match &request {
+        let (api, bytes, growth) = match &request {
             Request::InitProducerId { .. } if !is_known => {
-                ("InitProducerId", ENTRY_BYTES + (1 + ID_COPIES) * id.len())
+                ("InitProducerId", ENTRY_BYTES + id.len(), Growth::New)
             }
-            Request::AddPartitions { partitions, .. } if is_known => {
-                let stored = self.metadata(id).map(|metadata| &metadata.partitions);
-                let new =
-                    (partitions.iter()).filter(|each| stored.is_none_or(|all| !all.contains(each)));
-                let bytes: usize = new.map(|each| PARTITION_BYTES + each.topic.len()).sum();
-                let begins = stored.is_none_or(|all| all.is_empty());
-                (
-                    "AddPartitionsToTxn",
-                    bytes + usize::from(begins) * MARKER_BYTES,
-                )
-            }
-            _ => ("", 0),
-        };
-        let growth = if is_known {
-            Growth::Change
-        } else {
-            Growth::New
+            Request::AddPartitions { partitions, .. } => (
+                "AddPartitionsToTxn",
+                MARKER_BYTES + weigh(partitions),
+                Growth::Change,
+            ),
+            _ => ("", 0, Growth::Change),
         };
         let refusal = if self.unreadable.contains(id) {
             Some(ResponseError::CoordinatorNotAvailable)
@@ -274,9 +263,15 @@ impl StateMachine for TransactionShard {
         Some(&mut self.charge)
     }
 
-    fn measure(&self) -> usize {
-        let ids = self.entries.keys().map(|id| ID_COPIES * id.len());
-        self.heap_bytes() + ids.sum::<usize>()
+    fn count(&self) -> Count {
+        let mut count = Count::default();
+        for (id, entry) in &self.entries {
+            let open = (entry.metadata.iter().map(|it| &it.partitions)).find(|it| !it.is_empty());
+            count.held += ENTRY_BYTES + id.len() + open.map_or(0, weigh);
+            // Each transaction may have one marker on its way, whatever the others have.
+            count.copies += ID_COPIES * id.len() + open.map_or(0, |_| MARKER_BYTES);
+        }
+        count
     }
 
     fn on_loaded(&mut self, now: Now) -> Effects<Self> {
@@ -344,17 +339,5 @@ impl StateMachine for TransactionShard {
             });
         }
         effects(step)
-    }
-}
-
-impl Footprint for TransactionShard {
-    fn heap_bytes(&self) -> usize {
-        #[rustfmt::skip]
-        let TransactionShard {
-            entries, timers, unreadable: _, config: _, coordinator_epoch: _, feature_level: _, expire_at_ms: _, charge: _,
-        } = self;
-        // Each transaction may have one marker on its way, whatever the others have.
-        let open = self.all().filter(|(_, it)| !it.partitions.is_empty());
-        entries.heap_bytes() + timers.heap_bytes() + open.count() * MARKER_BYTES
     }
 }

@@ -266,12 +266,3 @@ pub(super) fn complete(metadata: &mut TransactionMetadata, now_ms: i64) {
     metadata.previous_producer_id = metadata.next_producer_id.take().map(|_| old_id);
     metadata.last_update_ms = now_ms;
 }
-
-impl highwater_coordinator::Footprint for Request {
-    fn heap_bytes(&self) -> usize {
-        match self {
-            Request::AddPartitions { partitions, .. } => partitions.heap_bytes(),
-            Request::InitProducerId { .. } | Request::EndTxn { .. } => 0,
-        }
-    }
-}

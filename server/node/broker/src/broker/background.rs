@@ -1,8 +1,6 @@
 //! Work that comes back at intervals: retention, flushing, checkpoints, compaction. Each runs on a blocking thread, one
 //! of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -12,11 +10,13 @@ use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_storage::Log;
-use highwater_storage::producer_state::{producer_limit, producer_state_bytes};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
+
+use super::memory_watch::MemoryWatch;
+use crate::node::Broker;
 
 /// How often files of closed and deleted logs are looked through, and segments that were rolled are forced to disk.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(5);
@@ -27,9 +27,6 @@ const WATCHDOG_INTERVAL: Duration = Duration::from_secs(1);
 /// A directory hangs when a call takes this long, or a whole session if that is longer. If the node is also the active
 /// controller, an election and a session may pass after that before other replicas lead.
 const MAX_CALL: Duration = Duration::from_secs(15);
-/// The default time for which librdkafka repeats a batch; Java's is shorter. A batch that is repeated after its producer
-/// was forgotten is stored twice.
-const IDLE_PRODUCER_MS: i64 = 300_000;
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// Makes the future that ends when a job is due ahead of its interval.
@@ -103,42 +100,19 @@ impl Background {
         background
     }
 
-    /// Starts the task that forgets idle producers early. It tracks which are idle once producer state takes half of
-    /// `producer.state.max.bytes`. From seven eighths on, it forgets those that have been idle for
-    /// [`IDLE_PRODUCER_MS`].
-    pub(super) fn start_forgetting_producers(&mut self) {
-        let (interval, has_warned) = (HOUSEKEEPING_INTERVAL, AtomicBool::new(false));
-        let is_short = move |_| async move {
-            while {
-                tokio::time::sleep(interval).await;
-                producer_state_bytes() <= producer_limit() / 2
-            } {}
-        };
-        self.every_and_on("idle producers", YEAR, YEAR, is_short, move |replicas| {
-            let (logs, max_bytes) = (replicas.logs().logs(), producer_limit());
-            let is_nearly_full = producer_state_bytes() > max_bytes / 8 * 7;
-            let idle_ms = if is_nearly_full {
-                IDLE_PRODUCER_MS
-            } else {
-                i64::MAX
-            };
-            let forget = |log: &Arc<Log>| log.forget_idle_producers(now_ms(), idle_ms);
-            let producers: usize = logs.iter().map(forget).sum();
-            if producers > 0 {
-                tracing::info!(
-                    producers,
-                    max_bytes,
-                    "forgot idle producers early, for producer.state.max.bytes"
-                );
-            }
-            let is_full = producer_state_bytes() > max_bytes;
-            if !has_warned.swap(is_full, Relaxed) && is_full {
-                tracing::warn!(
-                    max_bytes,
-                    "Produce is refused for new producers: producer.state.max.bytes is used up"
-                );
-            }
-        });
+    /// Starts the task that [watches the node's memory](MemoryWatch).
+    pub(super) fn start_watching_memory(&mut self, broker: &Arc<Broker>) {
+        let (broker, watch) = (Arc::downgrade(broker), Mutex::new(MemoryWatch::default()));
+        self.every(
+            "memory",
+            HOUSEKEEPING_INTERVAL,
+            HOUSEKEEPING_INTERVAL,
+            move |_| {
+                if let Some(broker) = broker.upgrade() {
+                    watch.lock().look(&broker, now_ms());
+                }
+            },
+        );
     }
 
     /// Begins compaction, with rests of `log.cleaner.backoff.ms` as it is at the time.

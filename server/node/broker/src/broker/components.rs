@@ -7,6 +7,7 @@ use highwater_authorizer::Authorizer;
 use highwater_config::{Budget, DynamicConfig, MetricsConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_coordinator::StateBudget;
+use highwater_host::memory::{Account, Growth};
 use highwater_network::{NetworkMetrics, NetworkSettings};
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::ControllerChannels;
@@ -17,17 +18,15 @@ use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
-use highwater_replication::cluster::budget::MetadataBudget;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share_coordinator::ShareCoordinator;
 use highwater_transactions::TransactionCoordinator;
 
-use super::loan::UnlessReplicated;
 use super::wiring::group_coordinator;
 use crate::node::{
-    Broker, ClusterPart, ControllerPart, GroupsPart, Parts, Progress, RecordsPart, StopFlag,
-    TransactionsPart,
+    Broker, ClusterPart, ControllerPart, GroupsPart, MemoryPart, MetadataBudget, Parts, Progress,
+    RecordsPart, StopFlag, TransactionsPart,
 };
 use crate::security::NodeSecurity;
 
@@ -53,16 +52,23 @@ pub(super) fn components(
     let broker_sessions = Arc::new(BrokerSessions::new(LivenessConfig::new(session_timeout_ms)));
     let forwarding = controllers.channel("forwarding", FORWARDING_TIMEOUT);
     let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
-    let memory_bytes = highwater_host::process_memory();
+    let memory = network.node_memory();
+    let memory_bytes = memory.limit;
     let budget = |budget| config.static_config().budget(budget, memory_bytes);
-    // A budget that is set is meant as a bound.
-    let loan =
-        |budget| (config.static_config().given_budget(budget).is_none()).then(|| network.loan());
+    let bound = |budget, eighths| config.static_config().bound(budget, eighths);
     let fetch_sessions =
         FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
-            .within(budget(Budget::FETCH_SESSIONS));
-    highwater_storage::producer_state::limit_producer_state(budget(Budget::PRODUCERS));
-    highwater_storage::producer_state::lend_to_producers(loan(Budget::PRODUCERS));
+            .within(budget(Budget::FETCH_SESSIONS))
+            .beside(memory);
+    // A follower may exceed the budget a little, so that it forgets nobody whom its leader knows.
+    let eighths: fn(Growth) -> usize = |growth| match growth {
+        Growth::New => 8,
+        Growth::Minor => 9,
+        Growth::Change => 11,
+        _ => 10,
+    };
+    let producers = Account::new(memory, bound(Budget::PRODUCERS, eighths));
+    let producer_memory = Arc::clone(replicas.logs().limit_producers(producers));
     highwater_storage::record_batch::limit_decoders(budget(Budget::DECOMPRESSION));
     let groups = group_coordinator(&current, &replicas);
     let producer_ids = ProducerIdManager::new(
@@ -100,11 +106,16 @@ pub(super) fn components(
         auto_topics.clone(),
         stop.clone(),
     ));
-    let state_budget = StateBudget::with_loan(
-        budget(Budget::COORDINATORS),
-        current.network().max_weight(memory_bytes),
-        loan(Budget::COORDINATORS).map(|loan| Box::new(UnlessReplicated(loan, metadata())) as _),
-    );
+    let max_weight = current.network().max_weight(memory_bytes);
+    // A broker that has taken over the state of others may be above the budget, and its clients have to go on.
+    let eighths: fn(Growth) -> usize = |growth| match growth {
+        Growth::New => 5,
+        Growth::Addition => 6,
+        Growth::Member => 7,
+        _ => 12,
+    };
+    let coordinators = Account::new(memory, bound(Budget::COORDINATORS, eighths));
+    let state_budget = StateBudget::new(coordinators.clone(), max_weight);
     groups.set_budget(&state_budget);
     transactions.set_budget(&state_budget);
     share_coordinator.set_budget(&state_budget);
@@ -122,6 +133,8 @@ pub(super) fn components(
         fetch_max_bytes: current.fetch_max_bytes,
         controller: controller.clone(),
         verifier: Arc::clone(&verifier),
+        memory: Arc::clone(memory),
+        producer_memory,
         marker_writer,
         inflating: highwater_records::BlockingJobs::for_inflating(memory_bytes),
         inflating_extreme: highwater_records::BlockingJobs::for_extreme_inflating(),
@@ -168,7 +181,11 @@ pub(super) fn components(
             config: Arc::clone(&config),
             replicas: Arc::clone(&replicas),
             security: Arc::clone(&security),
-            metadata_budget: MetadataBudget::new(budget(Budget::METADATA), controller.broker_id()),
+            metadata_budget: MetadataBudget::new(
+                memory,
+                config.static_config(),
+                controller.broker_id(),
+            ),
             auto_topics: auto_topics.clone(),
             refusals: refusals.clone(),
             stop: stop.clone(),
@@ -180,6 +197,11 @@ pub(super) fn components(
             refusals: refusals.clone(),
             stop: stop.clone(),
         }),
+        memory: MemoryPart {
+            coordinators,
+            decoders: budget(Budget::DECOMPRESSION),
+            console: Default::default(),
+        },
     };
     Arc::new(Broker {
         network_metrics,

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use futures_util::future::BoxFuture;
 use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::{ControllerError, Decision};
+use highwater_host::memory::Growth;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, Handler, Pages};
 
@@ -86,6 +87,14 @@ impl Pages for BrokerPages {
 
     fn max_response_bytes(&self) -> usize {
         self.max_response_bytes
+    }
+
+    fn is_short_of_memory(&self) -> bool {
+        let memory = self
+            .node
+            .get()
+            .map(|node| &node.broker.parts.records.memory);
+        memory.is_some_and(|memory| !memory.has_room(0, Growth::Minor))
     }
 
     fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {

@@ -243,7 +243,7 @@ impl RunningBroker {
         membership.serve(broker, current).await?;
         broker.enter(Stage::CreatingTopics);
         let mut background = Background::start(&broker.replicas, current);
-        background.start_forgetting_producers();
+        background.start_watching_memory(broker);
         background.start_cleaner(&broker.config, broker.controller.publisher());
         self.background = Some(background);
         Ok(())

@@ -11,6 +11,7 @@ mod connections;
 mod families;
 mod groups;
 mod lag;
+mod memory;
 mod network;
 mod partitions;
 mod process;
@@ -142,6 +143,7 @@ impl Collector for Scrape {
                 threads::encode(families, runtime, recent)?;
             }
         }
+        memory::encode(families, broker)?;
         security::encode(families, broker)?;
         authorizer::encode(families, broker)?;
         cluster::encode(families, broker)?;

@@ -14,11 +14,11 @@ use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
-use highwater_replication::cluster::budget::MetadataBudget;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share::Persister;
 use highwater_transactions::TransactionCoordinator;
 
+use super::{MemoryPart, MetadataBudget};
 use crate::security::NodeSecurity;
 
 /// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
@@ -29,6 +29,7 @@ pub(crate) struct Parts {
     pub(crate) transactions: TransactionsPart,
     pub(crate) cluster: Arc<ClusterPart>,
     pub(crate) controller: Arc<ControllerPart>,
+    pub(crate) memory: MemoryPart,
 }
 
 /// For the APIs that manage consumer groups and their offsets.

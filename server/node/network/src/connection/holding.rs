@@ -125,8 +125,9 @@ impl Connection {
             let client = (self.ctx.session.principal(), self.ctx.peer.ip());
             let may_ask = self.uses_pools() && self.may_handle();
             let (frame, metrics) = (&mut self.holdings.frame, &self.ctx.metrics);
+            let bytes = (missing, memory.pool_bytes(missing));
             let is_granted = may_ask
-                && (frame.poll_reserve(&memory.frames, client, missing, metrics, cx)).is_ready();
+                && (frame.poll_reserve(&memory.frames, client, bytes, metrics, cx)).is_ready();
             self.holdings.is_held_back = wants_room && !is_granted;
         }
         if needs_room && self.holdings.frame.granted().is_none() {
@@ -164,7 +165,8 @@ impl Connection {
         if weight > MAX_LIGHT_WEIGHT {
             let client = (self.ctx.session.principal(), self.ctx.peer.ip());
             let (work, pool) = (&mut self.holdings.work, &self.open.memory().work);
-            ready!(work.poll_reserve(pool, client, weight, &self.ctx.metrics, cx));
+            let bytes = (weight, self.open.memory().pool_bytes(weight));
+            ready!(work.poll_reserve(pool, client, bytes, &self.ctx.metrics, cx));
             self.working = work.take(true);
         }
         Poll::Ready(weight)
@@ -264,7 +266,7 @@ impl Connection {
                 .used
                 .load(Relaxed)
                 .saturating_sub(responses);
-            let beyond = of_others.saturating_sub(memory.responses.limit.load(Relaxed));
+            let beyond = of_others.saturating_sub(memory.responses.limit());
             if beyond / if is_follower { 2 } else { 1 } > memory.responses.size() {
                 return self.end_for(Shortage::Responses, "there is no memory for this response");
             }
@@ -341,12 +343,12 @@ impl Connection {
             Shortage::Responses => (
                 self.ctx.api_key,
                 Budget::RESPONSES,
-                memory.responses.limit.load(Relaxed),
+                memory.responses.limit(),
             ),
             _ => (
                 api_key(self.frames.front()),
                 Budget::REQUESTS,
-                2 * memory.received.limit.load(Relaxed),
+                2 * memory.received.limit(),
             ),
         };
         let detail = format!("{cause}, and {} ({limit}) is used up", budget.key);

@@ -21,58 +21,43 @@ const STEP_BYTES: usize = 256 * 1024;
 /// The bytes of a part are in its struct and in up to two buffers of the encoder.
 const COPIES: usize = 3;
 
-/// What a client can do with an incomplete response.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// It asks again for the entries that were refused.
-    Entries,
-    /// Nothing: the client needs the whole response.
-    Whole,
-    /// Nothing, and the response lists all groups or transactions.
-    List,
-}
-
 /// The memory of one such response. Drop it once the response is encoded.
 pub struct Draft {
     /// `None` for a request that has not come through a socket server.
     memory: Option<Arc<Memory>>,
     api: (i16, i16),
-    kind: Kind,
+    /// Whether the client needs the whole response. Otherwise it asks again for the entries that were refused.
+    is_whole: bool,
     bytes: Cell<usize>,
     /// The bytes that were counted when the present entry began.
     before_entry: Cell<usize>,
-    /// This is the one draft that may exceed the account ([`Memory::has_large_draft`]). It then holds nothing of the
-    /// account.
-    is_large: Cell<bool>,
+    /// Its own limit, if it is the one draft that may exceed the account ([`Memory::has_large_draft`]). It then holds
+    /// nothing of the account.
+    large_limit: Cell<Option<usize>>,
     has_warned: Cell<bool>,
 }
 
 impl Draft {
     /// For a response whose entries clients ask for again if they are refused.
     pub fn new(ctx: &RequestContext) -> Self {
-        Self::of(Kind::Entries, ctx)
+        Self::of(false, ctx)
     }
 
-    fn of(kind: Kind, ctx: &RequestContext) -> Self {
+    fn of(is_whole: bool, ctx: &RequestContext) -> Self {
         Draft {
             memory: ctx.metrics.memory.get().cloned(),
             api: (ctx.api_key, ctx.api_version),
-            kind,
+            is_whole,
             bytes: Cell::new(0),
             before_entry: Cell::new(0),
-            is_large: Cell::new(false),
+            large_limit: Cell::new(None),
             has_warned: Cell::new(false),
         }
     }
 
     /// For a response that is of use only as a whole.
     pub fn whole(ctx: &RequestContext) -> Self {
-        Self::of(Kind::Whole, ctx)
-    }
-
-    /// For a list of all groups or transactions. Their budget counts one such list in, so it may be larger than others.
-    pub fn of_list(ctx: &RequestContext) -> Self {
-        Self::of(Kind::List, ctx)
+        Self::of(true, ctx)
     }
 
     /// Counts a part that has so many bytes when it is encoded.
@@ -134,8 +119,8 @@ impl Draft {
 
     /// Goes from `old` bytes of the memory to `new`.
     fn take(&self, memory: &Memory, old: usize, new: usize) -> bool {
-        let (used, limit) = (&memory.drafts.used, memory.drafts.limit.load(Relaxed));
-        if !self.is_large.get() {
+        let (used, limit) = (&memory.drafts.used, memory.max_drafts());
+        if self.large_limit.get().is_none() {
             let change = |used| Some(used - old + new).filter(|used| new < old || *used <= limit);
             if used.fetch_update(Relaxed, Relaxed, change).is_ok() {
                 return true;
@@ -148,13 +133,13 @@ impl Draft {
                 return false;
             }
             used.fetch_sub(old, Relaxed);
-            self.is_large.set(true);
+            self.large_limit.set(Some(memory.max_large_draft()));
         }
-        new < old || self.is_undivided() && new <= memory.max_large_draft(self.kind == Kind::List)
+        new < old || self.is_undivided() && Some(new) <= self.large_limit.get()
     }
 
     fn is_undivided(&self) -> bool {
-        self.kind != Kind::Entries || self.before_entry.get() < STEP_BYTES
+        self.is_whole || self.before_entry.get() < STEP_BYTES
     }
 
     fn refuse(&self) -> ResponseError {
@@ -175,7 +160,11 @@ impl Draft {
 impl Drop for Draft {
     fn drop(&mut self) {
         self.resize(0);
-        if let Some(memory) = self.memory.as_ref().filter(|_| self.is_large.get()) {
+        if let Some(memory) = self
+            .memory
+            .as_ref()
+            .filter(|_| self.large_limit.get().is_some())
+        {
             memory.has_large_draft.store(false, Relaxed);
         }
     }

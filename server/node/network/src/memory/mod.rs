@@ -8,10 +8,10 @@
 //! Requests that have partly arrived could fill their account and wait for each other for ever. So they get only half
 //! of `queued.max.request.bytes`. The other half is a [`Pool`] in which each in turn gets room for all of its rest.
 //!
-//! State that has outgrown its own budget [borrows](loans) from the accounts.
+//! Requests can be made to wait, and state cannot be made to give memory back. So the accounts shrink as [the node's
+//! memory](highwater_host::memory) fills.
 
 mod draft;
-mod loans;
 mod pool;
 
 use std::sync::Arc;
@@ -20,25 +20,21 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
 use highwater_config::Budget;
 use highwater_config::settings::NetworkConfig;
+use highwater_host::memory::{Growth, NodeMemory, Usage};
 use highwater_wire::API_KEYS;
 
 pub use self::draft::Draft;
-pub(crate) use self::loans::Borrower;
-use self::loans::Loans;
 pub(crate) use self::pool::{Grant, Pool, Reservation};
 
 const MIB: usize = 1024 * 1024;
 /// Memory that is set aside for each connection: its task, its TLS session and what it holds without reporting it.
 const CONNECTION_BYTES: usize = 32 * 1024;
-/// What each connection beyond `max.connections` borrows: its task and socket, and [`CROWDED_UNREPORTED_BYTES`] in two
-/// accounts.
-const BORROWED_CONNECTION_BYTES: usize = 7 * 1024;
 /// A TLS handshake may hold 128 KiB, and all of a listener together a quarter of the memory.
 const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
 /// So much of each kind is not reported, so that ordinary requests touch nothing that all connections share.
 pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
-/// The lower limit of unreported bytes while the server is [crowded](Memory::is_crowded).
-const CROWDED_UNREPORTED_BYTES: usize = 1024;
+/// The same beside very many connections.
+const MIN_UNREPORTED_BYTES: usize = 1024;
 
 /// A flag that stays set for a while after it was last set. Times are in ms since the server began.
 #[derive(Default)]
@@ -57,44 +53,61 @@ impl Mark {
     }
 }
 
+/// How many eighths of their defaults requests may take: all until a quarter of the memory is in use, and then one less
+/// for each further sixteenth.
+#[inline]
+fn eighths_left(node: &NodeMemory) -> usize {
+    let beyond = node.used().saturating_sub(node.limit / 4);
+    8 - beyond.checked_div(node.limit / 16).unwrap_or(0).min(7)
+}
+
 /// What all connections hold of one kind.
-#[derive(Default)]
 pub(crate) struct Account {
-    /// Its size if that is a default, of which state may borrow; otherwise 0.
-    lending_bytes: AtomicUsize,
-    /// Its size less what is lent.
-    pub(crate) limit: AtomicUsize,
+    node: Arc<NodeMemory>,
+    size: AtomicUsize,
+    /// An operator has set its size, so it does not shrink.
+    is_set: AtomicBool,
     pub(crate) used: AtomicUsize,
     /// Set when a connection has had to wait for this account.
     pub(crate) wanted: Mark,
 }
 
 impl Account {
-    fn of_default(bytes: usize) -> Self {
+    fn of_default(node: &Arc<NodeMemory>, bytes: usize) -> Self {
         Account {
-            lending_bytes: bytes.into(),
-            limit: bytes.into(),
-            ..Account::default()
+            node: Arc::clone(node),
+            size: bytes.into(),
+            is_set: false.into(),
+            used: 0.into(),
+            wanted: Mark::default(),
         }
     }
 
-    /// Gives it the size that an operator has set, of which nothing is lent.
+    /// Gives it the size that an operator has set.
     pub(crate) fn set(&self, bytes: Option<usize>) {
         if let Some(bytes) = bytes {
-            self.lending_bytes.store(0, Relaxed);
-            self.limit.store(bytes, Relaxed);
+            self.is_set.store(true, Relaxed);
+            self.size.store(bytes, Relaxed);
         }
     }
 
-    /// Its limit if nothing is lent.
+    /// Its limit while the node has little state.
     pub(crate) fn size(&self) -> usize {
-        (self.lending_bytes.load(Relaxed)).max(self.limit.load(Relaxed))
+        self.size.load(Relaxed)
+    }
+
+    pub(crate) fn limit(&self) -> usize {
+        if self.is_set.load(Relaxed) {
+            return self.size();
+        }
+        self.size() / 8 * eighths_left(&self.node)
     }
 
     /// Whether more than so many eighths of it are used.
     #[inline]
     pub(crate) fn is_above(&self, eighths: usize) -> bool {
-        self.used.load(Relaxed) > (self.limit.load(Relaxed) / 8).saturating_mul(eighths)
+        let used = self.used.load(Relaxed);
+        used > 0 && used > (self.limit() / 8).saturating_mul(eighths)
     }
 }
 
@@ -122,7 +135,7 @@ impl Shortage {
 
 /// The accounts and pools of one socket server.
 pub(crate) struct Memory {
-    bytes: usize,
+    pub(crate) node: Arc<NodeMemory>,
     /// Bytes that have arrived and have no [`Grant`], until their handler has returned.
     pub(crate) received: Account,
     /// For the rest of a frame while `received` is short.
@@ -140,42 +153,36 @@ pub(crate) struct Memory {
     drafts: Account,
     /// Set while the one draft exists that may exceed the account `drafts`.
     has_large_draft: AtomicBool,
-    loans: Loans,
-    connections: AtomicUsize,
-    /// What connections beyond `max.connections` have borrowed.
-    of_connections: AtomicUsize,
-    /// What is lent leaves too little for the connections' unreported bytes, or did until lately.
-    is_crowded: AtomicBool,
+    /// An eighth of the memory, divided among the open connections.
+    connection_share: AtomicUsize,
 }
 
 impl std::fmt::Debug for Memory {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Memory({})", self.bytes)
+        self.node.fmt(f)
     }
 }
 
 impl Memory {
     /// The shares of a process that may use `bytes`.
     pub(crate) fn new(bytes: usize, config: &NetworkConfig) -> Self {
+        let node = NodeMemory::new(bytes);
         let queued = (config.queued_max_request_bytes).unwrap_or(Budget::REQUESTS.within(bytes));
         let max_weight = config.max_weight(bytes);
-        let received = Account::of_default(queued / 2);
+        let received = Account::of_default(&node, queued / 2);
         received.set(config.queued_max_request_bytes.map(|given| given / 2));
         Memory {
-            bytes,
             received,
             frames: Pool::new(queued / 2),
             work: Pool::new(max_weight),
             max_weight,
-            waiting: Account::of_default(Budget::WAITING.within(bytes)),
-            responses: Account::of_default(Budget::RESPONSES.within(bytes)),
+            waiting: Account::of_default(&node, Budget::WAITING.within(bytes)),
+            responses: Account::of_default(&node, Budget::RESPONSES.within(bytes)),
             being_read: (0..API_KEYS).map(|_| Mark::default()).collect(),
-            drafts: Account::of_default(max_weight),
+            drafts: Account::of_default(&node, max_weight),
             has_large_draft: false.into(),
-            loans: Loans::default(),
-            connections: 0.into(),
-            of_connections: 0.into(),
-            is_crowded: false.into(),
+            connection_share: UNREPORTED_BYTES.into(),
+            node,
         }
     }
 
@@ -191,7 +198,9 @@ impl Memory {
     /// logged in.
     pub(crate) fn max_logins(&self, config: &NetworkConfig, has_tls: bool) -> usize {
         let limit = match config.max_connections_before_login {
-            default if default >= i32::MAX as usize && has_tls => self.bytes / MEMORY_PER_HANDSHAKE,
+            default if default >= i32::MAX as usize && has_tls => {
+                self.node.limit / MEMORY_PER_HANDSHAKE
+            }
             set => set,
         };
         limit.min(self.max_connections(config).div_ceil(2)).max(1)
@@ -200,65 +209,74 @@ impl Memory {
     /// `max.connections`, whose default follows the memory.
     pub(crate) fn max_connections(&self, config: &NetworkConfig) -> usize {
         match config.max_connections {
-            default if default >= i32::MAX as usize => self.bytes / CONNECTION_BYTES,
+            default if default >= i32::MAX as usize => self.node.limit / CONNECTION_BYTES,
             set => set,
         }
     }
 
-    /// How many connections there may be now beyond [`max_connections`](Self::max_connections), if they have no TLS.
-    pub(crate) fn borrowed_connections(&self, config: &NetworkConfig) -> usize {
+    /// How many connections there may be now. The default is two and a half times as many for plain ones while there is
+    /// room for new state, and an eighth when all growth is refused.
+    pub(crate) fn connections_allowed(&self, config: &NetworkConfig, is_plain: bool) -> usize {
+        let own = self.max_connections(config);
         match config.max_connections {
-            default if default >= i32::MAX as usize => {
-                self.free_for(&self.of_connections) / BORROWED_CONNECTION_BYTES
-            }
-            _ => 0,
+            set if set < i32::MAX as usize => set,
+            _ if is_plain && self.node.has_room(0, Growth::New) => own / 2 * 5,
+            _ if self.node.has_room(0, Growth::Change) => own,
+            _ => own / 8,
         }
     }
 
-    /// Takes note of the number of connections. True if they have just become a crowd, so that each has to report again.
-    pub(crate) fn on_connections(&self, count: usize, config: &NetworkConfig) -> bool {
-        let own = self.max_connections(config);
-        let beyond =
-            count.saturating_sub(own) * usize::from(config.max_connections >= i32::MAX as usize);
-        self.lend(&self.of_connections, beyond * BORROWED_CONNECTION_BYTES);
-        self.connections.store(count, Relaxed);
-        let was_crowded = self.is_crowded.load(Relaxed);
-        // A number that hovers at the limit must not wake all connections again and again.
-        let count = count + usize::from(was_crowded) * count / 7;
-        let is_crowded =
-            self.lent() > self.left_by_connections(count) || was_crowded && count > own;
-        self.is_crowded.store(is_crowded, Relaxed);
-        is_crowded && !was_crowded
-    }
-
-    /// The most that may be lent beside so many connections that do not report all they hold.
-    fn left_by_connections(&self, count: usize) -> usize {
-        self.bytes.saturating_sub(count * CONNECTION_BYTES) / 8 * 3
-    }
-
-    /// The most that a draft may take which cannot be divided. For a list, the state has left room.
-    fn max_large_draft(&self, is_list: bool) -> usize {
-        let most = if is_list {
-            self.bytes / 2
-        } else {
-            (self.bytes / 8 * 3).saturating_sub(self.lent() / 2)
-        };
-        most.max(self.drafts.limit.load(Relaxed).saturating_mul(3))
+    /// Takes note of the number of connections, when one has come or gone.
+    pub(crate) fn on_connections(&self, count: usize) {
+        (self.connection_share).store(self.node.limit / 8 / count.max(1), Relaxed);
+        self.node.note(UNREPORTED_BYTES);
     }
 
     /// How much of each kind a connection may hold without reporting it.
     #[inline]
     pub(crate) fn unreported_bytes(&self) -> usize {
-        if self.is_crowded.load(Relaxed) {
-            CROWDED_UNREPORTED_BYTES
-        } else {
-            UNREPORTED_BYTES
-        }
+        let share = self.connection_share.load(Relaxed) / 8 * eighths_left(&self.node);
+        share.clamp(MIN_UNREPORTED_BYTES, UNREPORTED_BYTES)
+    }
+
+    /// What a request of so many `bytes` takes of a [`Pool`]. Once the accounts are at their smallest, it is four times as
+    /// much, so that fewer are read and handled at a time.
+    pub(crate) fn pool_bytes(&self, bytes: usize) -> usize {
+        let is_short = eighths_left(&self.node) == 1 && !self.received.is_set.load(Relaxed);
+        bytes.saturating_mul(if is_short { 4 } else { 1 })
+    }
+
+    /// What all drafts together may take.
+    fn max_drafts(&self) -> usize {
+        self.drafts.limit().max(self.drafts.size() / 8 * 3)
+    }
+
+    /// The most that a draft may take which cannot be divided: what is free, but at most half of the memory. An operator
+    /// who has set `queued.max.request.bytes` gets at least three times the largest weight.
+    fn max_large_draft(&self) -> usize {
+        let free = (self.node.limit / 16 * 15).saturating_sub(self.node.measure());
+        let least = usize::from(self.received.is_set.load(Relaxed)) * self.max_weight;
+        (free.min(self.node.limit / 2)).max(least.saturating_mul(3))
+    }
+
+    pub(crate) fn usage(&self) -> [Usage; 3] {
+        let of = |budget: Budget, account: &Account, (used, size)| Usage {
+            budget: budget.key,
+            used: account.used.load(Relaxed) + used,
+            limit: Some(account.limit() + size),
+        };
+        [
+            of(Budget::REQUESTS, &self.received, self.frames.usage()),
+            of(Budget::WAITING, &self.waiting, (0, 0)),
+            of(Budget::RESPONSES, &self.responses, (0, 0)),
+        ]
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use highwater_host::memory::{Account as StateAccount, Bound, Count, Tally};
+
     use super::*;
 
     #[test]
@@ -278,5 +296,44 @@ mod tests {
         config.queued_max_request_bytes = Some(60 * MIB);
         config.max_connections = 10_000;
         assert_eq!(limits(256 * MIB, &config), (60 * MIB, [1024; 2], 10_000));
+    }
+
+    #[test]
+    fn requests_and_connections_get_less_as_state_fills_the_memory_unless_they_are_set() {
+        let mut config = NetworkConfig::default();
+        let memory = Memory::new(256 * MIB, &config);
+        memory.waiting.set(Some(100 * MIB));
+        let bound = Bound {
+            key: "",
+            limit: None,
+            is_set: false,
+            eighths: |_| 8,
+        };
+        let mut state = Tally::new(&StateAccount::new(&memory.node, bound));
+        let mut at = |mib| {
+            state.set(Count::new(mib * MIB, 0));
+            let connections =
+                [true, false].map(|is_plain| memory.connections_allowed(&config, is_plain));
+            (
+                memory.accounts().map(|it| it.limit() / MIB),
+                memory.pool_bytes(1),
+                connections,
+            )
+        };
+        assert_eq!(at(64), ([32, 100, 32], 1, [20_480, 8192]));
+        assert_eq!(at(165), ([8, 100, 8], 1, [8192; 2]));
+        assert_eq!(at(210), ([4, 100, 4], 4, [1024; 2]));
+        config.max_connections = 30_000;
+        assert_eq!(memory.connections_allowed(&config, false), 30_000);
+    }
+
+    #[test]
+    fn many_connections_report_more_of_what_they_hold() {
+        let memory = Memory::new(256 * MIB, &NetworkConfig::default());
+        let unreported = [4096, 8192, 40_000].map(|count| {
+            memory.on_connections(count);
+            memory.unreported_bytes()
+        });
+        assert_eq!(unreported, [8192, 4096, 1024]);
     }
 }

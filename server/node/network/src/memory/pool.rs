@@ -75,14 +75,28 @@ impl Pool {
         lane
     }
 
+    /// The bytes that are granted, and its size.
+    pub(crate) fn usage(&self) -> (usize, usize) {
+        let size = self.all.size as usize * BYTES_PER_PERMIT;
+        (
+            size - self.all.permits.available_permits() * BYTES_PER_PERMIT,
+            size,
+        )
+    }
+
     /// A request that is larger than its lane takes all of the lane.
-    async fn acquire(self: Arc<Self>, client: Arc<Lane>, bytes: usize, is_first: bool) -> Grant {
+    async fn acquire(
+        self: Arc<Self>,
+        client: Arc<Lane>,
+        (bytes, taken): (usize, usize),
+        is_first: bool,
+    ) -> Grant {
         let lane = if bytes > MAX_ORDINARY_BYTES {
             Some(&self.unusual)
         } else {
             is_first.then_some(&self.first)
         };
-        let wanted = permits(bytes).min(lane.unwrap_or(&self.all).size);
+        let wanted = permits(taken).min(lane.unwrap_or(&self.all).size);
         let of_client = client.acquire(wanted.min(client.size)).await;
         let of_lane = match lane {
             Some(lane) => lane.acquire(wanted).await,
@@ -111,12 +125,12 @@ pub(crate) struct Reservation {
 }
 
 impl Reservation {
-    /// Ready once `bytes` are granted. `client` is the connection's principal and address.
+    /// Ready once `bytes` are granted, for which it takes `taken` bytes of the pool. `client` is the connection's principal and address.
     pub(crate) fn poll_reserve(
         &mut self,
         pool: &Arc<Pool>,
         client: (&str, IpAddr),
-        bytes: usize,
+        (bytes, taken): (usize, usize),
         metrics: &NetworkMetrics,
         cx: &mut Context<'_>,
     ) -> Poll<()> {
@@ -127,7 +141,7 @@ impl Reservation {
         let acquiring = self.acquiring.get_or_insert_with(|| {
             // Unconstrained, so that pending means a lack of memory and not the end of the task's turn.
             let client = Arc::clone(self.client.get_or_insert_with(|| pool.lane_of(client)));
-            let acquired = Arc::clone(pool).acquire(client, bytes, !self.has_used_one);
+            let acquired = Arc::clone(pool).acquire(client, (bytes, taken), !self.has_used_one);
             Box::pin(tokio::task::unconstrained(acquired))
         });
         let Poll::Ready(grant) = acquiring.as_mut().poll(cx) else {
@@ -175,7 +189,7 @@ mod tests {
             (user, IpAddr::from([10, 0, 0, 1])),
             NetworkMetrics::default(),
         );
-        let reserved = reservation.poll_reserve(pool, client, bytes, &metrics, &mut cx);
+        let reserved = reservation.poll_reserve(pool, client, (bytes, bytes), &metrics, &mut cx);
         reserved.is_ready()
     }
 

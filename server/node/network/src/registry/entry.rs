@@ -24,7 +24,6 @@ pub(super) struct StopSignal {
     pub(super) waker: AtomicWaker,
     pub(super) listener: Arc<Listener>,
     pub(super) is_to_end: AtomicBool,
-    was_nudged: AtomicBool,
     /// Set, under the lock of the open connections, if it is to end at once.
     pub(super) cut: OnceLock<CloseReason>,
     /// Why its client may no longer be served.
@@ -43,7 +42,6 @@ impl StopSignal {
             waker: AtomicWaker::new(),
             listener: Arc::clone(listener),
             is_to_end: AtomicBool::new(false),
-            was_nudged: AtomicBool::new(false),
             cut: OnceLock::new(),
             revoked: OnceLock::new(),
             admission: Mutex::default(),
@@ -57,12 +55,6 @@ impl StopSignal {
     /// Has the connection send what it owes and end.
     pub(super) fn end(&self) {
         self.is_to_end.store(true, Ordering::Release);
-        self.waker.wake();
-    }
-
-    /// Wakes the connection's task.
-    pub(super) fn nudge(&self) {
-        self.was_nudged.store(true, Ordering::Release);
         self.waker.wake();
     }
 
@@ -185,8 +177,7 @@ impl OpenConnection {
     /// Registers the task that is woken when the server stops, and again when it aborts. A task keeps its waker for
     /// life, but being woken takes it out of the register.
     pub(crate) fn register(&mut self, waker: &Waker) {
-        if !self.registered || self.is_stopping() || self.signal.was_nudged.load(Ordering::Acquire)
-        {
+        if !self.registered || self.is_stopping() {
             self.signal.waker.register(waker);
             self.registered = true;
         }

@@ -141,11 +141,10 @@ impl Shared {
         let is_at_own = own.is_some_and(|limit| open.of(listener).open >= limit);
         let is_exempt = listener.kind == ListenerKind::Broker && listener.is_protected(&config);
         // A TLS session has buffers that no account knows of.
-        let may_borrow = listener.kind == ListenerKind::Broker
+        let is_plain = listener.kind == ListenerKind::Broker
             && self.security(listener).is_some_and(|it| it.tls.is_none());
-        let borrowed = usize::from(may_borrow) * self.memory.borrowed_connections(&config);
-        let is_below =
-            open.by_kind[listener.kind as usize] < self.memory.max_connections(&config) + borrowed;
+        let is_below = open.by_kind[listener.kind as usize]
+            < self.memory.connections_allowed(&config, is_plain);
         if !is_at_own && (is_exempt || is_below) {
             return Ok(());
         }
@@ -157,8 +156,8 @@ impl Shared {
             self.displace_silent(&mut open, (ip, reason), |other| helps(&other.listener))
         {
             let client = open.client_of_largest(ip, &config, helps);
-            // Nothing signals when more memory can be borrowed, so the caller tries again after a while.
-            let again = (may_borrow && !is_at_own).then(|| clock::now() + MAX_FIRST_SILENCE);
+            // Nothing signals when memory is free again, so the caller tries again after a while.
+            let again = (!is_at_own).then(|| clock::now() + MAX_FIRST_SILENCE);
             client
                 .ok_or(NoRoom(until.into_iter().chain(again).min()))?
                 .cut_off(reason);

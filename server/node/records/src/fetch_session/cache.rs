@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
 
 use arc_swap::ArcSwap;
+use highwater_config::Budget;
+use highwater_host::memory::{Growth, NodeMemory, Usage};
 use parking_lot::Mutex;
 use rpds::RedBlackTreeMapSync;
 
@@ -27,6 +29,7 @@ pub type SharedSession = Arc<Mutex<FetchSession>>;
 pub struct FetchSessionCache {
     max_slots: usize,
     max_partitions: usize,
+    memory: Option<Arc<NodeMemory>>,
     eviction_ms: i64,
     /// Replaced as a whole on each change, so that a fetch finds its session without a lock.
     slots: Arc<ArcSwap<Slots>>,
@@ -59,6 +62,7 @@ impl FetchSessionCache {
         Self {
             max_slots,
             max_partitions: MAX_PARTITIONS,
+            memory: None,
             eviction_ms,
             slots: Arc::new(ArcSwap::from_pointee(Slots::new_sync())),
             totals: Arc::default(),
@@ -71,6 +75,32 @@ impl FetchSessionCache {
     pub fn within(mut self, bytes: usize) -> Self {
         self.max_partitions = bytes / PARTITION_BYTES;
         self
+    }
+
+    /// Has consumers fetch without a session while the node is short of memory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn beside(mut self, memory: &Arc<NodeMemory>) -> Self {
+        self.memory = Some(Arc::clone(memory));
+        self
+    }
+
+    /// Whether the node has room for so many more partitions of a consumer.
+    fn has_room(&self, partitions: usize) -> bool {
+        self.memory.as_ref().is_none_or(|memory| {
+            memory.note(partitions * PARTITION_BYTES);
+            memory.has_room(partitions * PARTITION_BYTES, Growth::Minor)
+        })
+    }
+
+    /// How much of `fetch.sessions.max.bytes` is in use.
+    #[doc(hidden)]
+    pub fn usage(&self) -> Usage {
+        Usage {
+            budget: Budget::FETCH_SESSIONS.key,
+            used: self.totals.lock().partitions * PARTITION_BYTES,
+            limit: Some(self.max_partitions * PARTITION_BYTES),
+        }
     }
 
     /// The session of this id, marked as used now.
@@ -99,7 +129,9 @@ impl FetchSessionCache {
         };
         let before = slot.partitions.swap(partitions, Relaxed);
         totals.partitions = totals.partitions - before + partitions;
-        partitions <= before || totals.partitions <= self.max_partitions
+        partitions <= before
+            || totals.partitions <= self.max_partitions
+                && (slot.privileged || self.has_room(partitions - before))
     }
 
     /// Closes a session; unknown ids are ignored.
@@ -125,7 +157,10 @@ impl FetchSessionCache {
         mut random_id: impl FnMut() -> i32,
     ) -> i32 {
         let partitions = session.len();
-        if partitions > self.max_partitions || session.has_overlong_name() {
+        if partitions > self.max_partitions
+            || session.has_overlong_name()
+            || !(privileged || self.has_room(partitions))
+        {
             return 0;
         }
         let mut totals = self.totals.lock();
@@ -250,6 +285,17 @@ mod tests {
         assert_ne!(cache.insert(session(5), true, 0, &mut id), 0, "a follower");
         assert_eq!(cache.insert(session(11), true, 5000, &mut id), 0);
         assert_eq!((cache.len(), cache.partitions_cached()), (1, 5));
+    }
+
+    #[test]
+    fn a_node_that_is_short_of_memory_opens_sessions_only_for_followers() {
+        let cache =
+            FetchSessionCache::new(100, 1000).beside(&NodeMemory::new(100 * PARTITION_BYTES - 1));
+        let mut id = ids();
+        let consumer = cache.insert(session(67), false, 0, &mut id);
+        assert!(consumer != 0 && !cache.resize_within_limit(consumer, 150));
+        assert_eq!(cache.insert(session(68), false, 0, &mut id), 0);
+        assert_ne!(cache.insert(session(68), true, 0, &mut id), 0);
     }
 
     #[test]

@@ -28,6 +28,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_config::{Budget, DynamicConfig};
+use highwater_host::memory::{Growth, Usage};
 use highwater_peer::share::DeadLetterWriter;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::partition::Partition;
@@ -134,17 +135,33 @@ impl SharePart {
         }
     }
 
-    /// Whether the memory of sessions, share partitions and the state of their in-flight records together exceeds
-    /// `share.sessions.max.bytes`.
-    pub(crate) fn is_full(&self, registry: &Registry) -> bool {
+    /// The memory of sessions, share partitions and the state of their in-flight records.
+    fn bytes(&self, registry: &Registry) -> usize {
         let partitions = registry.partitions.len() * PARTITION_BYTES;
         registry.sessions.bytes() + partitions + self.context.window_bytes.load(Relaxed)
-            > self.context.max_bytes
+    }
+
+    /// Whether that exceeds `share.sessions.max.bytes`, or the node is short of memory.
+    pub(crate) fn is_full(&self, registry: &Registry) -> bool {
+        let memory = &self.context.records.memory;
+        self.bytes(registry) > self.context.max_bytes || !memory.has_room(0, Growth::Addition)
+    }
+
+    /// How much of `share.sessions.max.bytes` is in use.
+    pub fn usage(&self) -> Usage {
+        Usage {
+            budget: Budget::SHARE_SESSIONS.key,
+            used: self.bytes(&self.registry.lock()),
+            limit: Some(self.context.max_bytes),
+        }
     }
 
     /// The error message for a ShareFetch that is refused for lack of memory, with the setting to raise and the
     /// `cause`.
     pub(crate) fn refusal(&self, cause: &str) -> String {
+        if !self.context.records.memory.has_room(0, Growth::Addition) {
+            return format!("ShareFetch is refused because the node is short of memory: {cause}.");
+        }
         let (key, limit) = (Budget::SHARE_SESSIONS.key, self.context.max_bytes);
         format!("ShareFetch is refused by {key}={limit}: {cause}.")
     }
@@ -183,6 +200,7 @@ impl SharePart {
             let cause = "The share session has ended.";
             return Err(Failure::new(ResponseError::NotLeaderOrFollower, cause));
         }
+        self.context.records.memory.note(PARTITION_BYTES);
         if self.is_full(&registry) {
             let cause = self.refusal("the broker has no memory for another share partition");
             return Err(Failure::new(ResponseError::UnknownServerError, cause));

@@ -210,8 +210,3 @@ pub(super) fn preferred_assignor(
         .max_by_key(|assignor| votes.get(assignor.name()))
         .unwrap_or(ServerAssignor::Uniform)
 }
-
-highwater_coordinator::footprint! {
-    ConsumerGroup { stored, index, searches, live; hashed_at, changed_at_ms, too_large_to_downgrade, rounds }
-    Index { static_members, topics, regexes, assignors, owners, holders; classic_members }
-}

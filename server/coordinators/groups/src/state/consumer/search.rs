@@ -107,5 +107,3 @@ impl RegexSearch {
         }
     }
 }
-
-highwater_coordinator::footprint! { RegexSearches { given_up; is_running, ended_at_ms, metadata_offset } }

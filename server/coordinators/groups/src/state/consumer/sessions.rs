@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use highwater_coordinator::{Footprint, shrink};
+use highwater_coordinator::shrink;
 
 use crate::ids::{GroupId, MemberId};
 use crate::state::timers::{TimerKey, TimerQueue, on_grid_before};
@@ -81,13 +81,5 @@ impl Sessions {
     #[cfg(test)]
     pub(in crate::state) fn len(&self) -> usize {
         self.0.len()
-    }
-}
-
-impl Footprint for Deadlines {}
-
-impl Footprint for Sessions {
-    fn heap_bytes(&self) -> usize {
-        self.0.heap_bytes()
     }
 }

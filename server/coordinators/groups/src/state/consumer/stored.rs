@@ -51,7 +51,7 @@ impl ConsumerGroupState {
 }
 
 /// The latest value of each key. No record depends on another, so compaction may leave any subset in any order.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::state) struct StoredGroup {
     group: Option<GroupEpoch>,
     pub(in crate::state) partition_metadata: Option<Bytes>,
@@ -203,8 +203,4 @@ fn set<V>(map: &mut BTreeMap<Arc<str>, V>, key: Arc<str>, value: Option<V>) -> O
         Some(value) => map.insert(key, value),
         None => map.remove(&key),
     }
-}
-
-highwater_coordinator::footprint! {
-    StoredGroup { partition_metadata, members, targets, currents, regexes, streams; group, target_metadata }
 }

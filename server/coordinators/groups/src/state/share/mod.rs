@@ -140,5 +140,3 @@ impl Change<'_> {
         }
     }
 }
-
-highwater_coordinator::footprint! { ShareGroups { appended, committed, deleted; common } }

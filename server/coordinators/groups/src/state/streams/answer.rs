@@ -72,8 +72,6 @@ pub struct EndpointPartitions {
     pub standby: Vec<(Arc<str>, Vec<i32>)>,
 }
 
-highwater_coordinator::footprint! { EndpointPartitions { endpoint, active, standby; } }
-
 impl Change<'_> {
     pub(super) fn answer(
         &mut self,
@@ -144,7 +142,7 @@ impl Change<'_> {
             let cause = match delay {
                 Delay::Initial(_) => "initial rebalance delay",
                 Delay::Interval(_) => "assignment interval",
-                Delay::Memory => "coordinator.state.max.bytes",
+                Delay::Memory => "memory of the broker, or coordinator.state.max.bytes",
             };
             let detail = format!("Assignment delayed due to the configured {cause}.");
             add(ASSIGNMENT_DELAYED, detail);

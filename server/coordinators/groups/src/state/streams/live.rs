@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use highwater_coordinator::{Charge, Footprint, Growth};
+use highwater_coordinator::{Charge, Growth, weigh};
 
 use super::answer::EndpointPartitions;
 use super::stored::StreamsParts;
@@ -37,7 +37,7 @@ pub(super) struct CheckedTopics {
 }
 
 /// How far a member has come in the changelogs of the tasks whose state it has.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ReportedOffsets {
     /// The offsets that the member's state stores have reached.
     pub offsets: Arc<TaskOffsets>,
@@ -46,6 +46,11 @@ pub struct ReportedOffsets {
 }
 
 impl Live {
+    /// The coarse count of the offsets that members have reported.
+    pub(in crate::state) fn bytes(&self) -> usize {
+        self.offsets.values().map(weigh).sum()
+    }
+
     /// For a group that was just loaded. Members still have endpoint epochs of the previous coordinator, so the epoch
     /// starts from the clock. It then repeats none of them, unless that coordinator used more than one per millisecond.
     pub(in crate::state) fn after_load(now: Now) -> Self {
@@ -101,23 +106,14 @@ impl Live {
             return;
         }
         let before = self.offsets.remove(member_id).unwrap_or_default();
-        let bytes =
-            |it: &ReportedOffsets| (*it.offsets).heap_bytes() + (*it.end_offsets).heap_bytes();
-        let bytes_before = bytes(&before);
+        let bytes_before = weigh(&before);
         let reported = ReportedOffsets {
             offsets: offsets.cloned().unwrap_or(before.offsets),
             end_offsets: end_offsets.cloned().unwrap_or(before.end_offsets),
         };
-        let more = bytes(&reported).saturating_sub(bytes_before);
-        if charge.has_room(more, Growth::New) {
-            charge.note(more);
+        let more = weigh(&reported).saturating_sub(bytes_before);
+        if (charge.admit("A report of task offsets", more, Growth::New)).is_ok() {
             self.offsets.insert(member_id.clone(), reported);
         }
     }
-}
-
-highwater_coordinator::footprint! {
-    Live { topics, shutdown_by, endpoints, offsets; delayed_until_ms, endpoint_epoch }
-    CheckedTopics { configured; image_offset, metadata_hash }
-    ReportedOffsets { offsets, end_offsets; }
 }

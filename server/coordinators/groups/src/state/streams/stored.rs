@@ -17,7 +17,7 @@ static NO_TARGET: LazyLock<Arc<TasksByRole>> = LazyLock::new(Arc::default);
 static NO_TASKS: LazyLock<Arc<CurrentTasks>> = LazyLock::new(Arc::default);
 
 /// The latest fields of each key.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::state) struct StreamsParts {
     pub(super) basis: Arc<AssignmentBasis>,
     pub(in crate::state) topology: Option<Arc<Topology>>,
@@ -144,5 +144,3 @@ impl StoredGroup {
         }
     }
 }
-
-highwater_coordinator::footprint! { StreamsParts { basis, topology, readers, threads, targets, currents; } }

@@ -52,12 +52,11 @@ impl GroupShard {
     /// The most tasks that a group may have. All are assigned in one step, so the memory and the time of that step
     /// bound them. Raising `queued.max.request.bytes` raises the limit.
     fn max_tasks(&self) -> usize {
-        match (self.charge.max_working_bytes(), self.charge.max_weight()) {
-            (Some(bytes), Some(weight)) => (bytes / WORKING_TASK_BYTES)
+        self.charge.budget().map_or(MAX_LISTED_TASKS, |budget| {
+            (budget.max_working / WORKING_TASK_BYTES)
                 .min(TASKS_OF_A_SECOND)
-                .max(weight / 1024),
-            _ => MAX_LISTED_TASKS,
-        }
+                .max(budget.max_weight / 1024)
+        })
     }
 
     pub(super) fn configure(
@@ -183,7 +182,8 @@ impl Change<'_> {
             self.update_epoch(false, topology.epoch, &topics, &settings);
             // Without room, the next heartbeat makes the assignment, and its member is told why that is refused.
             let bytes = self.tasks_to_assign(&settings).all * TASK_BYTES;
-            if self.shard.charge.has_room(bytes, Growth::New) {
+            if (self.shard.charge.budget()).is_none_or(|it| it.account.has_room(bytes, Growth::New))
+            {
                 self.update_task_target(&settings);
             }
         }
@@ -205,7 +205,7 @@ impl Change<'_> {
             if !self
                 .shard
                 .charge
-                .set_aside(tasks.all * WORKING_TASK_BYTES, growth)
+                .take_turn(tasks.all * WORKING_TASK_BYTES, growth)
             {
                 return Some(Delay::Memory);
             }

@@ -295,9 +295,3 @@ fn summary<'a>(mut names: impl ExactSizeIterator<Item = &'a str>) -> String {
         more => format!("{first} and {more} additional topics"),
     }
 }
-
-highwater_coordinator::footprint! {
-    ConfiguredTopology { subtopologies, internal_partitions, missing_topics, problem; }
-    ConfiguredSubtopology { ; tasks, is_stateful }
-    TopicProblem { detail; status }
-}

@@ -67,6 +67,7 @@ fn unknown(groups: &GroupCoordinator, ctx: &RequestContext, group_id: &GroupId) 
 }
 
 fn describe(draft: &Draft, group: GroupDescription) -> Result<DescribedGroup, ResponseError> {
+    draft.add(group.protocol_type.len() + group.protocol.len())?;
     let members = draft.collect(group.members.into_iter().map(member))?;
     Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state.as_str()))

@@ -31,7 +31,7 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: ListGroup
     let passes = |filter: &BTreeSet<String>, value: &str| {
         filter.is_empty() || filter.contains(&value.to_ascii_lowercase())
     };
-    let draft = Draft::of_list(ctx);
+    let draft = Draft::whole(ctx);
     let listed = part.groups.list().and_then(|mut groups| {
         sort_as_coordinator(&mut groups, |group| &group.group_id);
         let groups = groups

@@ -30,7 +30,7 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: ListTransactionsRequest,
 ) -> Reply {
-    let draft = Draft::of_list(ctx);
+    let draft = Draft::whole(ctx);
     let mut response = list(part, &draft, &request).unwrap_or_else(|error| {
         ListTransactionsResponse::default().with_error_code(code(ctx, Some(error)))
     });

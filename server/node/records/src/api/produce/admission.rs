@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_config::Budget;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::partition::Partition;
@@ -48,17 +47,15 @@ pub(super) fn admit<'a>(
     {
         return Err(ResponseError::UnsupportedCompressionType.into());
     }
-    if let Some(limit) = highwater_storage::producer_state::exceeded_producer_limit()
+    if part.producer_memory.is_short_after(0)
         && let Some(Sequenced { producer_id, .. }) = Sequenced::of(records)
         && partition.check_leader(None).is_ok()
         && !partition.log().knows_producer(producer_id)
+        && let Err(message) = part.producer_memory.admit()
     {
-        let key = Budget::PRODUCERS.key;
         // Every client retries this error, and idle producers expire in the meantime.
         return Err(Refusal {
-            message: Some(format!(
-                "Produce is refused by {key}: producers may hold {limit} bytes, and there are none for another."
-            )),
+            message: Some(message),
             ..ResponseError::NotEnoughReplicas.into()
         });
     }

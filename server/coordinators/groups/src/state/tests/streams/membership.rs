@@ -148,10 +148,18 @@ fn a_restarted_process_gets_the_tasks_whose_state_it_has() {
 
 #[test]
 fn task_offsets_are_kept_only_if_the_budget_has_room() {
+    use highwater_coordinator::StateBudget;
+    use highwater_host::memory::{Account, Bound, NodeMemory};
+
     let mut app = App::new();
-    app.shard
-        .charge
-        .begin(highwater_coordinator::StateBudget::new(4 << 20, 1 << 20));
+    let bound = Bound {
+        key: "",
+        limit: Some(4 << 20),
+        is_set: true,
+        eighths: |_| 5,
+    };
+    let budget = StateBudget::new(Account::new(&NodeMemory::new(1 << 30), bound), 1 << 20);
+    app.shard.charge.set(&budget, Default::default());
     app.configure(|config| config.initial_rebalance_delay.default = 3_000);
     let id = SubtopologyId::from("1");
     let kept = [("a", 1_000), ("b", MAX_LISTED_TASKS as i32)].map(|(member_id, tasks)| {

@@ -1,0 +1,48 @@
+//! What a node shows of its memory: how much of each budget is in use.
+
+use std::sync::OnceLock;
+
+use highwater_config::Budget;
+use highwater_host::memory::{Account, Usage};
+use highwater_storage::record_batch::decoder_memory;
+use highwater_web::ResponseBudget;
+
+use super::Broker;
+
+/// The budgets that no other part of a node holds.
+pub(crate) struct MemoryPart {
+    pub(crate) coordinators: Account,
+    /// `decompression.max.bytes`.
+    pub(crate) decoders: usize,
+    /// There once the node has a console.
+    pub(crate) console: OnceLock<ResponseBudget>,
+}
+
+impl Broker {
+    /// The figure of the process, and the budgets of what stays until it expires or is deleted.
+    pub(crate) fn state_usage(&self) -> Vec<Usage> {
+        let parts = &self.parts;
+        let kinds = [
+            parts.memory.coordinators.usage(),
+            parts.records.producer_memory.account.usage(),
+            parts.cluster.metadata_budget.account.usage(),
+            self.fetch_sessions.usage(),
+            parts.share.usage(),
+        ];
+        parts.records.memory.usage().chain(kinds).collect()
+    }
+
+    /// The budgets of requests and responses. Under load they fill and empty all the time.
+    pub(crate) fn request_usage(&self) -> Vec<Usage> {
+        let of = |budget: Budget, used, limit| Usage {
+            budget: budget.key,
+            used,
+            limit: Some(limit),
+        };
+        let part = &self.parts.memory;
+        let mut all = Vec::from_iter(self.network_metrics.memory_usage());
+        all.push(of(Budget::DECOMPRESSION, decoder_memory(), part.decoders));
+        all.extend((part.console.get()).map(|it| of(Budget::HTTP, it.used(), it.limit())));
+        all
+    }
+}

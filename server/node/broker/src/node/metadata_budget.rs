@@ -1,0 +1,125 @@
+//! `metadata.state.max.bytes`: a limit on the memory that clients can fill with topics, settings, ACLs, quotas and
+//! credentials.
+//!
+//! The active controller decides for all nodes, and before they open the logs. So unlike other state, the metadata is
+//! always bounded by its count, which includes the replicas that the controller hosts itself.
+
+use std::sync::Arc;
+
+use highwater_config::{Budget, StaticConfig};
+use highwater_host::memory::{Account, Count, Growth, NodeMemory, Tally};
+use highwater_replication::cluster::topic_name::is_internal;
+use highwater_replication::cluster::{ClusterError, ClusterImage, MetadataRecord};
+use highwater_storage::BrokerId;
+use parking_lot::Mutex;
+
+/// The memory of an entry of the image without its strings, and twice that for one that may have a map to itself.
+const ENTRY_BYTES: usize = 512;
+/// The memory of an open log.
+const REPLICA_BYTES: usize = 7 * 1024;
+/// A string is held in the image, and briefly in a snapshot's records and in its bytes.
+const TEXT_COPIES: usize = 3;
+/// A change up to this size may exceed the budget by an eighth, and needs no room in the node's memory: a full cluster
+/// still has to accept a new password or a shorter retention.
+const SMALL_CHANGE_BYTES: usize = 4096;
+
+/// Admits or refuses the metadata changes that clients ask for. Clones share their state.
+#[derive(Debug, Clone)]
+pub(crate) struct MetadataBudget {
+    pub(crate) account: Account,
+    node: BrokerId,
+    known: Arc<Mutex<Known>>,
+}
+
+/// The count of the image when it was last walked, plus all that was admitted since.
+#[derive(Debug)]
+struct Known {
+    /// The controller's epoch and the image's offset at that time.
+    counted_at: (i32, i64),
+    tally: Tally,
+}
+
+impl MetadataBudget {
+    pub(crate) fn new(memory: &Arc<NodeMemory>, config: &StaticConfig, node: BrokerId) -> Self {
+        let mut bound = config.bound(Budget::METADATA, |growth| match growth {
+            Growth::New => 7,
+            Growth::Addition => 8,
+            Growth::Change => 16,
+            _ => 9,
+        });
+        bound.limit = Some(config.budget(Budget::METADATA, memory.limit));
+        let account = Account::new(memory, bound);
+        let (counted_at, tally) = ((-1, -1), Tally::new(&account));
+        let known = Arc::new(Mutex::new(Known { counted_at, tally }));
+        MetadataBudget {
+            account,
+            node,
+            known,
+        }
+    }
+
+    /// Checks that there is room for `records` on top of `image`, and counts them. The image is walked again only under a
+    /// new controller, or before a refusal.
+    ///
+    /// # Errors
+    /// POLICY_VIOLATION if there is no room for them.
+    pub(crate) fn admit(
+        &self,
+        image: &ClusterImage,
+        records: &[MetadataRecord],
+    ) -> Result<(), ClusterError> {
+        use MetadataRecord::{Partition, Topic};
+        let bytes = self.bytes_of(records);
+        let mut topics = records.iter().filter(|it| matches!(it, Topic(_)));
+        let growth = match (topics.next(), topics.next()) {
+            // A coordinator cannot work without its internal topic.
+            (Some(Topic(topic)), None) if is_internal(&topic.name) => Growth::Change,
+            _ if records.iter().any(|it| matches!(it, Partition(_))) => Growth::New,
+            _ if bytes > SMALL_CHANGE_BYTES => Growth::Addition,
+            _ => Growth::Member,
+        };
+        let is_of_epoch = self.known.lock().counted_at.0 == image.epoch();
+        if bytes > 0 && !(is_of_epoch && self.account.has_room(bytes, growth)) {
+            self.count(image);
+        }
+        if growth != Growth::Member || !self.account.is_within_bound(bytes, growth) {
+            let what = format!("On node {}, the change", self.node);
+            (self.account.admit(&what, bytes, growth)).map_err(ClusterError::PolicyViolation)?;
+        }
+        let tally = &mut self.known.lock().tally;
+        tally.set(Count::new(tally.get().held + bytes, 0));
+        Ok(())
+    }
+
+    /// Walks `image`, unless that has been done. With many partitions it takes a while.
+    pub(crate) fn count(&self, image: &ClusterImage) {
+        let now = (image.epoch(), image.offset());
+        if self.known.lock().counted_at < now {
+            let bytes = self.bytes_of(&image.to_records());
+            let mut known = self.known.lock();
+            if known.counted_at < now {
+                known.counted_at = now;
+                known.tally.set(Count::new(bytes, 0));
+            }
+        }
+    }
+
+    /// The coarse count of the image entries and local logs that `records` create.
+    fn bytes_of(&self, records: &[MetadataRecord]) -> usize {
+        use MetadataRecord::*;
+        let each = records.iter().map(|record| match record {
+            Partition(it) if it.replicas.contains(&self.node.0) => ENTRY_BYTES + REPLICA_BYTES,
+            Partition(_) => ENTRY_BYTES,
+            Config(config) if config.value.is_none() => 0,
+            ClientQuota(quota) if quota.remove => 0,
+            Config(_) | ClientQuota(_) | UserScramCredential(_) => {
+                2 * ENTRY_BYTES + TEXT_COPIES * record.encode().len()
+            }
+            Topic(_) | AccessControlEntry(_) | DelegationToken(_) => {
+                ENTRY_BYTES + TEXT_COPIES * record.encode().len()
+            }
+            _ => 0,
+        });
+        each.sum()
+    }
+}

@@ -70,6 +70,15 @@ groups:
           summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
           runbook: docs/operations.md#move-a-replica-to-another-disk
 
+      # For every budget. Those of requests fill and empty with the load, and fire only if they stay full.
+      - alert: MemoryAlmostFull
+        expr: highwater_memory_used_bytes / highwater_memory_limit_bytes > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory budget {{ $labels.budget }}."
+          runbook: docs/troubleshooting.md#memory-is-almost-full
+
       # Not the errors by which a client is sent to another leader.
       - alert: WritesRefused
         expr: >

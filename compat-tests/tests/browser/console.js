@@ -72,6 +72,7 @@ async function overview(page) {
   await shows(page, '#controllers', brokers === '1' ? 'inside this process' : '127.0.0.1:');
   await shows(page, '#groups', MARKUP);
   await shows(page, '#transactions', MARKUP);
+  await shows(page, '#memory', 'The whole process', 'coordinator.state.max.bytes', 'http.max.response.bytes');
   await look(page, 'overview');
   await press(page, '#internal', null, 'Space');
   await until(page, 'tiles that count internal topics', () => /Topics8Partitions/.test(document.getElementById('tiles').textContent));

@@ -109,6 +109,7 @@ fn the_dashboard_has_data_and_each_alert_fires() {
     let log_dirs = [&first, &second, &small.join("logs")].map(|dir| dir.display().to_string());
     let options = ClusterOptions::new()
         .set_on(3, "log.dirs", log_dirs.join(","))
+        .set_on(1, "producer.state.max.bytes", 8000)
         .set_on(2, "metrics.confluent.names.enable", true);
     let (options, ports) = with_http(options, &[1, 2, 3]);
     let on = |id: i32| format!(r#"instance="127.0.0.1:{}""#, ports[&id]);
@@ -117,6 +118,7 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         let mut unseen = Unseen(&prometheus, prometheus.alerts());
         cluster.create_topic("orders", &[&[1, 2, 3]], &[("min.insync.replicas", "3")]);
         cluster.create_topic("risky", &[&[3, 2]], &[("min.insync.replicas", "1")]);
+        cluster.create_topic("small", &[&[1]], &[("min.insync.replicas", "1")]);
         let mut connection = cluster.connect(1).unwrap();
         produce_all(&mut connection, "orders", "first");
         assert_eq!(
@@ -131,6 +133,17 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         assert_eq!(lag[0]["metric"]["consumergroup"], GROUP);
         // The disk of this machine may be nearly full.
         prometheus.wait_for(r#"absent(ALERTS{alertname!="LogDirectoryAlmostFull"})"#);
+
+        // Each counts 400 bytes.
+        for id in 0..16 {
+            let batch = Batch::small(1).from_producer(id, 0, 0).encode();
+            assert_eq!(
+                produce(&mut connection, "small", -1, LONG, batch).error_code,
+                code::NONE
+            );
+        }
+        let budget = format!(r#"{}, budget="producer.state.max.bytes""#, on(1));
+        unseen.fires("MemoryAlmostFull", &budget);
 
         let nowhere = "errors.deadletterqueue.topic.name=dlq.missing";
         let mut consumer = Consumer::start(cluster, "shared", "orders", nowhere);

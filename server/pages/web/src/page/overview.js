@@ -105,6 +105,21 @@ function clusterTiles(cluster, brokers, withInternal) {
   ];
 }
 
+const BUDGET_NAMES = {process: 'The whole process', takeover: 'The process after a takeover'};
+
+function memoryCard() {
+  const problem = problemLine();
+  const share = row => `${Math.round(100 * row.used / row.limit)} %`;
+  const rows = table('memory', [
+    ['Budget', row => BUDGET_NAMES[row.budget] || mono(row.budget)],
+    ['In use', row => sizeText(row.used)],
+    ['Limit', row => row.limit === null ? h('span', {class: 'quiet'}, 'that of the process') : sizeText(row.limit)],
+    ['Share', row => !row.limit ? '' : row.is_high ? badge('warn', '▲', share(row)) : share(row)],
+  ], 'Nothing is known yet.');
+  poll('memory', {}, answer => rows.show(answer?.rows || []), problem, {every: SLOW_POLL_MS});
+  return card(`Memory of node ${about.node_id}`, null, problem, rows);
+}
+
 function overviewPage(query) {
   const shown = {topic: query.get('filter') || '', skip: Math.max(0, parseInt(query.get('skip')) || 0), internal: query.get('internal') === '1'};
   const [glance, alarm] = [tiles(), h('p', {class: 'hidden', 'aria-live': 'polite'})];
@@ -157,5 +172,6 @@ function overviewPage(query) {
     card('Topics on this page', link({view: 'topics'}, 'All topics'), tables.topic),
     card('Groups', link({view: 'groups'}, 'All groups'), tables.group),
     card('Open transactions', link({view: 'transactions'}, 'All transactional ids'), tables.transaction),
+    about.node_id !== undefined && memoryCard(),
   ];
 }

@@ -426,7 +426,7 @@ impl ProducerStateManager {
 
     /// Keeps the producers within bounds where batches cannot be refused: in replication and recovery. To be called after
     /// each batch; it looks again whenever the producers have grown by an eighth. Its mark is above those at which a
-    /// leader refuses, so a broker forgets nobody who may be at work unless it gets more than it would have admitted.
+    /// leader refuses, so that a restart forgets nobody who may be at work.
     pub(crate) fn thin_out(&mut self, now_ms: i64) {
         let is_due = self.len() > self.thinned_len + self.thinned_len / 8 + ALWAYS_SPARED;
         let Some((memory, _)) = self.memory.as_ref().filter(|_| is_due) else {

@@ -36,7 +36,7 @@ impl ProducerMemory {
         (self.account).admit("A new producer", count_of(1).total(), Growth::New)
     }
 
-    /// So many bytes of producers are never forgotten at work.
+    /// Below so many bytes of producers, no log begins to forget those that may be at work.
     fn assured_bytes(&self) -> usize {
         let eighth = self.account.memory.limit / 8;
         self.account

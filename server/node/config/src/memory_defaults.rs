@@ -24,7 +24,7 @@ impl Budget {
     pub const FETCH_SESSIONS: Self = Self::new("fetch.sessions.max.bytes", 16);
     /// Share sessions, and share partitions on their leader.
     pub const SHARE_SESSIONS: Self = Self::new("share.sessions.max.bytes", 8);
-    /// The state of the three coordinators. Its default only sizes their queue of markers.
+    /// The state of the three coordinators. Unless it is set, only the memory of the process limits it.
     pub const COORDINATORS: Self = Self::new("coordinator.state.max.bytes", 3);
     /// The state of idempotent producers. Unless it is set, only the memory of the process limits them.
     pub const PRODUCERS: Self = Self::new("producer.state.max.bytes", 8);

@@ -25,7 +25,7 @@ pub static ALLOCATOR: OnceLock<fn() -> Option<usize>> = OnceLock::new();
 /// A refusal rests on a measurement that is at most this old. Measuring takes some 50 µs.
 const MAX_AGE_MS: i64 = 10;
 
-/// What a request does to the state. As memory fills, the kinds are refused in this order, so that a flood of new names
+/// What a request does to the state. As memory fills, these are refused in this order, so that a flood of new names
 /// stops no client that is at work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]

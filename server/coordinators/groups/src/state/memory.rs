@@ -22,7 +22,7 @@ const GROUP_BYTES: usize = 1024;
 const MEMBERS_BYTES: usize = 3072;
 /// A node of a topic's tree of offsets. It has room for eleven, and ascending partitions leave six in each.
 const NODE_BYTES: usize = 1024;
-/// A change of a group that adds less is not refused, unless it adds a member.
+/// A [`Change`] that adds less is not refused, unless it adds a member.
 const SMALL_BYTES: usize = 1024;
 /// An offset's tombstone repeats the id of its group, and the tombstones of a whole shard may be made at once.
 const ID_COPIES: usize = 2;

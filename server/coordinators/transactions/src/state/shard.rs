@@ -109,11 +109,15 @@ impl TransactionShard {
         now: Now,
     ) -> Effects<Self> {
         let is_known = self.entries.contains_key(id);
+        let is_new = |partition| {
+            self.metadata(id)
+                .is_some_and(|it| !it.partitions.contains(partition))
+        };
         let (api, bytes, growth) = match &request {
             Request::InitProducerId { .. } if !is_known => {
                 ("InitProducerId", ENTRY_BYTES + id.len(), Growth::New)
             }
-            Request::AddPartitions { partitions, .. } => (
+            Request::AddPartitions { partitions, .. } if partitions.iter().any(is_new) => (
                 "AddPartitionsToTxn",
                 MARKER_BYTES + weigh(partitions),
                 Growth::Change,

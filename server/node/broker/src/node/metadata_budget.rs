@@ -19,7 +19,7 @@ const ENTRY_BYTES: usize = 512;
 const REPLICA_BYTES: usize = 7 * 1024;
 /// A string is held in the image, and briefly in a snapshot's records and in its bytes.
 const TEXT_COPIES: usize = 3;
-/// A change up to this size may exceed the budget by an eighth, and needs no room in the node's memory: a full cluster
+/// A change up to this size may exceed the budget by an eighth, and the node's marks: a full cluster
 /// still has to accept a new password or a shorter retention.
 const SMALL_CHANGE_BYTES: usize = 4096;
 
@@ -59,7 +59,7 @@ impl MetadataBudget {
     }
 
     /// Checks that there is room for `records` on top of `image`, and counts them. The image is walked again only under a
-    /// new controller, or before a refusal.
+    /// new controller, or before the budget would refuse them.
     ///
     /// # Errors
     /// POLICY_VIOLATION if there is no room for them.
@@ -79,10 +79,14 @@ impl MetadataBudget {
             _ => Growth::Member,
         };
         let is_of_epoch = self.known.lock().counted_at.0 == image.epoch();
-        if bytes > 0 && !(is_of_epoch && self.account.has_room(bytes, growth)) {
+        if bytes > 0 && !(is_of_epoch && self.account.is_within_bound(bytes, growth)) {
             self.count(image);
         }
-        if growth != Growth::Member || !self.account.is_within_bound(bytes, growth) {
+        let memory = &self.account.memory;
+        let is_assured = growth == Growth::Member
+            && self.account.is_within_bound(bytes, growth)
+            && memory.measure() < memory.limit / 16 * 15;
+        if !is_assured {
             let what = format!("On node {}, the change", self.node);
             (self.account.admit(&what, bytes, growth)).map_err(ClusterError::PolicyViolation)?;
         }

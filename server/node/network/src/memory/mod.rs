@@ -239,10 +239,15 @@ impl Memory {
         share.clamp(MIN_UNREPORTED_BYTES, UNREPORTED_BYTES)
     }
 
+    /// Whether `queued.max.request.bytes` is set above its default.
+    fn is_raised(&self) -> bool {
+        self.received.size() > Budget::REQUESTS.within(self.node.limit) / 2
+    }
+
     /// What a request of so many `bytes` takes of a [`Pool`]. Once the accounts are at their smallest, it is four times as
     /// much, so that fewer are read and handled at a time.
     pub(crate) fn pool_bytes(&self, bytes: usize) -> usize {
-        let is_short = eighths_left(&self.node) == 1 && !self.received.is_set.load(Relaxed);
+        let is_short = eighths_left(&self.node) == 1 && !self.is_raised();
         bytes.saturating_mul(if is_short { 4 } else { 1 })
     }
 
@@ -252,10 +257,10 @@ impl Memory {
     }
 
     /// The most that a draft may take which cannot be divided: what is free, but at most half of the memory. An operator
-    /// who has set `queued.max.request.bytes` gets at least three times the largest weight.
+    /// who has raised `queued.max.request.bytes` gets at least three times the largest weight.
     fn max_large_draft(&self) -> usize {
         let free = (self.node.limit / 16 * 15).saturating_sub(self.node.measure());
-        let least = usize::from(self.received.is_set.load(Relaxed)) * self.max_weight;
+        let least = usize::from(self.is_raised()) * self.max_weight;
         (free.min(self.node.limit / 2)).max(least.saturating_mul(3))
     }
 
@@ -325,6 +330,18 @@ mod tests {
         assert_eq!(at(210), ([4, 100, 4], 4, [1024; 2]));
         config.max_connections = 30_000;
         assert_eq!(memory.connections_allowed(&config, false), 30_000);
+    }
+
+    #[test]
+    fn only_a_raised_budget_of_requests_allows_a_draft_beyond_the_free_memory() {
+        let largest_mib = |queued_mib: usize| {
+            let config = NetworkConfig {
+                queued_max_request_bytes: Some(queued_mib * MIB),
+                ..NetworkConfig::default()
+            };
+            Memory::new(256 * MIB, &config).max_large_draft() / MIB
+        };
+        assert_eq!([64, 65].map(largest_mib), [128, 195]);
     }
 
     #[test]

@@ -27,7 +27,10 @@ pub(super) struct Prometheus {
 }
 
 impl Prometheus {
-    /// Scrapes these ports and evaluates the alerts every second. No alert waits longer than that before it fires.
+    /// Scrapes these ports, and evaluates the alerts every second. No alert waits longer than that before it fires.
+    ///
+    /// A scrape may take as long as its interval. A node waits for a second for each of two kinds of answer from a broker
+    /// that is down, so the interval has to be longer than that.
     pub(super) fn start(targets: impl Iterator<Item = u16>) -> Self {
         let folder = tempfile::Builder::new()
             .prefix("compat-prometheus-")
@@ -39,7 +42,7 @@ impl Prometheus {
         fs::write(at("alerts.yml"), &*wait.replace_all(&alerts, "$1 1s")).unwrap();
         let targets = Vec::from_iter(targets.map(|port| format!("127.0.0.1:{port}")));
         let config = format!(
-            "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\n\
+            "global: {{scrape_interval: 3s, evaluation_interval: 1s}}\n\
              rule_files: [alerts.yml]\n\
              scrape_configs: [{{job_name: highwater, static_configs: [{{targets: {targets:?}}}]}}]\n"
         );

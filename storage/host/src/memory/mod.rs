@@ -22,7 +22,7 @@ use crate::{clock, host};
 /// Asks the global allocator of this process how many bytes it has handed out. A program that knows its allocator sets this.
 pub static ALLOCATOR: OnceLock<fn() -> Option<usize>> = OnceLock::new();
 
-/// A refusal rests on a measurement that is at most this old. Measuring takes some 50 µs.
+/// A refusal rests on a measurement that is at most this old.
 const MAX_AGE_MS: i64 = 10;
 
 /// What a request does to the state. As memory fills, these are refused in this order, so that a flood of new names

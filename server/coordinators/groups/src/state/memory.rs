@@ -86,7 +86,7 @@ impl Change<'_> {
         let grown = self.added_bytes.saturating_sub(self.removed_bytes);
         let replaced = || self.replaced().iter().map(|part| &part.record);
         if self.is_new && self.group.stored.exists() {
-            let bytes = grown + GROUP_BYTES + MEMBERS_BYTES + self.id.len();
+            let bytes = grown + GROUP_BYTES + MEMBERS_BYTES + (1 + LIST_COPIES) * self.id.len();
             (bytes, self.shard.growth_of_group(&self.id, Growth::Member))
         } else if grown < SMALL_BYTES && !replaced().any(|it| matches!(it, Member(_, None))) {
             (0, Growth::Change)
@@ -266,7 +266,8 @@ impl GroupShard {
             (_, false) => ("OffsetCommit", self.growth_of_group(id, Growth::Addition)),
         };
         let each = |it: &OffsetToCommit| ID_COPIES * weigh((id, &it.metadata, &it.topic));
-        let bytes = GROUP_BYTES + NODE_BYTES + request.offsets.iter().map(each).sum::<usize>();
+        let of_group = GROUP_BYTES + NODE_BYTES + (1 + LIST_COPIES) * id.len();
+        let bytes = of_group + request.offsets.iter().map(each).sum::<usize>();
         self.charge.admit(api, bytes, growth).or(Err(NO_ROOM))
     }
 

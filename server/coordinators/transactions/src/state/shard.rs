@@ -114,9 +114,11 @@ impl TransactionShard {
                 .is_some_and(|it| !it.partitions.contains(partition))
         };
         let (api, bytes, growth) = match &request {
-            Request::InitProducerId { .. } if !is_known => {
-                ("InitProducerId", ENTRY_BYTES + id.len(), Growth::New)
-            }
+            Request::InitProducerId { .. } if !is_known => (
+                "InitProducerId",
+                ENTRY_BYTES + (1 + ID_COPIES) * id.len(),
+                Growth::New,
+            ),
             Request::AddPartitions { partitions, .. } if partitions.iter().any(is_new) => (
                 "AddPartitionsToTxn",
                 MARKER_BYTES + weigh(partitions),

@@ -256,12 +256,13 @@ impl Memory {
         self.drafts.limit().max(self.drafts.size() / 8 * 3)
     }
 
-    /// The most that a draft may take which cannot be divided: what is free, but at most half of the memory. An operator
-    /// who has raised `queued.max.request.bytes` gets at least three times the largest weight.
+    /// The most that a draft may take which cannot be divided: what is free, but at most two thirds of the memory. The
+    /// reserve for a list of all ids stays below that. An operator who has raised `queued.max.request.bytes` gets at
+    /// least three times the largest weight.
     fn max_large_draft(&self) -> usize {
         let free = (self.node.limit / 16 * 15).saturating_sub(self.node.measure());
         let least = usize::from(self.is_raised()) * self.max_weight;
-        (free.min(self.node.limit / 2)).max(least.saturating_mul(3))
+        (free.min(self.node.limit / 3 * 2)).max(least.saturating_mul(3))
     }
 
     pub(crate) fn usage(&self) -> [Usage; 3] {
@@ -341,7 +342,7 @@ mod tests {
             };
             Memory::new(256 * MIB, &config).max_large_draft() / MIB
         };
-        assert_eq!([64, 65].map(largest_mib), [128, 195]);
+        assert_eq!([64, 65].map(largest_mib), [170, 195]);
     }
 
     #[test]

@@ -11,7 +11,13 @@ struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
     /// None where mounting is not allowed, which is a failure if `HIGHWATER_SKIP_NOTHING` is set.
+    ///
+    /// Also None after the calling test has passed in a process of its own. A program that another test starts shares
+    /// all open files until it is loaded, and for that time deleting one of them would free no space.
     fn mount() -> Option<Self> {
+        if !is_alone(std::thread::current().name().expect("the test's name")) {
+            return None;
+        }
         let dir = tempfile::tempdir().expect("a directory");
         let status = Command::new("mount")
             .args(["-t", "tmpfs", "-o", "size=2m", "tmpfs"])

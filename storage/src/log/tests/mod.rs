@@ -217,11 +217,19 @@ pub(crate) fn logged<T>(work: impl FnOnce() -> T) -> (T, String) {
 /// Whether this process is one that runs only the `test` and has this limit. If not, it runs such a one.
 #[cfg(target_os = "linux")]
 pub(crate) fn is_alone_with(test: &str, resource: rustix::process::Resource, limit: u64) -> bool {
+    if !is_alone(test) {
+        return false;
+    }
+    let (current, maximum) = (Some(limit), Some(limit));
+    rustix::process::setrlimit(resource, rustix::process::Rlimit { current, maximum })
+        .expect("set");
+    true
+}
+
+/// Whether this process is one that runs only the `test`. If not, it runs such a one.
+fn is_alone(test: &str) -> bool {
     const IS_CHILD: &str = "HIGHWATER_TEST_ALONE";
     if std::env::var_os(IS_CHILD).is_some() {
-        let (current, maximum) = (Some(limit), Some(limit));
-        rustix::process::setrlimit(resource, rustix::process::Rlimit { current, maximum })
-            .expect("set");
         return true;
     }
     let mut child = std::process::Command::new(std::env::current_exe().expect("known"));

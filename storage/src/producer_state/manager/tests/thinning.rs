@@ -1,6 +1,8 @@
 //! Whom replication and recovery forget.
 
-use highwater_host::memory::{Account, Bound, NodeMemory};
+use std::sync::atomic::Ordering::Relaxed;
+
+use highwater_host::memory::{Account, Bound, Growth, NodeMemory};
 
 use super::*;
 

@@ -101,7 +101,7 @@ impl Charge {
     /// # Errors
     /// The message to go with [`NO_ROOM`], if there is no room for them.
     pub fn admit(&mut self, api: &str, bytes: usize, mut growth: Growth) -> Result<(), String> {
-        if let Some(budget) = self.budget() {
+        if let Some(budget) = self.budget().filter(|_| bytes > 0) {
             // Loading may have taken the state past any mark. The members of its groups must be able to return.
             let most = self.loaded + self.loaded / 8 + budget.max_working / 256;
             let may_return = growth >= Growth::Member && self.estimate() + bytes <= most;
@@ -135,8 +135,10 @@ impl Charge {
     /// To be called after each operation. Whether the state is to be counted again.
     pub(crate) fn is_due(&mut self, now_ms: i64) -> bool {
         self.turn = None;
-        let least = self.budget().map_or(usize::MAX, |it| it.max_working / 2048);
-        if self.estimate() > least {
+        let Some(least) = self.budget().map(|it| it.max_working / 2048) else {
+            return false;
+        };
+        if self.estimate() > 0 {
             let pause_ms = (self.estimate() / 4096).max(1000) as i64;
             self.count_at_ms.get_or_insert(now_ms + pause_ms);
         }
@@ -215,7 +217,9 @@ mod tests {
         large.set(&budget, Count::new(8 * MIB, 0));
         large.admit("JoinGroup", MIB + 100, Growth::New).unwrap();
         assert!(large.is_due(2048));
-        let mut small = loaded(&budget, 1000);
+        let mut small = loaded(&budget, 0);
         assert!(!small.is_due(0) && small.count_at_ms.is_none());
+        small.admit("JoinGroup", 100, Growth::New).unwrap();
+        assert!(!small.is_due(0) && small.is_due(1000));
     }
 }

@@ -100,6 +100,11 @@ impl NodeMemory {
         used
     }
 
+    /// Measures what is left for something that has no mark. A sixteenth of the memory stays for what the figure omits.
+    pub fn measure_free(&self) -> usize {
+        (self.limit / 16 * 15).saturating_sub(self.measure())
+    }
+
     /// Takes note that the state changes by about `bytes`. Such estimates only decide when to measure again.
     pub fn note(&self, bytes: usize) {
         if bytes > 0 && self.changed.fetch_add(bytes, Relaxed) + bytes > self.limit / 256 {

@@ -252,11 +252,15 @@ impl GroupShard {
         is_transactional: bool,
     ) -> Result<(), ResponseError> {
         let (id, group) = (&request.group_id, self.groups.get(&request.group_id));
-        let old = |it: &OffsetToCommit| group?.offsets.get(&it.topic)?.get(&it.partition);
-        let replaces = |it| {
-            old(it).is_some_and(|old| is_transactional || old.metadata.len() >= it.metadata.len())
-        };
-        let (api, growth) = match (request.offsets.iter().all(replaces), is_transactional) {
+        let mut topics = request.offsets.chunk_by(|a, b| a.topic == b.topic);
+        let only_replaces = topics.all(|offsets| {
+            let known = group.and_then(|group| group.offsets.get(&offsets[0].topic));
+            offsets.iter().all(|new| {
+                let old = known.and_then(|known| known.get(&new.partition));
+                old.is_some_and(|old| is_transactional || old.metadata.len() >= new.metadata.len())
+            })
+        });
+        let (api, growth) = match (only_replaces, is_transactional) {
             (true, false) if group.is_some() => return Ok(()),
             (true, true) if group.is_some() => ("TxnOffsetCommit", Growth::Change),
             (_, true) => (

@@ -70,6 +70,9 @@ impl MetadataBudget {
     ) -> Result<(), ClusterError> {
         use MetadataRecord::{Partition, Topic};
         let bytes = self.bytes_of(records);
+        if bytes == 0 {
+            return Ok(());
+        }
         let mut topics = records.iter().filter(|it| matches!(it, Topic(_)));
         let growth = match (topics.next(), topics.next()) {
             // A coordinator cannot work without its internal topic.
@@ -79,13 +82,12 @@ impl MetadataBudget {
             _ => Growth::Member,
         };
         let is_of_epoch = self.known.lock().counted_at.0 == image.epoch();
-        if bytes > 0 && !(is_of_epoch && self.account.is_within_bound(bytes, growth)) {
+        if !(is_of_epoch && self.account.is_within_bound(bytes, growth)) {
             self.count(image);
         }
-        let memory = &self.account.memory;
         let is_assured = growth == Growth::Member
             && self.account.is_within_bound(bytes, growth)
-            && memory.measure() < memory.limit / 16 * 15;
+            && self.account.memory.measure_free() > 0;
         if !is_assured {
             let what = format!("On node {}, the change", self.node);
             (self.account.admit(&what, bytes, growth)).map_err(ClusterError::PolicyViolation)?;

@@ -260,7 +260,7 @@ impl Memory {
     /// reserve for a list of all ids stays below that. An operator who has raised `queued.max.request.bytes` gets at
     /// least three times the largest weight.
     fn max_large_draft(&self) -> usize {
-        let free = (self.node.limit / 16 * 15).saturating_sub(self.node.measure());
+        let free = self.node.measure_free();
         let least = usize::from(self.is_raised()) * self.max_weight;
         (free.min(self.node.limit / 3 * 2)).max(least.saturating_mul(3))
     }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use highwater_config::{BrokerConfig, ConsoleAccess};
 
-fn is_local(address: &SocketAddr) -> bool {
+pub(super) fn is_local(address: &SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
 }
 

@@ -15,6 +15,8 @@ mod log_budget;
 mod log_filter;
 mod log_targets;
 mod logging;
+mod loopback;
+mod owner;
 mod playground;
 mod ready;
 mod recover_metadata;
@@ -39,6 +41,8 @@ use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, V
 use highwater_config as config;
 use highwater_tools as tools;
 use highwater_tools::Tool;
+
+use self::owner::leaving_to_owners;
 
 /// Exit code when the broker cannot start or ends by an error.
 const FAILURE: u8 = 1;

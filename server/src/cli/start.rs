@@ -15,11 +15,12 @@ use sd_notify::NotifyState;
 
 use super::initial_controllers::format_by_variables;
 use super::initial_users::initial_users;
+use super::owner::{ForeignDir, leaving_to_owners};
 use super::ready::Ready;
 use super::secure::{Secured, Wanted, has_made_certificates};
 use super::settings::Settings;
 use super::signals::StopSignals;
-use super::{StartArguments, add_scram, container, exposure, logging, print};
+use super::{StartArguments, add_scram, container, exposure, logging, loopback, print};
 use crate::{COMMIT, runtime};
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
@@ -62,18 +63,28 @@ pub(super) fn start(
         container::check(&config, variable)?;
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
-    let runtime = runtime::build()?;
-    let code = runtime.block_on(serve(
-        arguments,
-        config,
-        secured.as_ref(),
-        cluster_id.as_deref(),
-        variable,
-        began,
-        on_opened,
-    ))?;
-    runtime.shutdown_background();
-    Ok(code)
+    let dirs = config.current().log_manager().all_dirs();
+    for dir in dirs.iter().filter_map(|dir| ForeignDir::find(dir)) {
+        tracing::warn!(
+            "this node runs as another user in the data directory {dir}. After a crash or a kill, that user may not be able \
+             to start it without `{}`",
+            dir.chown_command()
+        );
+    }
+    leaving_to_owners(&dirs, || {
+        let runtime = runtime::build()?;
+        let code = runtime.block_on(serve(
+            arguments,
+            config,
+            secured.as_ref(),
+            cluster_id.as_deref(),
+            variable,
+            began,
+            on_opened,
+        ))?;
+        runtime.shutdown_background();
+        Ok(code)
+    })
 }
 
 /// The entries, with those that `--tls` and `--sasl` stand for.
@@ -162,6 +173,7 @@ async fn serve(
     // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
     let pages = Arc::new(BrokerPages::before_start(&config));
     let web = WebServer::start_secured(sockets, BrokerSite::new(pages.clone()), web_security)?;
+    loopback::warn(current.clone(), listeners.all().to_vec(), web.addresses())?;
     on_opened()?;
     let cluster_id = dirs.cluster_id.clone();
     // A broker that the controllers do not let in may wait for long.

@@ -179,6 +179,7 @@ fn two_emptied_nodes_are_rebuilt_from_the_third() {
     cluster.start(&[1, 2, 3]);
     let before_topic = cluster.metadata_log("1");
     cluster.create(1, "orders", "2:3:1");
+    cluster.create(1, "elsewhere", "2:3,1:2,3:2");
     cluster.produce("orders", "a\nb\n");
     cluster.assert_refused("recover-metadata 1 2 3", "is in use");
     cluster.kill(&[1, 2, 3]);
@@ -198,7 +199,13 @@ fn two_emptied_nodes_are_rebuilt_from_the_third() {
     cluster.assert_refused("recover-metadata 2=2", "none of these");
     cluster.assert_refused("recover-metadata 1 --lost-data 7", "no broker 7");
     let plan = cluster.run("recover-metadata 1 2=2 3=3 --dry-run");
-    assert!(plan.contains("--lost-data 2,3"), "{plan}");
+    for line in [
+        "--lost-data 2,3\n",
+        "taken to have their partitions: 1\nNo copy is left of 2 partitions",
+        ":\n  elsewhere: 0,2\nDry run",
+    ] {
+        assert!(plan.contains(line), "{plan}");
+    }
     assert!(!cluster.path("2").exists());
 
     // Node 3 as if it were on another machine; and a repeated run comes to the same.

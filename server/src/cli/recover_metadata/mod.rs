@@ -13,8 +13,8 @@ use highwater_broker::log_dirs;
 use highwater_storage::log_manager::is_in_use;
 use highwater_storage::{BrokerId, MetaProperties, TopicId};
 
-use self::plan::Metadata;
-use super::{failed, in_full, print};
+use self::plan::{Loss, Metadata};
+use super::{failed, in_full, leaving_to_owners, print};
 
 /// What is rebuilt, and from what.
 #[derive(Debug, Args)]
@@ -190,11 +190,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
             .map(|node| node.id),
     );
     if !lost_data.is_empty() {
-        let ids: Vec<_> = lost_data.iter().map(i32::to_string).collect();
-        print(&format!(
-            "Brokers that leave the ISRs: --lost-data {}\n",
-            ids.join(",")
-        ));
+        print(&describe_loss(source, &lost_data));
     }
     let rebuilt = plan::rebuild(source, &lost_data)?;
     for node in &nodes {
@@ -211,13 +207,39 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
         print("Dry run: nothing was changed.\n");
         return Ok(());
     }
-    replace(&nodes, &rebuilt)?;
+    let dirs = Vec::from_iter(nodes.iter().map(|node| node.dir.clone()));
+    leaving_to_owners(&dirs, || replace(&nodes, &rebuilt))?;
     print(&format!(
         "Rebuilt at end offset {}, epoch {}. Start the nodes once every controller is rebuilt.\n",
         rebuilt.history.end_offset(),
         rebuilt.image.epoch()
     ));
     Ok(())
+}
+
+/// Which brokers have lost their partitions, which have not, and the partitions that none of the latter has.
+fn describe_loss(source: &Metadata, lost_data: &BTreeSet<i32>) -> String {
+    let list = |numbers: &[i32]| Vec::from_iter(numbers.iter().map(i32::to_string)).join(",");
+    let mut text = format!(
+        "Brokers that leave the ISRs: --lost-data {}\n",
+        list(&Vec::from_iter(lost_data.iter().copied()))
+    );
+    let Loss { trusted, gone } = plan::loss(&source.image, lost_data);
+    if !trusted.is_empty() {
+        let trusted = list(&Vec::from_iter(trusted));
+        text += &format!("Brokers that are taken to have their partitions: {trusted}\n");
+    }
+    if !gone.is_empty() {
+        text += &format!(
+            "No copy is left of {} partitions, since all their replicas are on brokers that have lost their data. They \
+             will be empty, unless you restore one of those brokers:\n",
+            gone.values().map(Vec::len).sum::<usize>()
+        );
+    }
+    for (topic, partitions) in gone {
+        text += &format!("  {topic}: {}\n", list(&partitions));
+    }
+    text
 }
 
 /// The node whose copy contains all others. Between two histories the operator chooses: the longer may be the wrong one.

@@ -1,6 +1,6 @@
 //! Which copy a quorum is rebuilt from, and what it starts with. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use highwater_metadata::History;
@@ -33,6 +33,31 @@ impl Metadata {
         self.history.end_offset() >= other.history.end_offset()
             && self.history.divergence(&other.history).is_none()
     }
+}
+
+/// What is left of the partitions after some brokers have lost their data.
+#[derive(Default)]
+pub(super) struct Loss {
+    /// The other brokers that have replicas.
+    pub(super) trusted: BTreeSet<i32>,
+    /// The partitions of each topic that have no replica on one of those.
+    pub(super) gone: BTreeMap<String, Vec<i32>>,
+}
+
+pub(super) fn loss(image: &ClusterImage, lost_data: &BTreeSet<i32>) -> Loss {
+    let mut loss = Loss::default();
+    for topic in image.topics() {
+        for (index, partition) in (0..).zip(&topic.partitions) {
+            let replicas = partition.replicas.iter().map(|id| id.0);
+            let kept = Vec::from_iter(replicas.filter(|id| !lost_data.contains(id)));
+            if kept.is_empty() {
+                let gone = loss.gone.entry(topic.name.to_string());
+                gone.or_default().push(index);
+            }
+            loss.trusted.extend(kept);
+        }
+    }
+    loss
 }
 
 /// What the new quorum starts with: `source` and one more offset in a new epoch, so that nodes with more than `source`

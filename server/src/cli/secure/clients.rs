@@ -28,7 +28,7 @@ fn text(path: PathBuf) -> String {
 }
 
 /// A path as one word of a shell.
-fn quoted(path: PathBuf) -> String {
+pub(in crate::cli) fn quoted(path: PathBuf) -> String {
     let path = text(path);
     if path
         .chars()

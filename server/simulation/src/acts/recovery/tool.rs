@@ -123,6 +123,10 @@ fn failed(error: &anyhow::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
+fn leaving_to_owners<T>(_: &[PathBuf], work: impl FnOnce() -> T) -> T {
+    work()
+}
+
 fn in_full(error: &anyhow::Error) -> String {
     format!("{error:#}")
 }

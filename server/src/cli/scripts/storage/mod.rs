@@ -14,6 +14,7 @@ use highwater_broker::log_dirs;
 use highwater_config::BrokerConfig;
 use highwater_tools::releases;
 
+use crate::cli::owner::leaving_to_owners;
 use crate::cli::settings::SettingsArguments;
 
 #[derive(Debug, Subcommand)]
@@ -63,7 +64,9 @@ pub(super) fn run(command: StorageCommand, out: &mut dyn Write) -> anyhow::Resul
             return Ok(info::info(file.load()?.log_manager().all_dirs(), out)?);
         }
         StorageCommand::Format { file, arguments } => {
-            format::format(&arguments, &*file.load()?, out)?
+            let config = file.load()?;
+            let dirs = config.log_manager().all_dirs();
+            leaving_to_owners(&dirs, || format::format(&arguments, &config, out))?;
         }
         StorageCommand::VersionMapping { release_version } => {
             writeln!(out, "{}", releases::version_mapping(&release_version)?)?;

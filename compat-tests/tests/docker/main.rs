@@ -9,6 +9,7 @@ mod daemon;
 mod demonstrations;
 mod drop_in;
 mod examples;
+mod hosts;
 mod images;
 mod monitoring;
 mod single;

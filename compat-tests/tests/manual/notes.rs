@@ -16,7 +16,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/groups.md", "highwater consumer-groups $group ", "it needs a Streams application; the `clients` suite follows these steps with one"),
     ("docs/groups.md", "highwater streams-groups $group ", "the same"),
     ("docs/monitoring.md", "docker compose ", "it needs a Docker daemon; `demonstrations` of the `docker` suite runs it as it stands"),
-    ("docs/production.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),
+    ("docs/production.md", "", "it needs several machines; `hosts` of the `docker` suite runs all its commands on some"),
     ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
     ("docs/test-cluster.md", "python3 -m ", "a build of the wheel, which `python/check` makes and installs"),
     ("docs/test-cluster.md", "highwater test-cluster ", "the block needs one shell; `python/check` runs it as it stands"),
@@ -61,32 +61,15 @@ const SECURED_CLUSTER: &str = r#"
     highwater certs three $(for n in 1 2 3; do echo --host kafka$n.example.org,127.0.0.$n; done)
     sed -n '/^## A cluster/,/^super.users/p' $DOCS/security.md | sed -E '1,/^```/d; s|certs/|three/|
       s/kafka(.)\.example\.org:/127.0.0.\1:/g; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:909[4]/:9094/g
-      s/^log.dirs=.*/log.dirs=node1/' >server.properties
+      s|://:|://127.0.0.1:|g; s/^log.dirs=.*/log.dirs=node1/' >server.properties
     echo 'SCRAM-SHA-256=[name=admin,password=secret]' >first-users
     ID=$(highwater storage random-uuid)
     for n in 2 3; do \
-      sed -E "/^(node.id|log.dirs)/s/1/$n/; /^ssl.keystore/s/kafka1/kafka$n/; /^listeners/s/0\.1:/0.$n:/g" \
+      sed -E "/^(node.id|log.dirs)/s/1/$n/; /^ssl.keystore/s/kafka1/kafka$n/; /listeners=/s/0\.1:/0.$n:/g" \
         server.properties >$n.properties; \
       highwater storage format -t $ID -c $n.properties --add-scram $(cat first-users); \
       highwater server-start -daemon $n.properties; \
     done"#;
-
-/// The file that the page of production shows, for three hosts on loopback, and for a fourth that is only a broker.
-/// Nodes 2 and 3 run already. The brackets keep a port from being replaced by a free one.
-const PRODUCTION_CLUSTER: &str = r#"
-    sed -n '/^process.roles/,/^initial.broker/p' $DOCS/production.md | sed -E 's/one:/127.0.0.1:/g
-      s/two:/127.0.0.2:/; s/three:/127.0.0.3:/; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:964[4]/:9644/
-      s/^log.dirs=.*/log.dirs=node1/' >/etc/highwater/server.properties
-    for n in 2 3 4; do \
-      sed -E "/^(node.id|log.dirs)/s/1/$n/; /^(http.)?listeners/s/0\.1:/0.$n:/g" \
-        /etc/highwater/server.properties >$n.properties; \
-    done
-    sed -i -E 's/,controller$//; s/,CONTROLLER:.*//' 4.properties
-    ID=$(highwater storage random-uuid)
-    for n in 2 3 4; do highwater storage format -t $ID -c $n.properties; done
-    for n in 2 3; do highwater server-start -daemon $n.properties; done"#;
-/// What the systemd unit runs. `.ci/check-deployment` has systemd verify the unit itself.
-const UNIT: &str = "CLUSTER_ID=$ID highwater start /etc/highwater/server.properties";
 
 /// The short forms of the tools go to this address by themselves, but a test has other ports.
 const DEFAULT_BROKER: &str = "--bootstrap-server 127.0.0.1:9092";
@@ -129,21 +112,6 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
         highwater start server.properties
         printf '%s\\n' process.roles=controller node.id=4 controller.quorum.bootstrap.servers=127.0.0.1:9093 \\
           listeners=CONTROLLER://127.0.0.1:9095 controller.listener.names=CONTROLLER log.dirs=four >four.properties")),
-
-    // The unpacked archive, and the machine's folders.
-    ("docs/production.md", "install highwater ", After("
-        mkdir /usr/local/bin /etc/systemd/system
-        ln -s $(command -v highwater) $DOCS/../docker .")),
-    ("docs/production.md", "useradd ", After("mkdir -p machine/etc && touch machine/etc/passwd machine/etc/group")),
-    ("docs/production.md", "useradd ", With("--prefix $PWD/machine && grep ^highwater: machine/etc/group")),
-    ("docs/production.md", "install -d ", With("-g $(id -g)")),
-    ("docs/production.md", "echo \"CLUSTER_ID=", After(PRODUCTION_CLUSTER)),
-    ("docs/production.md", "systemctl ", As(UNIT)),
-    ("docs/production.md", "highwater rebalance --bootstrap-server one:9092\n", After("
-        highwater topics --bootstrap-server one:9092 --create --topic orders --partitions 4
-        highwater server-start -daemon 4.properties
-        until kcat -b one:9092 -L | grep '4 brokers'; do sleep 0.1; done")),
-    ("docs/production.md", "highwater cluster-tool unregister ", After("highwater server-stop --node-id=4")),
 
     ("docs/quorum.md", "highwater metadata-quorum ", After("highwater cluster --brokers 3")),
 

@@ -73,11 +73,10 @@ impl Terminal {
         done.with_context(|| format!("`{command}`"))
     }
 
-    /// Moves the manual's hosts, ports and absolute paths to this machine and this folder.
+    /// Moves the manual's ports and absolute paths to this machine and this folder.
     fn localize(&self, command: &str) -> Result<String> {
         let folder = self.folder.path().display();
         let command = command
-            .replace("one:9092", "127.0.0.1:9092")
             .replace("highwater cluster ", "highwater cluster --port 9092 ")
             .replace("highwater playground ", "highwater playground --port 9092 ");
         let command =
@@ -88,9 +87,6 @@ impl Terminal {
             });
         Ok(command
             .replace("/var/lib/highwater", &format!("{folder}/var"))
-            .replace("/usr/local/bin", &format!("{folder}/usr-bin"))
-            .replace("/etc/systemd/system", &format!("{folder}/units"))
-            .replace("/etc/highwater", &format!("{folder}/etc"))
             .replace("/disk2", &format!("{folder}/disk2")))
     }
 
@@ -105,11 +101,7 @@ impl Terminal {
             .env("HOME", folder)
             .env("DOCS", workspace_root().join("docs"))
             .env("HIGHWATER_PID_DIR", folder.join(".pids"))
-            // Some examples are for root, whose PATH has /usr/sbin.
-            .env(
-                "PATH",
-                format!("{}/.path:{path}:/usr/sbin", folder.display()),
-            );
+            .env("PATH", format!("{}/.path:{path}", folder.display()));
         shell
     }
 

@@ -20,7 +20,8 @@ RUN set -eu; \
       cargo build --profile dist --locked -p highwater; \
       BINARY=target/dist/highwater; \
     fi; \
-    install -D "$BINARY" /image/usr/bin/highwater
+    install -D "$BINARY" /image/usr/bin/highwater; \
+    install -D -m 644 -t /image/usr/share/doc/highwater LICENSE THIRD-PARTY-LICENSES.txt
 # Kafka's tools, with and without .sh, where Apache's, Bitnami's and Confluent's images have them.
 RUN set -eu; \
     chmod -R 755 docker/rootfs; \
@@ -31,7 +32,12 @@ RUN set -eu; \
     cp -P opt/kafka/bin/* usr/bin; \
     ln -s /opt/kafka/bin opt/bitnami/kafka/bin
 # The public authorities, for the keys of an OAuth provider and for tools without a trust store.
-RUN bundle=/etc/ssl/certs/ca-certificates.crt; [ ! -f $bundle ] || install -D -m 644 $bundle /image$bundle
+RUN set -eu; \
+    bundle=/etc/ssl/certs/ca-certificates.crt; \
+    if [ -f $bundle ]; then \
+      install -D -m 644 $bundle /image$bundle; \
+      sh docker/copy-debian-notices /image /usr/share/ca-certificates/mozilla; \
+    fi
 # A new volume takes owner and mode from the directory it is mounted on. Group 0 is that of `--user 1001`.
 RUN umask 002 && mkdir -p /data/lib/highwater /data/lib/kafka/data /data/root/bitnami/kafka/data \
       /data/tmp/kraft-combined-logs /data/tmp/kafka-logs
@@ -39,6 +45,7 @@ RUN umask 002 && mkdir -p /data/lib/highwater /data/lib/kafka/data /data/root/bi
 RUN set -eu; \
     for library in $(ldd /image/usr/bin/highwater | grep -o '/[^ ]*'); do \
       install -D "$(readlink -f "$library")" "/minimal$library"; \
+      sh docker/copy-debian-notices /minimal "$library"; \
     done; \
     mkdir -p /minimal/etc /minimal/usr/lib/highwater; \
     ln -s /usr/bin/highwater /minimal/usr/lib/highwater/tool; \

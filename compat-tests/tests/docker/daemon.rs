@@ -101,8 +101,9 @@ impl Docker {
     fn make_context(&self) -> Result<()> {
         let context = self.context();
         copy_folder(&workspace_root().join("docker"), &context.join("docker"))?;
-        let ignored = ".dockerignore";
-        fs::copy(workspace_root().join(ignored), context.join(ignored))?;
+        for file in [".dockerignore", "LICENSE", "THIRD-PARTY-LICENSES.txt"] {
+            fs::copy(workspace_root().join(file), context.join(file))?;
+        }
         run(Command::new("strip")
             .arg("-o")
             .arg(context.join(BINARY))

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use compat_tests::cache::workspace_root;
 use serde_json::json;
 
 use crate::daemon::{Container, DEBIAN, Docker, LIMIT, MINIMAL, docker};
@@ -31,6 +32,37 @@ fn the_images_are_small_and_start_without_a_shell_and_without_root() {
         assert_eq!(config["Cmd"], json!(["start", "--container"]));
         assert_eq!(config["Healthcheck"]["Test"][0], "CMD");
         assert_eq!(config["Volumes"], json!({"/var/lib/highwater": {}}));
+    }
+}
+
+#[test]
+fn the_images_have_the_licences_of_what_is_in_them() {
+    let Some(docker) = docker() else { return };
+    for (image, name) in [(DEBIAN, "licences"), (MINIMAL, "licences-minimal")] {
+        let _container = Container::start(docker, name, &[image, "--help"]);
+        let share = docker.folder_of_root(name);
+        for folder in ["doc", "common-licenses"] {
+            let source = format!("{name}:/usr/share/{folder}");
+            let target = share.to_str().unwrap();
+            docker.run(&["cp", &source, target]).unwrap();
+        }
+        let read = |path: &str| {
+            let text = fs::read_to_string(share.join(path));
+            text.unwrap_or_else(|error| panic!("{path} of {image}: {error}"))
+        };
+        for file in ["LICENSE", "THIRD-PARTY-LICENSES.txt"] {
+            let ours = fs::read_to_string(workspace_root().join(file)).unwrap();
+            let is_same = read(&format!("doc/highwater/{file}")) == ours;
+            assert!(is_same, "{image} has another {file}");
+        }
+        for (path, words) in [
+            ("doc/libc6/copyright", "GNU C Library"),
+            ("doc/gcc-12-base/copyright", "GCC RUNTIME LIBRARY EXCEPTION"),
+            ("common-licenses/LGPL-2.1", "GNU LESSER GENERAL PUBLIC"),
+            ("common-licenses/GPL-3", "GNU GENERAL PUBLIC"),
+        ] {
+            assert!(read(path).contains(words), "{path} of {image}");
+        }
     }
 }
 

@@ -1,170 +1,291 @@
-//! Evens out how many replicas, or how many leaders, the brokers have, with the fewest moves.
+//! Evens out how many replicas, or how many leaders, the brokers have, in total and of each topic, with the fewest
+//! moves.
 //!
-//! The fullest broker passes one on to the emptiest that it can reach. Racks may allow that only along a chain of
-//! brokers, each of which gives one and gets one, and a chain may also be cheaper because it alters earlier moves.
-//! Always taking the cheapest chain is the method of successive shortest paths for a flow of minimal cost.
+//! This is a flow of minimal cost, found by cancelling negative cycles. A replica or a leadership travels
+//!
+//! ```text
+//! cluster -> broker -> its share of a topic -> another broker's share of that topic -> that broker -> cluster
+//! ```
+//!
+//! and each edge costs what it adds to the unevenness of the totals, to that of the topic, or to the moves. A cycle
+//! that costs less than nothing is thus an improvement, and without one there is none. It may pass through several
+//! shares, where racks allow no direct step, and through several topics, so that brokers give one and get another.
 
+use std::collections::VecDeque;
+use std::iter::successors;
+
+use super::Priority;
 use super::layout::{Layout, Role};
+use super::steps::{Step, Steps};
 
-/// How many of the partitions that could take a step are compared.
-const SAMPLE: usize = 200;
-/// What a step can cost, as in [`Layout::price`].
-const PRICES: [i8; 3] = [-1, 0, 1];
+/// Three numbers in one, of which each outweighs the next: two kinds of unevenness, and moves.
+type Cost = i128;
 
-/// Takes steps until no broker can reach one that has at least two fewer; returns whether it took any.
-pub(super) fn even_out(layout: &mut Layout<'_>, role: Role) -> bool {
-    let mut steps = Steps::new(layout, role);
-    let mut has_changed = false;
-    let mut ceiling = i64::MAX;
-    while let Some(level) = steps.highest_below(ceiling) {
-        match steps.cheapest_chain(level) {
-            Some(chain) if steps.follow(&chain.brokers) => has_changed = true,
-            _ => ceiling = level,
+/// In a large cluster, the last cycles that only save a move are rare and slow to find. So the search gives those up
+/// once it has made this many visits to topics, and two to each, beyond those that its cycles have paid for.
+const PATIENCE: usize = 10_000;
+/// How many visits a cycle pays for.
+const VISITS_PER_CYCLE: usize = 50;
+
+/// Follows cycles until none is left that improves the layout.
+pub(super) fn even_out(layout: &mut Layout<'_>, role: Role, priority: Priority) {
+    let topics = layout.topics.len();
+    let mut search = Search::new(Steps::new(layout, role), priority);
+    let mut in_turn = (0..topics).cycle();
+    // The topics of the last cycle are likely to be in the next one, so they do not wait for their turn.
+    let (mut recent, mut early) = (Vec::new(), Vec::new());
+    let mut unvisited = topics;
+    let full_patience = PATIENCE + 2 * topics;
+    let mut patience = full_patience;
+    while let Some(topic) = early.pop().or_else(|| {
+        unvisited = unvisited.checked_sub(1)?;
+        in_turn.next()
+    }) {
+        patience = patience.saturating_sub(1);
+        if patience == 0 && search.move_weight > 0 {
+            search.move_weight = 0;
+            search.start_again();
+            unvisited = topics;
         }
-    }
-    has_changed
-}
-
-/// Brokers of which each passes the role on to the next.
-#[derive(Debug, Clone)]
-struct Chain {
-    price: i64,
-    brokers: Vec<usize>,
-}
-
-impl Chain {
-    fn cost(&self) -> (i64, usize) {
-        (self.price, self.brokers.len())
-    }
-}
-
-/// The steps that are possible in a layout.
-struct Steps<'a, 'b> {
-    layout: &'a mut Layout<'b>,
-    role: Role,
-    /// From a broker, to a broker, at each of [`PRICES`]: how many partitions could take that step.
-    ways: Vec<Vec<[i64; 3]>>,
-}
-
-impl<'a, 'b> Steps<'a, 'b> {
-    fn new(layout: &'a mut Layout<'b>, role: Role) -> Self {
-        let (brokers, partitions) = (layout.brokers.len(), layout.partitions.len());
-        let ways = vec![vec![[0; 3]; brokers]; brokers];
-        let mut steps = Steps { layout, role, ways };
-        for partition in 0..partitions {
-            steps.count_ways(partition, 1);
+        match search.visit(topic) {
+            Ok(false) => continue,
+            Ok(true) => {}
+            Err(Cycle(steps)) => {
+                recent = steps.iter().rev().map(|step| step.topic).collect();
+                recent.dedup();
+                patience = full_patience.min(patience + VISITS_PER_CYCLE);
+                search.start_again();
+            }
         }
-        steps
+        early.clone_from(&recent);
+        unvisited = topics;
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Node {
+    broker: usize,
+    /// `None` for the broker as a whole.
+    topic: Option<usize>,
+}
+
+/// A path from the cluster to a node.
+#[derive(Debug, Clone, Copy)]
+struct Path {
+    end: Node,
+    cost: Cost,
+    /// The index of the path that is one edge shorter.
+    before: Option<usize>,
+    /// That of the last edge, if it is a step between two shares.
+    price: Option<i8>,
+}
+
+/// The steps of a cycle that has been followed. All paths are out of date then.
+struct Cycle(Vec<Step>);
+
+/// The cheapest paths from the cluster (Bellman and Ford), a topic at a time.
+struct Search<'a, 'b> {
+    steps: Steps<'a, 'b>,
+    open: Vec<usize>,
+    total_weight: Cost,
+    topic_weight: Cost,
+    move_weight: Cost,
+    paths: Vec<Path>,
+    /// By broker, the index of the cheapest known path to it.
+    to_brokers: Vec<usize>,
+}
+
+impl<'a, 'b> Search<'a, 'b> {
+    fn new(steps: Steps<'a, 'b>, priority: Priority) -> Self {
+        let (total_weight, topic_weight) = match priority {
+            Priority::Totals => (1 << 64, 1 << 32),
+            Priority::Topics => (1 << 32, 1 << 64),
+        };
+        let mut search = Search {
+            open: steps.layout.open().collect(),
+            steps,
+            total_weight,
+            topic_weight,
+            move_weight: 1,
+            paths: Vec::new(),
+            to_brokers: Vec::new(),
+        };
+        search.start_again();
+        search
     }
 
-    fn count_ways(&mut self, partition: usize, times: i64) {
-        for &from in self.role.among(&self.layout.partitions[partition].voters) {
-            for to in self.layout.open() {
-                if let Some(price) = self.layout.price(self.role, partition, from, to) {
-                    self.ways[from][to][(price - PRICES[0]) as usize] += times;
+    fn start_again(&mut self) {
+        let brokers = 0..self.steps.layout.brokers.len();
+        let paths = brokers.clone().map(|broker| {
+            let end = Node {
+                broker,
+                topic: None,
+            };
+            Path {
+                end,
+                cost: self.taking(end),
+                before: None,
+                price: None,
+            }
+        });
+        self.paths = paths.collect();
+        self.to_brokers = brokers.collect();
+    }
+
+    /// What it costs to make the count of a node `more` than it is, from one less.
+    fn marginal(&self, node: Node, more: i64) -> Cost {
+        let layout = &*self.steps.layout;
+        let (totals, weight) = match node.topic {
+            None => (layout.totals[node.broker], self.total_weight),
+            Some(topic) => (layout.topic_totals[topic][node.broker], self.topic_weight),
+        };
+        Cost::from(totals.of(self.steps.role) + more) * weight
+    }
+
+    fn adding(&self, node: Node) -> Cost {
+        self.marginal(node, 1)
+    }
+
+    fn taking(&self, node: Node) -> Cost {
+        -self.marginal(node, 0)
+    }
+
+    /// Lengthens the paths to the brokers through a topic; returns whether that gave a cheaper one.
+    fn visit(&mut self, topic: usize) -> Result<bool, Cycle> {
+        let known = self.paths.len();
+        let to_shares = self.paths_to_shares(topic)?;
+        let has_changed = self.return_to_brokers(&to_shares)?;
+        if !has_changed {
+            self.paths.truncate(known);
+            self.steps.release(topic);
+        }
+        Ok(has_changed)
+    }
+
+    /// By broker, the cheapest path to its share of the topic.
+    fn paths_to_shares(&mut self, topic: usize) -> Result<Vec<usize>, Cycle> {
+        let share = |broker| Node {
+            broker,
+            topic: Some(topic),
+        };
+        let mut to_shares = Vec::with_capacity(self.to_brokers.len());
+        for broker in 0..self.to_brokers.len() {
+            let before = self.to_brokers[broker];
+            let path = Path {
+                end: share(broker),
+                cost: self.paths[before].cost + self.taking(share(broker)),
+                before: Some(before),
+                price: None,
+            };
+            to_shares.push(self.add(path)?);
+        }
+        let mut pending = self.open.clone();
+        pending.sort_by_key(|broker| self.paths[to_shares[*broker]].cost);
+        let mut pending = VecDeque::from(pending);
+        while let Some(from) = pending.pop_front() {
+            let before = to_shares[from];
+            for (to, price) in self.steps.lowest_prices(topic, from) {
+                let path = Path {
+                    end: share(to),
+                    cost: self.paths[before].cost + Cost::from(price) * self.move_weight,
+                    before: Some(before),
+                    price: Some(price),
+                };
+                if self.keep_if_cheaper(path, &mut to_shares[to])? && !pending.contains(&to) {
+                    pending.push_back(to);
                 }
             }
         }
+        Ok(to_shares)
     }
 
-    fn level(&self, broker: usize) -> i64 {
-        self.layout.totals[broker].of(self.role)
-    }
-
-    fn highest_below(&self, ceiling: i64) -> Option<i64> {
-        let levels = self.layout.open().map(|broker| self.level(broker));
-        levels.filter(|level| *level < ceiling).max()
-    }
-
-    fn lowest_price(&self, from: usize, to: usize) -> Option<i8> {
-        let index = self.ways[from][to].iter().position(|ways| *ways > 0)?;
-        Some(PRICES[index])
-    }
-
-    /// The cheapest chain from any broker at `level` to the emptiest that has at least two fewer (Bellman and Ford).
-    fn cheapest_chain(&self, level: i64) -> Option<Chain> {
-        let open = self.layout.open();
-        let mut chains: Vec<Option<Chain>> = vec![None; self.ways.len()];
-        for start in open.clone().filter(|it| self.level(*it) == level) {
-            let brokers = vec![start];
-            chains[start] = Some(Chain { price: 0, brokers });
-        }
-        for _ in open.clone() {
-            let mut has_changed = false;
-            for from in open.clone() {
-                has_changed |= self.extend(&mut chains, from);
+    /// Goes on from the shares to their brokers, and from there to the cluster, the best cycle first.
+    fn return_to_brokers(&mut self, to_shares: &[usize]) -> Result<bool, Cycle> {
+        let paths = self.open.iter().map(|&broker| {
+            let share = self.paths[to_shares[broker]];
+            Path {
+                end: Node {
+                    broker,
+                    topic: None,
+                },
+                cost: share.cost + self.adding(share.end),
+                before: Some(to_shares[broker]),
+                price: None,
             }
-            if !has_changed {
+        });
+        let is_cheaper =
+            |path: &Path| path.cost < self.paths[self.to_brokers[path.end.broker]].cost;
+        let mut paths = Vec::from_iter(paths.filter(is_cheaper));
+        paths.sort_by_key(|path| path.cost + self.adding(path.end));
+        let mut has_changed = false;
+        for path in paths {
+            let mut best = self.to_brokers[path.end.broker];
+            if self.keep_if_cheaper(path, &mut best)? {
+                self.to_brokers[path.end.broker] = best;
+                has_changed = true;
+                if path.cost + self.adding(path.end) < 0 {
+                    self.follow(path, None)?;
+                }
+            }
+        }
+        Ok(has_changed)
+    }
+
+    /// Makes `path` the `best` to its node if it is cheaper, and returns whether it did.
+    fn keep_if_cheaper(&mut self, path: Path, best: &mut usize) -> Result<bool, Cycle> {
+        let known = self.paths[*best].cost;
+        if path.cost >= known {
+            return Ok(false);
+        }
+        let index = self.add(path)?;
+        let is_cheaper = self.paths[index].cost < known;
+        if is_cheaper {
+            *best = index;
+        }
+        Ok(is_cheaper)
+    }
+
+    /// Gives a path an index. One that comes back to a node ends in a cycle, which is followed and returned if it
+    /// is an improvement, and otherwise left out.
+    fn add(&mut self, path: Path) -> Result<usize, Cycle> {
+        let earlier = self.trail(path).find(|(_, it)| it.end == path.end);
+        let Some((index, earlier)) = earlier else {
+            self.paths.push(path);
+            return Ok(self.paths.len() - 1);
+        };
+        if path.cost < earlier.cost {
+            self.follow(path, Some(index))?;
+        }
+        Ok(index)
+    }
+
+    /// The paths with which `path` begins, and their indexes, the longest first.
+    fn trail(&self, path: Path) -> impl Iterator<Item = (usize, Path)> {
+        let indexes = successors(path.before, |index| self.paths[*index].before);
+        indexes.map(|index| (index, self.paths[index]))
+    }
+
+    /// Takes the steps that `path` has more than the one at index `start`, if they go together. That ends the search.
+    fn follow(&mut self, mut path: Path, start: Option<usize>) -> Result<(), Cycle> {
+        let mut steps = Vec::new();
+        for (index, before) in self.trail(path) {
+            if let (Some(topic), Some(price)) = (path.end.topic, path.price) {
+                steps.push(Step {
+                    topic,
+                    from: before.end.broker,
+                    to: path.end.broker,
+                    price,
+                });
+            }
+            if Some(index) == start {
                 break;
             }
+            path = before;
         }
-        let ends = open.filter(|end| self.level(*end) + 1 < level);
-        let ends = ends.filter_map(|end| Some((self.level(end), chains[end].take()?)));
-        let (_, chain) = ends.min_by_key(|(level, chain)| (*level, chain.cost()))?;
-        Some(chain)
-    }
-
-    /// Lengthens the chain to `from` wherever that gives a cheaper one; returns whether it did.
-    fn extend(&self, chains: &mut [Option<Chain>], from: usize) -> bool {
-        let Some(chain) = chains[from].clone() else {
-            return false;
-        };
-        let mut has_changed = false;
-        for to in self.layout.open().filter(|to| !chain.brokers.contains(to)) {
-            let Some(step) = self.lowest_price(from, to) else {
-                continue;
-            };
-            let price = chain.price + i64::from(step);
-            let cost = (price, chain.brokers.len() + 1);
-            if chains[to].as_ref().is_none_or(|known| cost < known.cost()) {
-                let brokers = [&chain.brokers[..], &[to]].concat();
-                chains[to] = Some(Chain { price, brokers });
-                has_changed = true;
-            }
+        steps.reverse();
+        if self.steps.take_all(&steps) {
+            return Err(Cycle(steps));
         }
-        has_changed
-    }
-
-    /// Takes all steps of a chain, or none if an earlier one rules out a later one; returns which.
-    fn follow(&mut self, chain: &[usize]) -> bool {
-        let [from, to, ..] = *chain else {
-            return true;
-        };
-        let Some(partition) = self.choose(from, to) else {
-            return false;
-        };
-        self.pass(partition, from, to);
-        let is_followed = self.follow(&chain[1..]);
-        if !is_followed {
-            self.pass(partition, to, from);
-        }
-        is_followed
-    }
-
-    /// The partition for a step at its lowest price: one that evens out its topic, then the bytes, then the leaders.
-    fn choose(&mut self, from: usize, to: usize) -> Option<usize> {
-        let price = self.lowest_price(from, to)?;
-        let start = self.layout.random.usize(..self.layout.partitions.len());
-        let (layout, role) = (&*self.layout, self.role);
-        let (giver, taker) = (layout.totals[from], layout.totals[to]);
-        let best_bytes = (giver.bytes - taker.bytes) / (giver.replicas - taker.replicas).max(1);
-        let should_lead = giver.leaders > taker.leaders + 1;
-        let held = &layout.held[from];
-        let held = held.range(start..).chain(held.range(..start)).copied();
-        let possible = held.filter(|it| layout.price(role, *it, from, to) == Some(price));
-        possible.take(SAMPLE).min_by_key(|&partition| {
-            let of_topic = |broker| layout.of_topic(partition, broker).of(role);
-            (
-                of_topic(to) - of_topic(from),
-                (role == Role::Replica).then(|| layout.bytes(partition).abs_diff(best_bytes)),
-                layout.leads(from, partition) != should_lead,
-            )
-        })
-    }
-
-    fn pass(&mut self, partition: usize, from: usize, to: usize) {
-        self.count_ways(partition, -1);
-        self.layout.pass(self.role, partition, from, to);
-        self.count_ways(partition, 1);
+        Ok(())
     }
 }

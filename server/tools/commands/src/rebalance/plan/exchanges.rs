@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Priority;
 use super::layout::{Layout, Role, Totals};
 
 /// Two brokers' bytes count as even if they differ by at most a tenth of the mean. An exchange must also shift a tenth
@@ -16,26 +17,40 @@ const NEGLIGIBLE_BYTES: i64 = 1 << 20;
 struct Offer {
     /// `None` for giving nothing in return.
     partition: Option<usize>,
+    topic: Option<usize>,
     price: i8,
     is_leader: bool,
     bytes: i64,
+    /// If nothing of its topic comes in return.
+    harm: Harm,
 }
+
+/// How much less even topics become in their replicas, and in their leaders.
+type Harm = [i64; 2];
+
+const HARMLESS: Harm = [0, 0];
 
 /// What the fuller broker gives, and what it gets.
 type Exchange = (Offer, Offer);
 
+fn harm((given, returned): &Exchange) -> Harm {
+    let [replicas, leaders] = [0, 1].map(|role| given.harm[role] + returned.harm[role]);
+    if given.topic != returned.topic {
+        [replicas, leaders]
+    } else if given.is_leader != returned.is_leader {
+        [0, leaders]
+    } else {
+        HARMLESS
+    }
+}
+
 /// Exchanges leaders for followers where no follower can take a leadership over, as in topics with one replica.
-/// Returns whether it did.
-pub(super) fn even_out_leaders(layout: &mut Layout<'_>) -> bool {
+pub(super) fn even_out_leaders(layout: &mut Layout<'_>, priority: Priority) {
     let find = |layout: &Layout<'_>, full, empty| {
-        let cheapest = |offers: Vec<Offer>, is_leader| {
-            let offers = offers.into_iter().filter(|it| it.is_leader == is_leader);
-            offers.min_by_key(|it| (it.price, it.bytes))
-        };
-        let given = cheapest(offers(layout, full, empty), true)?;
-        Some((given, cheapest(returns(layout, full, empty), false)?))
+        let best = best_for_leaders(layout, full, empty)?;
+        (priority == Priority::Totals || harm(&best) <= HARMLESS).then_some(best)
     };
-    even_out(layout, |totals| totals.leaders, 1, find)
+    even_out(layout, |totals| totals.leaders, 1, find);
 }
 
 /// Exchanges large replicas for small ones; returns whether it did.
@@ -84,11 +99,20 @@ fn even_out(
 
 fn offers(layout: &Layout<'_>, from: usize, to: usize) -> Vec<Offer> {
     let offers = layout.held[from].iter().filter_map(|&partition| {
+        let price = layout.price(Role::Replica, partition, from, to)?;
+        let is_leader = layout.leads(from, partition);
+        let [giver, taker] = [from, to].map(|broker| layout.of_topic(partition, broker));
+        let harm = |role| taker.of(role) + 1 - giver.of(role);
         Some(Offer {
             partition: Some(partition),
-            price: layout.price(Role::Replica, partition, from, to)?,
-            is_leader: layout.leads(from, partition),
+            topic: Some(layout.partitions[partition].topic),
+            price,
+            is_leader,
             bytes: layout.bytes(partition),
+            harm: [
+                harm(Role::Replica),
+                harm(Role::Leader) * i64::from(is_leader),
+            ],
         })
     });
     offers.collect()
@@ -100,12 +124,34 @@ fn returns(layout: &Layout<'_>, full: usize, empty: usize) -> Vec<Offer> {
     if layout.totals[empty].replicas < layout.totals[full].replicas {
         returns.push(Offer {
             partition: None,
+            topic: None,
             price: 0,
             is_leader: false,
             bytes: 0,
+            harm: HARMLESS,
         });
     }
     returns
+}
+
+/// The exchange of a leader for a follower that is best for the topics, and then the cheapest.
+fn best_for_leaders(layout: &Layout<'_>, full: usize, empty: usize) -> Option<Exchange> {
+    let mut followers = returns(layout, full, empty);
+    followers.retain(|offer| !offer.is_leader);
+    let cost = |offer: &&Offer| (offer.harm, offer.price, offer.bytes);
+    let of_any_topic = followers.iter().min_by_key(cost)?;
+    let topics = followers.chunk_by(|a, b| a.topic == b.topic);
+    let by_topic = BTreeMap::from_iter(topics.map(|it| (it[0].topic, it.iter().min_by_key(cost))));
+    let leaders = offers(layout, full, empty).into_iter();
+    let exchanges = leaders.filter(|it| it.is_leader).flat_map(|given| {
+        let of_its_topic = by_topic.get(&given.topic).copied().flatten();
+        let returns = [of_any_topic].into_iter().chain(of_its_topic);
+        returns.map(move |returned| (given, *returned))
+    });
+    exchanges.min_by_key(|exchange @ (given, returned)| {
+        let price = given.price + returned.price;
+        (harm(exchange), price, given.bytes + returned.bytes)
+    })
 }
 
 /// The exchange that narrows the gap most for each move; one that adds no move to the plan comes first.
@@ -117,23 +163,31 @@ fn best_for_bytes(
 ) -> Option<Exchange> {
     let gap = layout.totals[full].bytes - layout.totals[empty].bytes;
     let more_leaders = layout.totals[full].leaders - layout.totals[empty].leaders;
-    let mut kinds: BTreeMap<(i8, bool), Vec<Offer>> = BTreeMap::new();
+    // A replica can be exchanged within its topic, and also outside of it (`None`) if the topic stays as even.
+    let markets = |offer: Offer| {
+        let outside = (offer.harm <= HARMLESS).then_some(None);
+        offer.topic.map(Some).into_iter().chain(outside)
+    };
+    let mut kinds: BTreeMap<(Option<usize>, i8, bool), Vec<Offer>> = BTreeMap::new();
     for offer in returns(layout, full, empty) {
-        kinds
-            .entry((offer.price, offer.is_leader))
-            .or_default()
-            .push(offer);
+        for market in markets(offer) {
+            let kind = (market, offer.price, offer.is_leader);
+            kinds.entry(kind).or_default().push(offer);
+        }
     }
     for kind in kinds.values_mut() {
         kind.sort_by_key(|offer| offer.bytes);
     }
+    let kinds_in = |market| kinds.range((market, i8::MIN, false)..=(market, i8::MAX, true));
     // Of each kind, only the two sizes around the one that would close the gap can be the best.
     let exchanges = offers(layout, full, empty).into_iter().flat_map(|given| {
-        kinds.values().flat_map(move |kind| {
-            let next = kind.partition_point(|it| it.bytes < given.bytes - gap / 2);
-            let around = kind.iter().skip(next.saturating_sub(1)).take(2);
-            around.map(move |returned| (given, *returned))
-        })
+        markets(given)
+            .flat_map(kinds_in)
+            .flat_map(move |(_, kind)| {
+                let next = kind.partition_point(|it| it.bytes < given.bytes - gap / 2);
+                let around = kind.iter().skip(next.saturating_sub(1)).take(2);
+                around.map(move |returned| (given, *returned))
+            })
     });
     let gain = |(given, returned): &Exchange| {
         let shifted = given.bytes - returned.bytes;
@@ -144,6 +198,7 @@ fn best_for_bytes(
         let leaders = i64::from(given.is_leader) - i64::from(returned.is_leader);
         let keeps_leaders_even = leaders == 0 || leaders == more_leaders.signum();
         keeps_leaders_even
+            && harm(exchange).iter().all(|it| *it <= 0)
             && gain(exchange) >= least_gain.max((given.bytes + returned.bytes) / TENTH)
     };
     exchanges.filter(is_good).min_by_key(|exchange| {

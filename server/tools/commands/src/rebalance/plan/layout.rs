@@ -3,6 +3,7 @@
 //! Brokers and partitions are named by their indexes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use anyhow::{Context as _, Result};
 use fastrand::Rng;
@@ -51,11 +52,13 @@ pub(super) struct Placed<'a> {
     pub(super) found: &'a Partition,
     /// The index of `found` among the partitions that were given.
     position: usize,
-    topic: usize,
+    pub(super) topic: usize,
     /// The replicas that are no observers, the preferred leader first.
     pub(super) voters: Vec<usize>,
-    /// The voters before the plan.
+    /// The voters before the round.
     original: Vec<usize>,
+    /// Whether the round has spread the voters better over the racks.
+    is_wider: bool,
     /// The replicas that observe, without those on drained brokers.
     observers: Vec<usize>,
     /// Whether it must stay as it is.
@@ -68,14 +71,16 @@ pub(super) struct Layout<'a> {
     pub(super) brokers: &'a [Broker],
     /// For each broker, the first broker of its rack.
     racks: Vec<usize>,
-    /// Shuffled, so that neighbours are a fair sample.
+    /// Topic by topic, and otherwise shuffled, so that neighbours are a fair sample.
     pub(super) partitions: Vec<Placed<'a>>,
+    /// By topic, its partitions.
+    pub(super) topics: Vec<Range<usize>>,
     /// For each broker, the partitions of which it is a voter.
     pub(super) held: Vec<BTreeSet<usize>>,
     /// By broker.
     pub(super) totals: Vec<Totals>,
     /// By topic, then by broker.
-    topic_totals: Vec<Vec<Totals>>,
+    pub(super) topic_totals: Vec<Vec<Totals>>,
     /// Its seed is fixed, so that the plan that was printed is the one that is carried out.
     pub(super) random: Rng,
 }
@@ -109,6 +114,7 @@ impl<'a> Layout<'a> {
                 position,
                 topic: *topics.entry(&found.name.topic).or_insert(next_topic),
                 original: voters.clone(),
+                is_wider: false,
                 voters,
                 observers,
                 is_fixed,
@@ -116,10 +122,19 @@ impl<'a> Layout<'a> {
         }
         let mut random = Rng::with_seed(0);
         random.shuffle(&mut all);
+        let mut numbers = Vec::from_iter(0..topics.len());
+        random.shuffle(&mut numbers);
+        for placed in &mut all {
+            placed.topic = numbers[placed.topic];
+        }
+        all.sort_by_key(|placed| placed.topic);
+        let start = |topic| all.partition_point(|placed| placed.topic < topic);
+        let ranges = (0..topics.len()).map(|topic| start(topic)..start(topic + 1));
         let first_of_rack = |of: &Broker| brokers.iter().position(|it| it.rack == of.rack);
         let mut layout = Layout {
             brokers,
             racks: brokers.iter().filter_map(first_of_rack).collect(),
+            topics: ranges.collect(),
             partitions: all,
             held: vec![BTreeSet::new(); brokers.len()],
             totals: vec![Totals::default(); brokers.len()],
@@ -133,6 +148,34 @@ impl<'a> Layout<'a> {
             }
         }
         Ok(layout)
+    }
+
+    /// Forgets how the replicas have come to where they are.
+    pub(super) fn start_round(&mut self) {
+        self.random = Rng::with_seed(0);
+        for placed in &mut self.partitions {
+            placed.original.clone_from(&placed.voters);
+            placed.is_wider = false;
+        }
+    }
+
+    /// What a plan lowers, the most important first: the replicas on drained brokers, and then sums of squares, which
+    /// are least when the brokers have the same.
+    pub(super) fn unevenness(&self) -> [i128; 6] {
+        let brokers = self.brokers.iter().zip(&self.totals);
+        let drained = brokers.filter(|(broker, _)| broker.state == BrokerState::Drained);
+        let squares = |all: &[Totals], of: fn(&Totals) -> i64| -> i128 {
+            all.iter().map(|it| i128::from(of(it)).pow(2)).sum()
+        };
+        let in_topics = |of| self.topic_totals.iter().map(|it| squares(it, of)).sum();
+        [
+            drained.map(|(_, it)| i128::from(it.replicas)).sum(),
+            squares(&self.totals, |it| it.replicas),
+            squares(&self.totals, |it| it.leaders),
+            in_topics(|it| it.replicas),
+            in_topics(|it| it.leaders),
+            squares(&self.totals, |it| it.bytes),
+        ]
     }
 
     /// The brokers that are evened out.
@@ -170,17 +213,35 @@ impl<'a> Layout<'a> {
         voters.filter(is_mate).count()
     }
 
-    /// How many moves the plan gains if `from` passes its role on to the open broker `to`: 1 for a new move, 0 for
+    /// For each of the voters, how many before it are in its rack; sorted.
+    fn crowding(&self, voters: impl Iterator<Item = usize>) -> Vec<usize> {
+        let racks = Vec::from_iter(voters.map(|voter| self.racks[voter]));
+        let mates = |(index, rack)| racks[..index].iter().filter(|it| *it == rack).count();
+        let mut crowding = Vec::from_iter(racks.iter().enumerate().map(mates));
+        crowding.sort_unstable();
+        crowding
+    }
+
+    /// Whether the partition is spread over the racks as well as now, or as before the round, with `to` for `from`.
+    fn keeps_racks(&self, partition: usize, from: usize, to: usize) -> bool {
+        let placed = &self.partitions[partition];
+        let is_as_before = || {
+            let voters = placed.voters.iter().copied();
+            let after = self.crowding(voters.map(|it| if it == from { to } else { it }));
+            let before = self.crowding(placed.original.iter().copied());
+            after.iter().zip(&before).all(|(new, old)| new <= old)
+        };
+        self.rack_mates(partition, from, to) <= self.rack_mates(partition, from, from)
+            || placed.is_wider && is_as_before()
+    }
+
+    /// How many moves the round gains if `from` passes its role on to the open broker `to`: 1 for a new move, 0 for
     /// another destination of a move, -1 for a move that is taken back. `None` if it may not.
     pub(super) fn price(&self, role: Role, partition: usize, from: usize, to: usize) -> Option<i8> {
         let placed = &self.partitions[partition];
         let is_allowed = match role {
             Role::Leader => self.leads(from, partition) && placed.voters[1..].contains(&to),
-            Role::Replica => {
-                self.may_take(partition, to)
-                    && self.rack_mates(partition, from, to)
-                        <= self.rack_mates(partition, from, from)
-            }
+            Role::Replica => self.may_take(partition, to) && self.keeps_racks(partition, from, to),
         };
         let is_new = |broker| i8::from(!role.among(&placed.original).contains(&broker));
         (is_allowed && !placed.is_fixed).then(|| is_new(to) - is_new(from))
@@ -199,6 +260,10 @@ impl<'a> Layout<'a> {
         if role == Role::Replica {
             self.held[from].remove(&partition);
             self.held[to].insert(partition);
+            let placed = &self.partitions[partition];
+            let [now, before] =
+                [&placed.voters, &placed.original].map(|it| self.crowding(it.iter().copied()));
+            self.partitions[partition].is_wider = now < before;
         }
         self.count(partition, 1);
     }
@@ -225,7 +290,8 @@ impl<'a> Layout<'a> {
             let replicas = Vec::from_iter(replicas.map(|broker| self.brokers[*broker].id));
             let found = &placed.found.replicas;
             // Another order of the followers is not worth a request.
-            let is_same = placed.voters.first() == placed.original.first()
+            let leader = found.iter().find(|id| !placed.found.observers.contains(id));
+            let is_same = leader.is_none_or(|id| replicas.first() == Some(id))
                 && found.iter().all(|id| replicas.contains(id));
             targets[placed.position] = if is_same { found.clone() } else { replicas };
         }

@@ -1,12 +1,13 @@
 //! Where the replicas of a cluster should be. Pure: the same cluster gives the same plan.
 //!
-//! Drained brokers are emptied first. Then replicas, leaders and bytes are evened out, in this order of importance,
-//! until no step improves any of them. Whether a step is allowed and is an improvement depends only on where the
-//! replicas are at that moment, so a cluster that has followed a plan gets an empty one.
+//! A round empties the drained brokers, and evens out replicas, leaders and bytes. Rounds follow each other as long as
+//! they leave the cluster more even. What a round does depends only on where the replicas are when it starts, so a
+//! cluster that has followed a plan gets an empty one.
 
 mod counts;
 mod exchanges;
 mod layout;
+mod steps;
 #[cfg(test)]
 mod tests;
 
@@ -51,22 +52,39 @@ pub(super) struct Partition {
     pub(super) is_offline: bool,
 }
 
+/// Which counts are evened out at the expense of the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Priority {
+    /// What the brokers have of each topic.
+    Topics,
+    /// What they have in all.
+    Totals,
+}
+
+/// The totals have the last word. Topics go first so that they give way only where nothing else evens out the totals.
+const PRIORITIES: [Priority; 2] = [Priority::Topics, Priority::Totals];
+
 /// The replicas that each of the partitions should have, in their order.
 ///
 /// # Errors
 /// When a replica is on none of `brokers`, or cannot leave a drained one.
 pub(super) fn plan(brokers: &[Broker], partitions: &[Partition]) -> Result<Vec<Vec<i32>>> {
     let mut layout = Layout::new(brokers, partitions)?;
-    drain(&mut layout)?;
     loop {
-        let mut has_changed = counts::even_out(&mut layout, Role::Replica);
-        has_changed |= counts::even_out(&mut layout, Role::Leader);
-        // Exchanges cost further moves, so they come only when the counts can get no better without them.
-        if !(has_changed
-            || exchanges::even_out_leaders(&mut layout)
-            || exchanges::even_out_bytes(&mut layout))
-        {
-            return Ok(layout.targets());
+        layout.start_round();
+        let (targets, unevenness) = (layout.targets(), layout.unevenness());
+        drain(&mut layout)?;
+        for priority in PRIORITIES {
+            counts::even_out(&mut layout, Role::Replica, priority);
+        }
+        for priority in PRIORITIES {
+            counts::even_out(&mut layout, Role::Leader, priority);
+            // Exchanges cost further moves, so they come only when another order of the replicas is not enough.
+            exchanges::even_out_leaders(&mut layout, priority);
+        }
+        while exchanges::even_out_bytes(&mut layout) {}
+        if layout.unevenness() >= unevenness {
+            return Ok(targets);
         }
     }
 }

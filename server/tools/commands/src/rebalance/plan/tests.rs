@@ -66,6 +66,36 @@ fn gap(sums: &[u64]) -> u64 {
     sums.iter().max().expect("a broker") - sums.iter().min().expect("a broker")
 }
 
+/// For each topic, what `sums` gives.
+fn sums_by_topic(
+    brokers: &[Broker],
+    all: &[Partition],
+    weight: fn(&Partition, bool) -> u64,
+) -> Vec<Vec<u64>> {
+    let topics = BTreeSet::from_iter(all.iter().map(|it| &it.name.topic));
+    let of_topic = |topic: &String| {
+        let partitions = all.iter().filter(|it| it.name.topic == *topic);
+        sums(brokers, &Vec::from_iter(partitions.cloned()), weight)
+    };
+    topics.into_iter().map(of_topic).collect()
+}
+
+/// Replicas and leaders differ by at most one, in total and in each topic.
+#[track_caller]
+fn assert_even(brokers: &[Broker], all: &[Partition], what: &str) {
+    let weights: [fn(&Partition, bool) -> u64; 2] = [|_, _| 1, |_, leads| leads.into()];
+    for (role, weight) in ["replicas", "leaders"].into_iter().zip(weights) {
+        let (totals, topics) = (
+            sums(brokers, all, weight),
+            sums_by_topic(brokers, all, weight),
+        );
+        assert!(
+            gap(&totals) <= 1 && topics.iter().all(|it| gap(it) <= 1),
+            "{what}: {role} {totals:?}, by topic {topics:?}"
+        );
+    }
+}
+
 fn racks(brokers: &[Broker], replicas: &[i32]) -> usize {
     let used = brokers.iter().filter(|it| replicas.contains(&it.id));
     BTreeSet::from_iter(used.map(|it| &it.rack)).len()
@@ -130,30 +160,96 @@ fn without_racks_replicas_and_leaders_differ_by_at_most_one_and_bytes_by_a_tenth
         let (count, used) = (random.usize(100..150), random.i32(3..=brokers.len() as i32));
         let factors = [(); 3].map(|()| random.usize(1..=3));
         let after = followed(&brokers, &drawn(random, count, used, factors)).expect("a plan");
-        assert!(gap(&sums(&brokers, &after, |_, _| 1)) <= 1, "seed {seed}");
-        assert!(
-            gap(&sums(&brokers, &after, |_, leads| leads.into())) <= 1,
-            "seed {seed}"
-        );
+        assert_even(&brokers, &after, &format!("seed {seed}"));
         let bytes = sums(&brokers, &after, |it, _| it.bytes);
         let mean = bytes.iter().sum::<u64>() / bytes.len() as u64;
         assert!(gap(&bytes) <= mean / 10, "seed {seed}: {bytes:?}");
     }
 }
 
-/// How uneven the replicas are, and the moves that lead there.
-fn cost(brokers: &[Broker], before: &[Partition], after: &[Partition]) -> (u64, usize) {
-    let counts = sums(brokers, after, |_, _| 1);
-    (counts.iter().map(|it| it * it).sum(), moves(before, after))
+#[test]
+fn without_racks_topics_of_any_size_and_replication_factor_are_even() {
+    for seed in 0..300 {
+        let random = &mut Rng::with_seed(seed);
+        let mut brokers = brokers(&vec![Open; random.usize(4..9)]);
+        brokers[0].state = if random.bool() { Open } else { Drained };
+        let mut before = Vec::new();
+        for topic in 0..random.usize(1..10) {
+            let count = 1 + (random.usize(..20) >> random.u32(..4));
+            let (used, factor) = (random.i32(3..=brokers.len() as i32), random.usize(1..=3));
+            for (index, it) in drawn(random, count, used, [factor; 3]).iter().enumerate() {
+                before.push(partition(&topic.to_string(), index, &it.replicas, it.bytes));
+            }
+        }
+        let after = followed(&brokers, &before).expect("a plan");
+        assert_even(&brokers, &after, &format!("seed {seed}"));
+    }
+}
+
+#[test]
+fn topics_are_evened_out_though_the_totals_are_even_already() {
+    let brokers = brokers(&[Open; 2]);
+    let copies = |a: &[i32], b: &[i32]| {
+        let topic = |(name, replicas)| (0..4).map(move |index| partition(name, index, replicas, 0));
+        let before = Vec::from_iter([("a", a), ("b", b)].into_iter().flat_map(topic));
+        let after = followed(&brokers, &before).expect("a plan");
+        assert_even(&brokers, &after, &format!("{a:?} and {b:?}"));
+        moves(&before, &after)
+    };
+    assert_eq!(copies(&[1], &[2]), 4);
+    assert_eq!(copies(&[1, 2], &[2, 1]), 0);
+}
+
+#[test]
+fn a_topic_gives_way_where_nothing_else_evens_out_the_totals() {
+    let brokers = brokers(&[Open; 2]);
+    let offline = (0..4).map(|index| Partition {
+        is_offline: true,
+        ..partition("offline", index, &[1], 0)
+    });
+    let free = (0..6).map(|index| partition("free", index, &[1 + index as i32 % 2], 0));
+    let before = Vec::from_iter(offline.chain(free));
+    let after = followed(&brokers, &before).expect("a plan");
+    assert_eq!(sums(&brokers, &after, |_, _| 1), [5, 5]);
+    assert_eq!(moves(&before, &after), 2);
+    assert_eq!(followed(&brokers, &after).expect("a plan"), after);
+}
+
+#[test]
+fn a_replica_does_not_go_to_another_rack_for_its_topic_if_the_totals_suffer() {
+    let mut brokers = brokers(&[Open; 3]);
+    brokers[2].rack = Some("other".to_owned());
+    let offline = (0..6).map(|index| Partition {
+        is_offline: true,
+        ..partition("offline", index, &[3], 0)
+    });
+    let free = (0..6).map(|index| partition("free", index, &[1, 2], 0));
+    let before = Vec::from_iter(offline.chain(free));
+    let after = followed(&brokers, &before).expect("a plan");
+    assert_eq!(moves(&before, &after), 0);
+    assert_eq!(sums(&brokers, &after, |_, leads| leads.into()), [3, 3, 6]);
+}
+
+/// How uneven the replicas are in total and in the topics, and the moves that lead there.
+type Cost = (u64, u64, usize);
+
+fn cost(brokers: &[Broker], before: &[Partition], after: &[Partition]) -> Cost {
+    let squares = |counts: &Vec<u64>| counts.iter().map(|it| it * it).sum::<u64>();
+    let topics = sums_by_topic(brokers, after, |_, _| 1);
+    (
+        squares(&sums(brokers, after, |_, _| 1)),
+        topics.iter().map(squares).sum(),
+        moves(before, after),
+    )
 }
 
 /// The lowest cost of all ways to give each partition from `next` on one of the `choices`.
 fn lowest_cost(
-    cost: &dyn Fn(&[Partition]) -> (u64, usize),
+    cost: &dyn Fn(&[Partition]) -> Cost,
     choices: &[Vec<i32>],
     partitions: &mut [Partition],
     next: usize,
-) -> (u64, usize) {
+) -> Cost {
     if next == partitions.len() {
         return cost(partitions);
     }
@@ -193,7 +289,10 @@ fn no_assignment_is_more_even_or_as_even_with_fewer_moves() {
         let mut starts = widest(1);
         random.shuffle(&mut starts);
         starts.truncate(random.usize(1..4));
-        let start = |index| partition("t", index, random.choice(&starts).expect("a list"), 0);
+        let start = |index| {
+            let topic = if random.bool() { "a" } else { "b" };
+            partition(topic, index, random.choice(&starts).expect("a list"), 0)
+        };
         let before = Vec::from_iter((0..4).map(start));
         let choices = widest(if brokers[0].state == Drained { 2 } else { 1 });
         let cost = |after: &[Partition]| cost(&brokers, &before, after);
@@ -214,7 +313,7 @@ fn a_fourth_broker_gets_a_quarter_of_each_topic_and_nothing_else_moves() {
         let moved = after
             .iter()
             .filter(|it| it.name.topic == topic && it.replicas.contains(&4));
-        assert!(moved.count().abs_diff(30) <= 2, "{topic}");
+        assert_eq!(moved.count(), 30, "{topic}");
     }
 }
 

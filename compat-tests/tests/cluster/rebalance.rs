@@ -15,6 +15,8 @@ use crate::support::{LATEST, produce_all, set_topic_config};
 const TOPIC: &str = "grown";
 const PARTITIONS: i32 = 8;
 const LEADER_LIST: &str = "leader.replication.throttled.replicas";
+const LEADER_RATE: &str = "leader.replication.throttled.rate";
+const LEFTOVERS: &str = "remove the throttles of an earlier run";
 
 fn four_brokers() -> ClusterOptions {
     ClusterOptions::new().shape(Shape::Separate {
@@ -152,24 +154,34 @@ fn begin_to_drain(cluster: &Cluster) -> Child {
     child
 }
 
+/// Each fetch gets one batch, so that the throttle holds back all but the first few.
+fn slow_fetchers() -> ClusterOptions {
+    four_brokers().set("replica.fetch.max.bytes", 1)
+}
+
+fn create_partition_on_broker_1(cluster: &Cluster) {
+    cluster.create_topic(TOPIC, &[&[1]], &[("min.insync.replicas", "1")]);
+    let mut leader = cluster.connect(1).unwrap();
+    for value in 0..50 {
+        produce_all(&mut leader, TOPIC, &format!("{value}"));
+    }
+}
+
+fn interrupt(mut run: Child) {
+    let pid = rustix::process::Pid::from_child(&run);
+    rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
+    assert_eq!(run.wait().unwrap().code(), Some(130));
+}
+
 #[test]
 fn a_run_that_is_stopped_or_killed_leaves_only_the_throttles_of_others() {
-    // Each fetch gets one batch, so that the throttle holds back all but the first few.
-    let options = four_brokers().set("replica.fetch.max.bytes", 1);
-    for_each_cluster(&options, |cluster| {
-        cluster.create_topic(TOPIC, &[&[1]], &[("min.insync.replicas", "1")]);
-        let mut leader = cluster.connect(1).unwrap();
-        for value in 0..50 {
-            produce_all(&mut leader, TOPIC, &format!("{value}"));
-        }
+    for_each_cluster(&slow_fetchers(), |cluster| {
+        create_partition_on_broker_1(cluster);
         set_topic_config(cluster, TOPIC, LEADER_LIST, "7:1");
         let foreign = format!("{LEADER_LIST}=7:1");
         wait_for_throttles(cluster, &[&foreign]);
 
-        let mut stopped = begin_to_drain(cluster);
-        let pid = rustix::process::Pid::from_child(&stopped);
-        rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-        assert_eq!(stopped.wait().unwrap().code(), Some(130));
+        interrupt(begin_to_drain(cluster));
         cluster.wait_for_partition(TOPIC, 0, "as before", |view| view.replicas == [1]);
         wait_for_throttles(cluster, &[&foreign]);
 
@@ -177,11 +189,57 @@ fn a_run_that_is_stopped_or_killed_leaves_only_the_throttles_of_others() {
         killed.kill().unwrap();
         killed.wait().unwrap();
         let printed = tool(cluster, "rebalance", "--drain 1 --execute");
+        assert!(printed.contains(LEFTOVERS), "{printed}");
+        cluster.wait_for_partition(TOPIC, 0, "moved", |view| !view.replicas.contains(&1));
+        wait_for_throttles(cluster, &[&foreign]);
+    });
+}
+
+#[test]
+fn a_later_run_removes_the_rates_that_stayed_on_brokers_that_were_down() {
+    for_each_cluster(&slow_fetchers(), |cluster| {
+        create_partition_on_broker_1(cluster);
+        let run = begin_to_drain(cluster);
+        let moving = cluster.partition(1, TOPIC, 0).unwrap().replicas;
+        let idle = Vec::from_iter((1..=4).filter(|id| !moving.contains(id)));
+        let [retuned, unregistered] = idle[..] else {
+            panic!("{moving:?}");
+        };
+        for id in &idle {
+            cluster.stop(*id).unwrap();
+        }
+        eventually(Cluster::PATIENCE, "two brokers are left", || {
+            let is_known = |via: &i32| cluster.metadata(*via, &[]).unwrap().brokers.len() == 2;
+            moving.iter().all(is_known).then_some(())
+        });
+        interrupt(run);
+        cluster.delete_topic(TOPIC).unwrap();
+        let line = format!("unregister --id {unregistered} --bootstrap-server");
+        let bootstrap = cluster.bootstrap_of(&moving);
+        let args = Vec::from_iter(line.split(' ').chain([bootstrap.as_str()]));
+        let run = own_tools::run("cluster-tool", &args, b"").unwrap();
+        assert_eq!(run.status, 0, "{}", run.err);
+        wait_for_throttles(cluster, &[]);
+        let printed = tool(cluster, "rebalance", "--execute");
+        assert!(printed.ends_with("Nothing to do.\n"), "{printed}");
+
+        for id in &idle {
+            cluster.start_again(*id).unwrap();
+        }
+        let foreign = format!("{LEADER_RATE}=7");
+        let line = format!("--alter --broker {retuned} --add-config {foreign}");
+        tool(cluster, "configs", &line);
+        eventually(Cluster::PATIENCE, "the operator's rate", || {
+            let line = format!("--describe --broker {retuned}");
+            tool(cluster, "configs", &line)
+                .contains(&foreign)
+                .then_some(())
+        });
+        let printed = tool(cluster, "rebalance", "--execute");
         assert!(
-            printed.contains("remove the throttles of an earlier run"),
+            printed.contains(&format!("Plan: {LEFTOVERS}.")),
             "{printed}"
         );
-        cluster.wait_for_partition(TOPIC, 0, "moved", |view| !view.replicas.contains(&1));
         wait_for_throttles(cluster, &[&foreign]);
     });
 }

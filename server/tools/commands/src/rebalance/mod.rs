@@ -7,6 +7,7 @@ mod execute;
 mod plan;
 mod print;
 mod progress;
+mod rates;
 mod survey;
 mod throttles;
 

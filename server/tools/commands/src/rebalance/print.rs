@@ -79,7 +79,7 @@ fn tasks(survey: &Survey, moves: &[Move]) -> Vec<String> {
     if !elections.is_empty() {
         tasks.push(format!("change {} leader(s)", elections.len()));
     }
-    if !survey.leftovers.topics.is_empty() {
+    if survey.has_leftover_rates || !survey.leftovers.topics.is_empty() {
         tasks.push("remove the throttles of an earlier run".to_owned());
     }
     tasks

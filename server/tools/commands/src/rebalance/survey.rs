@@ -13,6 +13,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 
 use super::plan::{Broker, BrokerState, Partition};
+use super::rates;
 use super::throttles::Leftovers;
 use crate::reassign::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
 use crate::topics::{Reassignment, list_reassignments};
@@ -36,6 +37,8 @@ pub(super) struct Survey {
     /// The partitions that another replica leads than the preferred one.
     pub(super) wrongly_led: BTreeSet<TopicPartition>,
     pub(super) leftovers: Leftovers,
+    /// Whether a running broker has a rate of an earlier run.
+    pub(super) has_leftover_rates: bool,
 }
 
 /// Asks for all that a plan needs. The brokers of `drain` need not be running.
@@ -58,6 +61,7 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
         if drain.contains(&id) {
             check_all_are_shown(id, &dirs, &metadata)?;
         }
+        survey.has_leftover_rates |= rates::are_left_on(cluster, id).await?;
         let is_open = dirs.results.iter().any(|dir| !dir.is_cordoned);
         survey.brokers.push(Broker {
             id,

@@ -1,36 +1,44 @@
 //! The throttles of a rebalance, which it must tell from anybody else's even after it was killed.
 //!
-//! A topic's list of throttled replicas therefore carries that knowledge, in entries for a partition that no topic has:
+//! The [rates](super::rates) have notes for that. A topic's list of throttled replicas has an entry for a partition that
+//! no topic has, and what stands before it is the tool's own:
 //!
 //! ```text
-//! 3:1,3:2,2147483647:1,2147483647:2,2147483647:2147483647,7:1
+//! 3:1,3:2,2147483647:2147483647,7:1
 //! ```
-//!
-//! What stands before the last of those is the tool's own: the replicas that it throttles, and the brokers whose rate
-//! it has set. A rate is noted there before it is set, and removed before the note is.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, ConfigChanges, ResourceType, TopicPartition};
 
 use super::Move;
+use super::rates::{BrokerRates, Rates};
 use super::survey::{TopicSettings, UNKNOWN_TOPIC, topic_settings};
-use crate::error::warn;
 use crate::reassign::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 
-/// The partition of an entry that notes a broker's rate.
+/// The partition of an entry by which earlier releases noted a broker's rate.
 const NOTE: i32 = i32::MAX;
 /// The last of the tool's own entries.
 const END: &str = "2147483647:2147483647";
-/// The sources of a setting that was made at run time, for one broker or for all.
-const DYNAMIC_SOURCES: [i8; 2] = [2, 3];
 
 /// One of the two ends at which replication is throttled.
 struct Side {
     rate: &'static str,
     list: &'static str,
     brokers: fn(&Move) -> Vec<i32>,
+}
+
+impl Side {
+    /// The partitions and brokers that a topic's list needs for these moves.
+    fn entries(&self, topic: &str, moves: &[&Move]) -> Vec<(i32, i32)> {
+        let mut entries = Vec::new();
+        for one in moves.iter().filter(|it| it.name.topic == topic) {
+            let brokers = (self.brokers)(one).into_iter();
+            entries.extend(brokers.map(|id| (one.name.partition, id)));
+        }
+        entries
+    }
 }
 
 const SIDES: [Side; 2] = [
@@ -46,14 +54,13 @@ const SIDES: [Side; 2] = [
     },
 ];
 
-/// The throttles of this tool that are in the cluster.
+/// The throttles of this tool that are in the topics' lists.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Leftovers {
     pub(super) topics: BTreeSet<String>,
     /// The partitions that an earlier run was moving.
     pub(super) partitions: BTreeSet<TopicPartition>,
-    /// Brokers and the keys of their rates.
-    rates: BTreeSet<(i32, &'static str)>,
+    rates: BrokerRates,
 }
 
 impl Leftovers {
@@ -108,11 +115,9 @@ fn rewritten(list: &str, own: &[(i32, i32)]) -> Option<String> {
 /// The throttles of one run.
 pub(super) struct Throttles<'a> {
     cluster: &'a Cluster,
-    bytes_per_second: i64,
     /// The topics whose lists may have entries of the tool.
     topics: BTreeSet<String>,
-    /// The rates that the tool may have set.
-    rates: BTreeSet<(i32, &'static str)>,
+    rates: Rates<'a>,
     are_rates_set: bool,
 }
 
@@ -121,9 +126,8 @@ impl<'a> Throttles<'a> {
     pub(super) fn new(cluster: &'a Cluster, bytes_per_second: i64, left: &Leftovers) -> Self {
         Throttles {
             cluster,
-            bytes_per_second,
             topics: left.topics.clone(),
-            rates: left.rates.clone(),
+            rates: Rates::new(cluster, bytes_per_second, left.rates.clone()),
             are_rates_set: false,
         }
     }
@@ -133,65 +137,14 @@ impl<'a> Throttles<'a> {
     /// Partitions that are not moving stay out of the lists, since what they replicate would count against the rate.
     pub(super) async fn cover(&mut self, moves: &[&Move]) -> Result<()> {
         if moves.is_empty() {
-            self.write_rates(None).await?;
-            self.rates.clear();
-            self.are_rates_set = false;
-        } else if !self.are_rates_set {
-            self.claim_rates().await?;
+            let removed = self.rates.remove().await;
+            return removed.and(self.write_lists(moves).await);
         }
-        self.write_lists(moves).await?;
-        if !moves.is_empty() && !self.are_rates_set {
-            self.write_rates(Some(self.bytes_per_second)).await?;
+        if !self.are_rates_set {
+            self.rates.set().await?;
             self.are_rates_set = true;
         }
-        Ok(())
-    }
-
-    /// Takes the rates that nobody else has set.
-    async fn claim_rates(&mut self) -> Result<()> {
-        for node in self.cluster.nodes().await? {
-            let (id, name) = (node.id, node.id.to_string());
-            let configs = self
-                .cluster
-                .describe_configs(ResourceType::Broker, &[&name], false)
-                .await?;
-            for Side { rate, .. } in SIDES {
-                let mut configs = configs.iter().flatten();
-                if !configs
-                    .any(|it| *it.name == *rate && DYNAMIC_SOURCES.contains(&it.config_source))
-                {
-                    self.rates.insert((id, rate));
-                } else if !self.rates.contains(&(id, rate)) {
-                    warn(&format!(
-                        "Broker {id} keeps its {rate}, which applies in place of --throttle."
-                    ));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    async fn write_rates(&self, value: Option<i64>) -> Result<()> {
-        if self.rates.is_empty() {
-            return Ok(());
-        }
-        let nodes = self.cluster.nodes().await?;
-        let mut changes: BTreeMap<String, ConfigChanges> = BTreeMap::new();
-        for (id, key) in &self.rates {
-            if nodes.iter().any(|node| node.id == *id) {
-                let change = ((*key).to_owned(), value.map(|it| it.to_string()));
-                changes.entry(id.to_string()).or_default().push(change);
-            } else if value.is_none() {
-                warn(&format!(
-                    "Broker {id} is not running, so its {key} stays. Delete it if the broker returns."
-                ));
-            }
-        }
-        let changes = Vec::from_iter(changes);
-        Ok(self
-            .cluster
-            .alter_configs(ResourceType::Broker, &changes)
-            .await?)
+        self.write_lists(moves).await
     }
 
     async fn write_lists(&mut self, moves: &[&Move]) -> Result<()> {
@@ -202,7 +155,7 @@ impl<'a> Throttles<'a> {
         for (topic, values) in topic_settings(self.cluster, &topics).await? {
             let lists = SIDES.iter().map(|side| {
                 let list = values.get(side.list).map_or("", String::as_str);
-                let own = self.own_entries(side, &topic, moves);
+                let own = side.entries(&topic, moves);
                 (side.list.to_owned(), rewritten(list, &own))
             });
             let lists: ConfigChanges = lists.collect();
@@ -218,22 +171,6 @@ impl<'a> Throttles<'a> {
         }
         self.topics = moving;
         Ok(())
-    }
-
-    fn own_entries(&self, side: &Side, topic: &str, moves: &[&Move]) -> Vec<(i32, i32)> {
-        let mut own = Vec::new();
-        for one in moves.iter().filter(|it| it.name.topic == topic) {
-            own.extend(
-                (side.brokers)(one)
-                    .into_iter()
-                    .map(|id| (one.name.partition, id)),
-            );
-        }
-        if moves.iter().any(|it| it.name.topic == topic) {
-            let rates = self.rates.iter().filter(|(_, key)| *key == side.rate);
-            own.extend(rates.map(|(id, _)| (NOTE, *id)));
-        }
-        own
     }
 }
 

@@ -1,0 +1,202 @@
+//! The rates that a rebalance sets on the brokers, which a later run must tell from anybody else's.
+//!
+//! The request that sets or deletes a rate does the same to a note beside it, a key that brokers store and ignore:
+//!
+//! ```text
+//! leader.replication.throttled.rate=52428800
+//! highwater.rebalance.leader.replication.throttled.rate.52428800=true
+//! ```
+//!
+//! So the note lasts as long as the rate, whatever becomes of the broker and the topics. The rate is in its name
+//! because brokers do not show the values of keys that they do not know.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Result;
+use highwater_cluster_client::admin::{Cluster, ResourceType};
+use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+
+use crate::error::warn;
+use crate::reassign::{FOLLOWER_RATE, LEADER_RATE};
+
+/// The sources of a setting that was made at run time, for one broker or for all.
+const DYNAMIC_SOURCES: [i8; 2] = [2, 3];
+
+/// Brokers and the keys of their rates.
+pub(super) type BrokerRates = BTreeSet<(i32, &'static str)>;
+
+/// One of a broker's two rates.
+#[derive(Debug)]
+struct Rate {
+    key: &'static str,
+    /// The names of its notes.
+    notes: Vec<String>,
+    /// Whether it has a value for which there is no note.
+    is_foreign: bool,
+}
+
+impl Rate {
+    fn among(key: &'static str, configs: &[DescribeConfigsResourceResult]) -> Self {
+        let dynamic = configs
+            .iter()
+            .filter(|it| DYNAMIC_SOURCES.contains(&it.config_source));
+        let prefix = note(key, "");
+        let notes = dynamic.clone().filter(|it| it.name.starts_with(&prefix));
+        let notes = Vec::from_iter(notes.map(|it| it.name.to_string()));
+        let is_foreign = dynamic
+            .filter(|it| *it.name == *key)
+            .any(|it| !notes.contains(&note(key, it.value.as_deref().unwrap_or_default())));
+        Rate {
+            key,
+            notes,
+            is_foreign,
+        }
+    }
+
+    async fn both_of(cluster: &Cluster, id: i32) -> Result<[Self; 2]> {
+        let configs = cluster
+            .describe_configs(ResourceType::Broker, &[&id.to_string()], false)
+            .await?
+            .concat();
+        Ok([LEADER_RATE, FOLLOWER_RATE].map(|key| Rate::among(key, &configs)))
+    }
+}
+
+fn note(key: &str, value: &str) -> String {
+    format!("highwater.rebalance.{key}.{value}")
+}
+
+/// Whether an earlier run has left something on a broker, which must be running.
+pub(super) async fn are_left_on(cluster: &Cluster, id: i32) -> Result<bool> {
+    let rates = Rate::both_of(cluster, id).await?;
+    Ok(rates.iter().any(|rate| !rate.notes.is_empty()))
+}
+
+/// The rates of one run.
+pub(super) struct Rates<'a> {
+    cluster: &'a Cluster,
+    bytes_per_second: String,
+    /// Those that this run may have set. A broker may not show them yet.
+    set: BrokerRates,
+    /// Those that are the tool's own though they have no note.
+    listed: BrokerRates,
+}
+
+impl<'a> Rates<'a> {
+    pub(super) fn new(cluster: &'a Cluster, bytes_per_second: i64, listed: BrokerRates) -> Self {
+        Rates {
+            cluster,
+            bytes_per_second: bytes_per_second.to_string(),
+            set: BrokerRates::new(),
+            listed,
+        }
+    }
+
+    /// Sets the rates that nobody else has set.
+    pub(super) async fn set(&mut self) -> Result<()> {
+        for id in self.running().await? {
+            let mut changes = BTreeMap::new();
+            for rate in Rate::both_of(self.cluster, id).await? {
+                let key = rate.key;
+                if self.is_foreign(id, &rate) {
+                    warn(&format!(
+                        "Broker {id} keeps its {key}, which applies in place of --throttle."
+                    ));
+                    continue;
+                }
+                changes.extend(rate.notes.into_iter().map(|old| (old, None)));
+                changes.insert(note(key, &self.bytes_per_second), Some("true".to_owned()));
+                changes.insert(key.to_owned(), Some(self.bytes_per_second.clone()));
+                self.set.insert((id, key));
+            }
+            self.alter(id, changes).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the rates of this run and of earlier ones from all brokers that are running.
+    pub(super) async fn remove(&self) -> Result<()> {
+        let running = self.running().await?;
+        for (id, key) in self.set.union(&self.listed) {
+            if !running.contains(id) {
+                let remedy = if self.set.contains(&(*id, key)) {
+                    "If the broker returns, the next --execute removes it."
+                } else {
+                    "Delete it if the broker returns."
+                };
+                warn(&format!(
+                    "Broker {id} is not running, so its {key} stays. {remedy}"
+                ));
+            }
+        }
+        // A broker that has only just failed is still listed, and must not keep the others throttled.
+        let mut outcome = Ok(());
+        for id in running {
+            outcome = outcome.and(self.remove_from(id).await);
+        }
+        outcome
+    }
+
+    async fn remove_from(&self, id: i32) -> Result<()> {
+        let mut keys = Vec::new();
+        for mut rate in Rate::both_of(self.cluster, id).await? {
+            if self.set.contains(&(id, rate.key)) {
+                rate.notes.push(note(rate.key, &self.bytes_per_second));
+            }
+            let was_own = !rate.notes.is_empty() || self.listed.contains(&(id, rate.key));
+            if was_own && !self.is_foreign(id, &rate) {
+                keys.push(rate.key.to_owned());
+            }
+            keys.extend(rate.notes);
+        }
+        let changes = keys.into_iter().map(|key| (key, None));
+        self.alter(id, changes.collect()).await
+    }
+
+    fn is_foreign(&self, id: i32, rate: &Rate) -> bool {
+        rate.is_foreign && !self.listed.contains(&(id, rate.key))
+    }
+
+    async fn running(&self) -> Result<Vec<i32>> {
+        let nodes = self.cluster.nodes().await?;
+        Ok(nodes.iter().map(|node| node.id).collect())
+    }
+
+    async fn alter(&self, id: i32, changes: BTreeMap<String, Option<String>>) -> Result<()> {
+        if !changes.is_empty() {
+            let resource = (id.to_string(), changes.into_iter().collect());
+            self.cluster
+                .alter_configs(ResourceType::Broker, &[resource])
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_wire::strings::text;
+
+    use super::*;
+
+    #[test]
+    fn a_rate_is_foreign_unless_a_note_has_its_key_and_its_value() {
+        let is_foreign = |source, noted: Option<(&str, &str)>| {
+            let entry = |name: &str, source| {
+                DescribeConfigsResourceResult::default()
+                    .with_name(text(name))
+                    .with_config_source(source)
+            };
+            let mut configs = vec![entry(LEADER_RATE, source).with_value(Some(text("100")))];
+            configs.extend(noted.map(|(key, value)| entry(&note(key, value), 2)));
+            Rate::among(LEADER_RATE, &configs).is_foreign
+        };
+        assert!(!is_foreign(2, Some((LEADER_RATE, "100"))));
+        assert!(is_foreign(2, Some((LEADER_RATE, "1000"))));
+        assert!(is_foreign(2, Some((FOLLOWER_RATE, "100"))));
+        assert!(is_foreign(2, None));
+        assert!(is_foreign(3, None));
+        let built_in_default = 5;
+        assert!(!is_foreign(built_in_default, None));
+    }
+}

@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use highwater_host::held_port::HeldPort;
 
-use super::process::{highwater, reserve_port, stderr};
+use super::process::{Running, highwater, reserve_port, stderr, tool};
 
 /// Brokers from 0 on, of which the first are controllers too.
 pub(super) struct Nodes {
@@ -158,4 +158,26 @@ impl Drop for Nodes {
             let _ = child.wait();
         }
     }
+}
+
+#[test]
+fn a_plan_to_rebalance_needs_no_right_to_the_brokers_settings() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut command = highwater(&[
+        "--port=0",
+        "--override=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "--override=allow.everyone.if.no.acl.found=true",
+    ]);
+    command.current_dir(dir.path());
+    let running = Running::start(command);
+    let server = running.address("PLAINTEXT://");
+    let allow = "acls --add --allow-principal User:ANONYMOUS --operation Describe --cluster";
+    tool(&server, allow).expect("added");
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while tool(&server, "configs --describe --broker 1").is_ok() {
+        assert!(Instant::now() < deadline, "the ACL has no effect");
+    }
+    let plan = tool(&server, "rebalance").expect("a plan");
+    assert!(plan.ends_with("Nothing to do.\n"), "{plan}");
+    running.stop();
 }

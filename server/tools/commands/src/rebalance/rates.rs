@@ -13,7 +13,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use highwater_cluster_client::admin::{Cluster, ResourceType};
+use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use crate::error::warn;
@@ -53,7 +54,7 @@ impl Rate {
         }
     }
 
-    async fn both_of(cluster: &Cluster, id: i32) -> Result<[Self; 2]> {
+    async fn both_of(cluster: &Cluster, id: i32) -> Result<[Self; 2], KafkaError> {
         let configs = cluster
             .describe_configs(ResourceType::Broker, &[&id.to_string()], false)
             .await?
@@ -66,10 +67,13 @@ fn note(key: &str, value: &str) -> String {
     format!("highwater.rebalance.{key}.{value}")
 }
 
-/// Whether an earlier run has left something on a broker, which must be running.
+/// Whether an earlier run is known to have left something on a broker, which must be running. A principal that only
+/// prints plans needs no right to see that.
 pub(super) async fn are_left_on(cluster: &Cluster, id: i32) -> Result<bool> {
-    let rates = Rate::both_of(cluster, id).await?;
-    Ok(rates.iter().any(|rate| !rate.notes.is_empty()))
+    match Rate::both_of(cluster, id).await {
+        Err(error) if error.is(ResponseError::ClusterAuthorizationFailed) => Ok(false),
+        rates => Ok(rates?.iter().any(|rate| !rate.notes.is_empty())),
+    }
 }
 
 /// The rates of one run.

@@ -53,7 +53,11 @@ fn the_service_starts_after_each_command_of_root() {
         [ -n "$(not_its_own service)" ]
         eval "$(grep -o 'chown -R [^`]*' log)"
         not_its_own service
-        serve TERM $as_service"#;
+        install -d disks
+        sed -i '/^log.dirs/s|$|,disks/new/data|' settings
+        ./highwater storage format --standalone -t c -c settings --ignore-formatted >&2
+        serve TERM $as_service
+        grep 'without a log directory' log || not_its_own disks/new"#;
     assert_eq!(as_root(script).unwrap_or_default(), "");
 }
 
@@ -68,6 +72,8 @@ fn nothing_outside_the_owners_directories_is_given_away() {
         ln roots/hard "$data"
         ./highwater recover-metadata "$data" >&2
         ./highwater start --port 0 --data-dir service 2>/dev/null && exit 1
+        ./highwater recover-metadata --from "$data" 1=service/new/../../roots/data >&2
+        rm -r roots/data service/new
         not_its_own linked roots service"#;
     let Some(roots) = as_root(script) else { return };
     let expected = "roots\nroots/hard\nroots/soft\nservice/a b/data/hard\nservice/a b/data/lost+found\nservice/beside\n";
@@ -75,12 +81,13 @@ fn nothing_outside_the_owners_directories_is_given_away() {
 }
 
 #[test]
-fn an_ordinary_user_is_told_the_command_only_in_a_directory_of_another() {
+fn an_ordinary_user_is_told_the_command_unless_it_runs_the_node() {
     let script = r#"
         chmod 777 service
         serve TERM setpriv --reuid 4713 --regid 4712 --clear-groups
-        grep -c chown log || true
         chmod -R g+rwX service
+        serve TERM $as_service
+        grep -c chown log || true
         $as_service ./highwater recover-metadata "$data" 2>&1 | grep -o 'run as root: chown -R 4713:4712'"#;
     let Some(printed) = as_root(script) else {
         return;

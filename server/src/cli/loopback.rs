@@ -3,7 +3,7 @@
 //! Debian and Ubuntu map a machine's own name to 127.0.1.1. A node that binds to that name can connect to its peers, but
 //! they cannot connect to it.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
 use highwater_config::BrokerConfig;
@@ -11,6 +11,9 @@ use highwater_host::{net, task};
 use highwater_network::{Listener, ListenerKind};
 
 use super::exposure::is_local;
+
+/// What Debian and Ubuntu map the machine's own name to.
+const OWN_NAME: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
 /// Logs a warning for each such listener and HTTP port. The start does not wait for the name lookups.
 pub(super) fn warn(
@@ -63,9 +66,9 @@ fn why_unreachable<'a>(
     })
 }
 
-/// Says so if binding to `host` has led to loopback, although `host` does not ask for that.
+/// Says so if `host` is a name that has led to [`OWN_NAME`]. A name for another address of loopback was made on purpose.
 fn mapped_name(host: &str, bound: &SocketAddr) -> Option<String> {
-    (is_local(bound) && !host.is_empty() && !means_loopback(host)).then(|| {
+    (bound.ip() == OWN_NAME && !means_loopback(host)).then(|| {
         let ip = bound.ip();
         format!("it listens on loopback, because this machine maps the name {host} to {ip}")
     })
@@ -87,7 +90,8 @@ fn other_controllers(config: &BrokerConfig) -> impl Iterator<Item = &str> {
 
 /// False for a name that cannot be resolved, which the connections to it report.
 fn is_elsewhere(host: &str) -> bool {
-    let is_here = |it: &SocketAddr| is_local(it) || it.ip().is_unspecified();
+    // Only an address of this machine can be bound.
+    let is_here = |it: &SocketAddr| is_local(it) || UdpSocket::bind(it).is_ok();
     net::resolve(host, 0).is_ok_and(|addresses| !addresses.iter().any(is_here))
 }
 
@@ -106,6 +110,7 @@ mod tests {
         // The listener, its host, the address that it got, its advertised host, and a remote controller.
         for (given, remote, expected) in [
             ("CLIENTS one 127.0.1.1 one", None, Some(MAPPED)),
+            ("BROKERS kafka 127.0.0.1 kafka", None, None),
             ("CLIENTS one 192.0.2.1 one", Some("two"), None),
             ("CLIENTS localhost 127.0.0.1 localhost", Some("two"), None),
             ("BROKERS localhost 127.0.0.1 localhost", None, None),

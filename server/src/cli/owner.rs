@@ -9,7 +9,7 @@ use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Uid};
+use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Stat, Uid};
 use rustix::fs::{fchown, fstat, open, openat, statat};
 use rustix::io::Errno;
 use rustix::process::geteuid;
@@ -36,7 +36,7 @@ pub(super) struct ForeignDir {
 
 /// Runs `work`, and then gives all files of this user in `dirs` to their directory's owner, even if `work` has failed.
 pub(super) fn leaving_to_owners<T>(dirs: &[PathBuf], work: impl FnOnce() -> T) -> T {
-    let foreign = Vec::from_iter(dirs.iter().filter_map(|dir| ForeignDir::find(dir)));
+    let foreign = ForeignDir::among(dirs);
     let result = work();
     for dir in foreign {
         if let Err(error) = dir.hand_over() {
@@ -52,29 +52,41 @@ pub(super) fn leaving_to_owners<T>(dirs: &[PathBuf], work: impl FnOnce() -> T) -
 }
 
 impl ForeignDir {
-    /// The owner is that of `meta.properties`. For root it may also be that of the directory, or of the nearest one above
-    /// that exists. Any other user who may write there is taken to be meant to.
-    pub(super) fn find(dir: &Path) -> Option<Self> {
+    /// The owner is that of `meta.properties`. For root it may also be that of the directory or of the nearest one above
+    /// that exists, or else that of another of `dirs`. Any other user who may write there is taken to be meant to.
+    pub(super) fn among(dirs: &[PathBuf]) -> Vec<Self> {
+        let sibling = dirs.iter().find_map(|dir| Self::find(dir, None));
+        let fallback = sibling.map(|it| (it.user, it.group));
+        Vec::from_iter(dirs.iter().filter_map(|dir| Self::find(dir, fallback)))
+    }
+
+    fn find(dir: &Path, fallback: Option<(Uid, Gid)>) -> Option<Self> {
         let dir = std::path::absolute(dir).ok()?;
-        let me = geteuid();
         let (found, nearest) = dir
             .ancestors()
             .find_map(|it| Some((it, open(it, READ | OFlags::DIRECTORY, Mode::empty()).ok()?)))?;
         let missing = dir.strip_prefix(found).ok()?.to_owned();
-        let identity = statat(&nearest, missing.join(IDENTITY), AtFlags::SYMLINK_NOFOLLOW).ok();
-        let folder = fstat(&nearest).ok().filter(|_| me.is_root());
-        let mut candidates = identity.into_iter().chain(folder);
-        let owner = candidates.find(|it| it.st_uid != 0 && it.st_uid != me.as_raw())?;
+        // That way would lead to folders that are not new.
+        if missing.iter().any(|name| name == "..") {
+            return None;
+        }
+        let me = geteuid();
+        let owner = |it: Stat| (Uid::from_raw(it.st_uid), Gid::from_raw(it.st_gid));
+        let identity = statat(&nearest, missing.join(IDENTITY), AtFlags::SYMLINK_NOFOLLOW);
+        let for_root = fstat(&nearest).map(owner).into_iter().chain(fallback);
+        let mut candidates =
+            (identity.map(owner).into_iter()).chain(for_root.filter(|_| me.is_root()));
+        let (user, group) = candidates.find(|(user, _)| !user.is_root() && *user != me)?;
         Some(ForeignDir {
             dir,
             nearest,
             missing,
-            user: Uid::from_raw(owner.st_uid),
-            group: Gid::from_raw(owner.st_gid),
+            user,
+            group,
         })
     }
 
-    /// What has the same effect as [`leaving_to_owners`].
+    /// What root can run in place of [`leaving_to_owners`]. It follows no link inside the directory.
     pub(super) fn chown_command(&self) -> String {
         let top = (self.dir.ancestors()).nth(self.missing.iter().count().saturating_sub(1));
         // The slash makes chown enter a directory that is a link.

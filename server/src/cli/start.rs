@@ -1,6 +1,6 @@
 //! `highwater start`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -63,15 +63,7 @@ pub(super) fn start(
         container::check(&config, variable)?;
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
-    let dirs = config.current().log_manager().all_dirs();
-    for dir in dirs.iter().filter_map(|dir| ForeignDir::find(dir)) {
-        tracing::warn!(
-            "this node runs as another user in the data directory {dir}. After a crash or a kill, that user may not be able \
-             to start it without `{}`",
-            dir.chown_command()
-        );
-    }
-    leaving_to_owners(&dirs, || {
+    leaving_to_owners(&dirs_to_hand_over(&config.current()), || {
         let runtime = runtime::build()?;
         let code = runtime.block_on(serve(
             arguments,
@@ -85,6 +77,15 @@ pub(super) fn start(
         runtime.shutdown_background();
         Ok(code)
     })
+}
+
+/// An ordinary user that runs a node in another's directories has replaced that user, as on platforms that assign ids.
+fn dirs_to_hand_over(config: &BrokerConfig) -> Vec<PathBuf> {
+    if rustix::process::geteuid().is_root() {
+        config.log_manager().all_dirs()
+    } else {
+        Vec::new()
+    }
 }
 
 /// The entries, with those that `--tls` and `--sasl` stand for.
@@ -165,6 +166,13 @@ async fn serve(
     }
     for dir in &dirs.formatted {
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
+    }
+    for dir in ForeignDir::among(&dirs_to_hand_over(&current)) {
+        tracing::warn!(
+            "this node runs as root in the data directory {dir}. After a crash or a kill, that user cannot start it \
+             without `{}`",
+            dir.chown_command()
+        );
     }
     add_scram::store(&credentials, &current, &dirs.manager)?;
     // The directory's lock keeps other nodes from these files.

@@ -232,7 +232,7 @@ fn describe_loss(source: &Metadata, lost_data: &BTreeSet<i32>) -> String {
     if !gone.is_empty() {
         text += &format!(
             "No copy is left of {} partitions, since all their replicas are on brokers that have lost their data. They \
-             will be empty, unless you restore one of those brokers:\n",
+             will be empty, and may need an unclean election:\n",
             gone.values().map(Vec::len).sum::<usize>()
         );
     }

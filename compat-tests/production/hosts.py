@@ -136,6 +136,9 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
         one.run(f"highwater topics {SERVER} --create --topic {topic} --partitions 12")
     write(Producer(CLIENT), [("orders", str(key), b"") for key in range(1200)])
     before = orders()
+    group = f"highwater consumer-groups {SERVER} --group billing"
+    one.run(f"{group} --reset-offsets --topic orders --to-latest --execute")
+    offsets = one.run(f"{group} --describe")
 
     step("upgrade, grow and back up, under load")
     writer = Writer(CLIENT, "numbers")
@@ -152,6 +155,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     restore(machines)
     until_caught_up(machines)
     assert orders() == before
+    assert "orders" in offsets and one.run(f"{group} --describe") == offsets
     assert numbers <= {message.key() for message in read(CLIENT, "numbers")}
 
     step("restore from one copy")

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: highwater
-description: Three or more brokers that speak Apache Kafka's protocol.
+description: Brokers that speak Apache Kafka's protocol.
 version: 0.1.15
 appVersion: 0.1.15
 # Pods have their index as a label since then.

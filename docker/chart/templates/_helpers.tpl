@@ -1,105 +1,16 @@
-{{- define "highwater.selector" -}}
-app.kubernetes.io/name: highwater
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- define "highwater.replicas" -}}
+{{- $replicas := .Values.replicaCount | default .Values.replicas | int }}
+{{- if not (has (int .Values.replicas) (list 3 $replicas)) }}{{ fail "replicas and replicaCount are one value, so set only one of them" }}{{ end }}
+{{- if eq $replicas 2 }}{{ fail "replicas: use 1, or 3 and more. Of two controllers, neither may fail." }}{{ end }}
+{{- $replicas }}
 {{- end }}
 
-{{- define "highwater.labels" -}}
-{{ include "highwater.selector" . }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{/* How many of the first brokers are also controllers. */}}
+{{- define "highwater.voters" -}}
+{{ min 3 (include "highwater.replicas" .) }}
 {{- end }}
 
 {{/* That of the HTTP port. */}}
 {{- define "highwater.scheme" -}}
 {{ get (.Values.config | default dict) "http.listeners" | toString | hasPrefix "https:" | ternary "https" "http" }}
-{{- end }}
-
-{{/* What follows a pod's name in its address. */}}
-{{- define "highwater.domain" -}}
-{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
-{{- end }}
-
-{{/* 16 bytes in base64, of which the last character has only two bits. It is computed and not looked up, because
-`helm template` cannot look anything up. */}}
-{{- define "highwater.clusterId" -}}
-{{ .Values.clusterId | default (printf "%sA" (printf "%s/%s" .Release.Namespace .Release.Name | sha256sum | trunc 21)) }}
-{{- end }}
-
-{{/* The properties file of one broker. Takes the root context and the broker's id. */}}
-{{- define "highwater.properties" -}}
-{{- $root := index . 0 }}{{ $id := index . 1 }}{{ $name := $root.Release.Name }}
-{{- $domain := include "highwater.domain" $root }}
-{{- with $root.Values }}
-
-{{- $protocol := printf "%s%s" (.sasl.secret | empty | ternary "" "SASL_") (.tls.secret | empty | ternary "PLAINTEXT" "SSL") }}
-{{- $listeners := list "CLIENT://:9092" }}
-{{- $advertised := list (printf "CLIENT://%s-%d.%s:9092" $name $id $domain) }}
-{{- $roles := "broker" }}
-{{- if lt $id 3 }}
-  {{- $roles = "broker,controller" }}
-  {{- $listeners = append $listeners "CONTROLLER://:9093" }}
-  {{- $advertised = append $advertised (printf "CONTROLLER://%s-%d.%s:9093" $name $id $domain) }}
-{{- end }}
-{{- if .external.type }}
-  {{- if and (eq .external.type "LoadBalancer") (not (contains "{id}" .external.host)) }}
-    {{- fail "external.host: each broker's load balancer needs a name of its own, such as kafka-{id}.example.org" }}
-  {{- end }}
-  {{- $host := .external.host | replace "{id}" (toString $id) | default "${env:HOST_IP}" }}
-  {{- $port := eq .external.type "NodePort" | ternary (add .external.firstNodePort $id) 9094 }}
-  {{- $listeners = append $listeners "EXTERNAL://:9094" }}
-  {{- $advertised = append $advertised (printf "EXTERNAL://[%s]:%d" $host $port) }}
-{{- end }}
-{{- $voters := list }}
-{{- range until 3 }}{{ $voters = append $voters (printf "%d@%s-%d.%s:9093" . $name . $domain) }}{{ end }}
-{{- $rack := "${env:ZONE}" }}
-{{- if .racks }}
-  {{- if ge $id (len .racks) }}{{ fail (printf "racks: broker %d has no entry" $id) }}{{ end }}
-  {{- $rack = index .racks $id }}
-{{- end }}
-
-{{- $fixed := dict
-  "node.id" $id
-  "process.roles" $roles
-  "broker.rack" $rack
-  "log.dirs" "/var/lib/highwater/data"
-  "listeners" (join "," $listeners)
-  "advertised.listeners" (join "," $advertised)
-  "listener.security.protocol.map" (printf "CLIENT:%s,CONTROLLER:%s,EXTERNAL:%s" $protocol $protocol $protocol)
-  "inter.broker.listener.name" "CLIENT"
-  "controller.listener.names" "CONTROLLER"
-  "controller.quorum.voters" (join "," $voters)
-  "config.providers" "env,dir"
-  "config.providers.env.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
-  "config.providers.dir.class" "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
-}}
-{{- range keys (.config | default dict) }}{{ if hasKey $fixed . }}{{ fail (printf "config: the chart sets %s itself" .) }}{{ end }}{{ end }}
-
-{{- /* A pod waits for the others as long as it takes. If it gave up, the three might never run at the same time. */}}
-{{- $settings := dict "initial.broker.registration.timeout.ms" 2147483647 }}
-{{- if .tls.secret }}
-  {{- $settings = merge $settings (dict "ssl.keystore.type" "PEM" "ssl.truststore.type" "PEM" "ssl.truststore.location" "/secrets/tls/ca.crt") }}
-  {{- if .tls.combined }}
-    {{- $settings = set $settings "ssl.keystore.location" (printf "/secrets/tls/%s" .tls.combined) }}
-  {{- else }}
-    {{- $settings = merge $settings (dict "ssl.keystore.key" "${dir:/secrets/tls:tls.key}" "ssl.keystore.certificate.chain" "${dir:/secrets/tls:tls.crt}") }}
-  {{- end }}
-{{- else if .tls.combined }}
-  {{- fail "tls.combined names an entry of tls.secret, which is not set" }}
-{{- end }}
-{{- if .sasl.secret }}
-  {{- $settings = merge $settings (dict
-    "java.security.auth.login.config" "/secrets/sasl/jaas.conf"
-    "sasl.enabled.mechanisms" .sasl.mechanism
-    "sasl.mechanism.inter.broker.protocol" .sasl.mechanism
-    "sasl.mechanism.controller.protocol" .sasl.mechanism) }}
-{{- end }}
-
-{{- range $key, $value := mergeOverwrite $settings (deepCopy (.config | default dict)) $fixed }}
-{{- /* Helm would print a million as 1e+06. */}}
-{{- if kindIs "string" $value }}
-{{ $key }}={{ $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
-{{- else if not (kindIs "invalid" $value) }}
-{{ $key }}={{ toJson $value }}
-{{- end }}
-{{- end }}
-{{- end }}
 {{- end }}

@@ -2,9 +2,8 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ quote .Release.Name }}
-  labels: {{- include "highwater.labels" . | nindent 4 }}
+  {{- include "highwater.metadata" (dict "root" .) | nindent 2 }}
 data:
-  {{- range $id := until (int .Values.replicas) }}
+  {{- range $id := until (include "highwater.replicas" . | int) }}
   {{ $id }}.properties: | {{- include "highwater.properties" (list $ $id) | trim | nindent 4 }}
   {{- end }}

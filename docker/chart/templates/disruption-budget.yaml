@@ -1,9 +1,10 @@
+{{- if dig "create" true (.Values.pdb | default dict) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ quote .Release.Name }}
-  labels: {{- include "highwater.labels" . | nindent 4 }}
+  {{- include "highwater.metadata" (dict "root" .) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "highwater.selector" . | nindent 6 }}
+{{- end }}

@@ -2,11 +2,12 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ quote .Release.Name }}
-  labels: {{- include "highwater.labels" . | fromYaml | merge (deepCopy (.Values.podMonitor.labels | default dict)) | toYaml | nindent 4 }}
+  {{- include "highwater.metadata" (dict "root" . "labels" .Values.podMonitor.labels) | nindent 2 }}
 spec:
   # Gives the job "highwater", which the alert NodeDown looks for.
   jobLabel: app.kubernetes.io/name
+  # With the namespace, this tells the alerts and the dashboard which nodes are one cluster.
+  podTargetLabels: [app.kubernetes.io/instance]
   selector:
     matchLabels: {{- include "highwater.selector" . | nindent 6 }}
   podMetricsEndpoints:

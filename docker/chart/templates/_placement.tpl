@@ -1,0 +1,60 @@
+{{/* The rule for machines that applies: spread.nodes, with one exception. The default does not begin to bind an installed
+cluster before its controllers are apart, since their volumes may hold them where they are. */}}
+{{- define "highwater.nodeRule" -}}
+{{- $rule := .Values.spread.nodes }}
+{{- $installed := include "highwater.installed" . | fromJson }}
+{{- $isBound := empty $installed }}
+{{- range dig "spec" "template" "spec" "topologySpreadConstraints" list $installed }}
+  {{- if and (eq .topologyKey "kubernetes.io/hostname") (eq (toString .nodeTaintsPolicy) "Ignore") }}{{ $isBound = true }}{{ end }}
+{{- end }}
+{{- if and (eq $rule "DoNotSchedule") (not $isBound) }}
+  {{- $voters := include "highwater.voters" . | int }}
+  {{- $machines := list }}
+  {{- range until $voters }}
+    {{- $machines = include "highwater.installedPod" (list $ .) | fromJson | dig "spec" "nodeName" "" | append $machines }}
+  {{- end }}
+  {{- if lt (compact $machines | uniq | len) $voters }}{{ $rule = "ScheduleAnyway" }}{{ end }}
+{{- end }}
+{{- $rule }}
+{{- end }}
+
+{{/* The fields of a pod that keep it apart from the others. */}}
+{{- define "highwater.placement" -}}
+{{- $rule := include "highwater.nodeRule" . }}
+{{- $machine := "kubernetes.io/hostname" }}
+{{- $all := dict "matchLabels" (include "highwater.selector" . | fromYaml) }}
+{{- $firstThree := dict "key" "apps.kubernetes.io/pod-index" "operator" "In" "values" (list "0" "1" "2") }}
+{{- $voters := merge (dict "matchExpressions" (list $firstThree)) $all }}
+
+{{- $constraints := .Values.topologySpreadConstraints | default list }}
+{{- $given := list }}
+{{- range $constraints }}{{ $given = append $given (list .topologyKey .whenUnsatisfiable) }}{{ end }}
+{{- if not (has (list "topology.kubernetes.io/zone" .Values.spread.zones) $given) }}
+  {{- $constraints = append $constraints (dict "topologyKey" "topology.kubernetes.io/zone" "maxSkew" 1
+    "whenUnsatisfiable" .Values.spread.zones "nodeTaintsPolicy" "Honor" "labelSelector" $all) }}
+{{- end }}
+{{- if and (ne .Values.spread.nodes "ScheduleAnyway") (has (list $machine "DoNotSchedule") $given) }}
+  {{- fail "topologySpreadConstraints: a pod can have only one DoNotSchedule for kubernetes.io/hostname, and the chart's keeps the controllers apart. To use yours instead, set spread.nodes=ScheduleAnyway." }}
+{{- end }}
+
+{{- $avoided := list $all }}
+{{- if eq $rule "ScheduleAnyway" }}
+  {{- $avoided = append $avoided $voters }}
+{{- else }}
+  {{- /* All pods have one template, so a required anti-affinity would keep the other brokers off these machines too. With
+  Ignore, a drained machine still counts as the place of the controller that has left it. */}}
+  {{- $apart := dict "topologyKey" $machine "maxSkew" 1 "whenUnsatisfiable" "DoNotSchedule" "nodeTaintsPolicy" "Ignore" "labelSelector" $voters }}
+  {{- if eq $rule "Strict" }}{{ $apart = set $apart "minDomains" 3 }}{{ end }}
+  {{- $constraints = prepend $constraints $apart }}
+{{- end }}
+
+{{- /* Not a constraint with ScheduleAnyway: beside the one for zones, it would count for nothing on nodes without a zone. */}}
+{{- $affinity := .Values.affinity | default dict | deepCopy }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- $preferred := $anti.preferredDuringSchedulingIgnoredDuringExecution | default list }}
+{{- range $avoided }}
+  {{- $preferred = append $preferred (dict "weight" 50 "podAffinityTerm" (dict "topologyKey" $machine "labelSelector" .)) }}
+{{- end }}
+{{- $affinity = set $anti "preferredDuringSchedulingIgnoredDuringExecution" $preferred | set $affinity "podAntiAffinity" }}
+{{- dict "affinity" $affinity "topologySpreadConstraints" $constraints | toYaml }}
+{{- end }}

@@ -4,23 +4,27 @@ The suite `docker` calls this with the name of an image, in the network of its d
 """
 
 import json
+import operator
+import socket
+import ssl
 import sys
 import tempfile
-import tomllib
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
-from confluent_kafka import KafkaError
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from chart_decisions import check_decisions
+from chart_helm import CHART
+from chart_values import check_values
 from commands import make_certificate, run, step
 from control_plane import ZONES, ControlPlane, Json
 from nodes import PATIENCE_S, get, until
 from pod_runner import PodRunner
-from records import Writer, in_sync
+from records import Writer, in_sync, read
 
-ROOT = Path(__file__).parents[2]
-CHART = ROOT / "docker/chart"
 JAAS = """KafkaServer {
   org.apache.kafka.common.security.scram.ScramLoginModule required
     username="admin" password="secret" user_admin="secret" user_app="other";
@@ -67,46 +71,39 @@ class Release:
         self.until("all pods are ready", is_settled)
         assert len(self.runner.starts) == starts, self.runner.starts
 
-    def tool(self, line: str) -> str:
+    def tool(self, line: str, after_the_server: str = "") -> str:
         """As `kubectl exec kafka-0 -- highwater …`."""
         container = self.pods()["kafka-0"]["metadata"]["uid"]
-        return run("docker", "exec", container, "highwater", *line.split(), "--bootstrap-server=localhost:9092").stdout
+        words = f"{line} --bootstrap-server=localhost:9092 {after_the_server}".split()
+        return run("docker", "exec", container, "highwater", *words).stdout
+
+    def store(self, volume: str, kind: str, files: dict[str, str]) -> None:
+        """Writes the Secret or ConfigMap that is named like a volume, and like a kubelet its files in the pods."""
+        path = f"namespaces/{self.namespace}/{kind}s"
+        content = {"metadata": {"name": volume}, "stringData" if kind == "secret" else "data": files}
+        if self.api.refusal("POST", path, content):
+            self.api.call("PATCH", f"{path}/{volume}", content)
+        for pod in self.pods().values():
+            [container] = json.loads(run("docker", "inspect", pod["metadata"]["uid"]).stdout)
+            [folder] = (Path(it["Source"]) for it in container["Mounts"] if it["Destination"] == f"/secrets/{volume}")
+            for name, text in files.items():
+                (folder / "next").write_text(text)
+                (folder / "next").chmod(0o440)
+                (folder / "next").replace(folder / name)
 
     def eviction_refusal(self, pod: str) -> int | None:
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
         return self.api.refusal("POST", f"namespaces/{self.namespace}/pods/{pod}/eviction", eviction)
+
+    def stop(self) -> None:
+        self.kubectl("scale", "statefulset/kafka", "--replicas=0")
+        self.until("the pods are gone", lambda: not self.pods())
 
     def cluster(self) -> tuple[str, dict[int, str | None]]:
         """Its id, and the rack of each broker."""
         admin = AdminClient(self.client)
         cluster = admin.describe_cluster(request_timeout=PATIENCE_S).result()
         return cluster.cluster_id, {node.id: node.rack for node in cluster.nodes}
-
-
-def check_values() -> None:
-    step("the values")
-    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-    assert f"\nversion: {version}\nappVersion: {version}\n" in (CHART / "Chart.yaml").read_text()
-    run("helm", "lint", "--strict", CHART)
-    for value, named in [
-        ("replicas=2", "replicas"),
-        ("replica=4", "replica"),
-        ("storage.size=null", "size"),
-        ("tls.secretName=x", "secretName"),
-        ("tls.combined=x", "tls.secret"),
-        ("clusterId=short", "clusterId"),
-        ("external.type=LoadBalancer", "external.host"),
-        ("racks={a,b}", "broker 2 has no entry"),
-        (r"config.node\.id=1", "node.id"),
-    ]:
-        done = run("helm", "template", "kafka", CHART, "--set", value, check=False)
-        assert done.returncode != 0, value
-        assert named in done.stderr, done.stderr
-    assert "begin with a letter" in run("helm", "template", "1kafka", CHART, check=False).stderr
-    run("helm", "template", "yes", CHART, "--set", "config=null,podAnnotations=null,resources=null")
-    config = json.dumps({"config": {"log.retention.ms": 1e9, "a": "b\\c\nd=e"}})
-    assert "    a=b\\\\c\\nd=e\n" in (text := run("helm", "template", "kafka", CHART, "--set-json", config).stdout)
-    assert "    log.retention.ms=1000000000\n" in text
 
 
 def first_start(release: Release) -> None:
@@ -181,8 +178,36 @@ def life_of_a_cluster(release: Release) -> None:
     writer.until_more_are_acknowledged()
     writer.check()
     release.runner.before_stop = lambda _: None
-    release.kubectl("scale", "statefulset/kafka", "--replicas=0")
-    release.until("the pods are gone", lambda: not release.pods())
+    release.stop()
+
+
+def from_one_broker_to_three(release: Release) -> None:
+    step("one broker, and then three")
+    before = len(release.runner.starts)
+    release.apply(replicas=1, config={"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1})
+    release.until_settled(starts=before + 1)
+    release.tool("topics --create --topic t")
+    # A transaction with offsets needs both internal topics.
+    producer = Producer(release.client | {"transactional.id": "one"})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    producer.produce("t", b"first")
+    with closing(Consumer(release.client | {"group.id": "g"})) as consumer:
+        producer.send_offsets_to_transaction(
+            [TopicPartition("t", 0, 0)], consumer.consumer_group_metadata(), PATIENCE_S
+        )
+    producer.commit_transaction(PATIENCE_S)
+
+    release.apply(replicas=3)
+    release.until_settled(starts=before + 4)
+
+    def voters() -> int:
+        lines = release.tool("metadata-quorum", "describe --status").splitlines()
+        return next(line for line in lines if line.startswith("CurrentVoters")).count('"id"')
+
+    release.until("three controllers vote", lambda: voters() == 3)
+    assert [message.value() for message in read(release.client, "t")] == [b"first"]
+    release.stop()
 
 
 def until_refused(release: Release, settings: Json) -> None:
@@ -191,19 +216,56 @@ def until_refused(release: Release, settings: Json) -> None:
     release.until("the login is refused", lambda: (stranger.poll(0), KafkaError._AUTHENTICATION in errors)[1])
 
 
+def issue(folder: Path, namespace: str) -> dict[str, str]:
+    """A Secret as cert-manager makes it, from an authority with a new key and the same name as ever."""
+    make_certificate(folder, "DNS:authority")
+    names = f"subjectAltName=IP:127.0.0.1,DNS:*.kafka-nodes.{namespace}.svc.cluster.local"
+    run(
+        *("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", 2, "-subj", "/CN=kafka"),
+        *("-CA", folder / "tls.crt", "-CAkey", folder / "tls.key", "-keyout", folder / "key", "-out", folder / "crt"),
+        *("-addext", names, "-addext", "basicConstraints=critical,CA:FALSE"),
+    )
+    key, certificate, authority = ((folder / name).read_text() for name in ("key", "crt", "tls.crt"))
+    return {"tls.key": key, "tls.crt": certificate, "both.pem": key + certificate, "ca.crt": authority}
+
+
+def all_brokers_are_signed_by(secret: dict[str, str]) -> bool:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(cadata=secret["ca.crt"])
+    try:
+        for port in (30094, 30095, 30096):
+            with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as connection:
+                context.wrap_socket(connection, server_hostname="127.0.0.1").close()
+    except ssl.SSLCertVerificationError:
+        return False
+    return True
+
+
 def secured_from_outside(release: Release, folder: Path) -> None:
     step("TLS and SASL from Secrets, through NodePorts")
-    make_certificate(folder, "IP:127.0.0.1", f"DNS:*.kafka-nodes.{release.namespace}.svc.cluster.local")
-    (folder / "ca.crt").write_text((folder / "tls.crt").read_text())
-    (folder / "both.pem").write_text((folder / "tls.key").read_text() + (folder / "tls.crt").read_text())
-    release.kubectl("create", "secret", "generic", "tls", f"--from-file={folder}")
+    folder.mkdir()
+    first, second, third = secrets = [issue(folder / name, release.namespace) for name in ("first", "second", "third")]
+    (folder / "ca.crt").write_text("".join(secret["ca.crt"] for secret in secrets))
+
+    def readings() -> list[int]:
+        logs = (run("docker", "logs", pod["metadata"]["uid"]) for pod in release.pods().values())
+        return [(log.stdout + log.stderr).count("trust store were read again") for log in logs]
+
+    def trust(*secrets: dict[str, str]) -> None:
+        """Each broker has three listeners."""
+        wanted = [count + 3 for count in readings()]
+        release.store("trust", "configmap", {"ca.crt": "".join(secret["ca.crt"] for secret in secrets)})
+        release.until("the brokers have read the bundle", lambda: all(map(operator.ge, readings(), wanted)))
+
+    trust(first)
+    release.store("tls", "secret", first)
     release.kubectl("create", "secret", "generic", "sasl", f"--from-literal=jaas.conf={JAAS}")
     before = len(release.runner.starts)
     release.apply(
-        tls={"secret": "tls"},
+        tls=(tls := {"secret": "tls", "trust": {"configMap": "trust"}}),
         sasl={"secret": "sasl"},
         external={"type": "NodePort"},
-        config={"create.topics": "t:3:3"},
+        config={"create.topics": "t:3:3", "ssl.reload.interval.ms": 200},
         racks=["x", "y", "z"],
     )
     release.until_settled(starts=before + 3)
@@ -219,54 +281,39 @@ def secured_from_outside(release: Release, folder: Path) -> None:
     until_refused(release, release.client | {"sasl.password": "wrong"})
     writer = Writer(release.client, "t")
     writer.until_more_are_acknowledged()
-    release.apply(tls={"secret": "tls", "combined": "both.pem"})
+
+    step("a new authority, by a rolling update")
+    trust(first, second)
+    release.store("tls", "secret", second)
+    release.apply(tls=tls | {"combined": "both.pem"})
     release.until_settled(starts=before + 6)
+    assert all_brokers_are_signed_by(second)
+    writer.until_more_are_acknowledged()
+
+    step("and another, while the brokers run")
+    trust(second, third)
+    release.store("tls", "secret", third)
+    release.until("the brokers show the new certificate", lambda: all_brokers_are_signed_by(third))
+    trust(third)
+    release.until("a pod may be evicted", lambda: release.eviction_refusal("kafka-1") is None)
+    release.until_settled(starts=before + 7)
     writer.until_more_are_acknowledged()
     writer.check()
 
 
-def the_other_objects_are_accepted(release: Release, folder: Path) -> None:
-    """Of a PodMonitor the API server can check only the metadata, since the operator's definition is not at hand."""
-    step("load balancers and a PodMonitor")
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    spec = {
-        "group": "monitoring.coreos.com",
-        "scope": "Namespaced",
-        "names": {"kind": "PodMonitor", "plural": "podmonitors"},
-        "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
-    }
-    definition = {"metadata": {"name": "podmonitors.monitoring.coreos.com"}, "spec": spec}
-    release.api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
-    release.kubectl("wait", "--for=condition=Established", "crd/podmonitors.monitoring.coreos.com", "--timeout=180s")
-    values = {
-        "external": {"type": "LoadBalancer", "host": "kafka-{id}.example.org", "annotations": {"name": "kafka-{id}"}},
-        "podMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
-        "podSecurityContext": None,
-        "config": {"http.listeners": "https://0.0.0.0:9644"},
-        "storage": {"className": "fast"},
-        "env": [{"name": "HIGHWATER_LOG_FORMAT", "value": "json"}],
-    }
-    rendered = folder / "rendered.yaml"
-    rendered.write_text(run("helm", "template", "other", CHART, "--set-json", json.dumps(values)).stdout)
-    assert "EXTERNAL://[kafka-2.example.org]:9094" in rendered.read_text()
-    assert '{"port":"http","scheme":"https"}' in rendered.read_text()
-    assert '{"name":"kafka-2"}' in rendered.read_text()
-    release.kubectl("create", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f", rendered)
-
-
 def main(image: str, folder: Path) -> None:
-    check_values()
     api = ControlPlane(folder / "control-plane")
     try:
         api.start()
+        check_values(api, folder / "values")
+        check_decisions(api, folder / "decisions")
         runner = PodRunner(api, folder)
         try:
             # The clients of this process find the pods as the pods find each other.
             run("mount", "--bind", runner.hosts, "/etc/hosts")
-            plain = Release(api, runner, "plain", image)
-            life_of_a_cluster(plain)
+            life_of_a_cluster(Release(api, runner, "plain", image))
+            from_one_broker_to_three(Release(api, runner, "single", image))
             secured_from_outside(Release(api, runner, "secured", image), folder / "tls")
-            the_other_objects_are_accepted(plain, folder)
         finally:
             runner.stop()
             for log in sorted(folder.glob("*.log")) if sys.exc_info()[0] else []:

@@ -1,0 +1,154 @@
+"""What Helm, the scheduler and the controllers decide for the chart. No broker runs."""
+
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from chart_helm import CHART, RELEASED, parent_of
+from chart_idle import IdleRelease
+from commands import step
+from control_plane import ControlPlane, Json
+
+
+def a_drain_does_not_put_two_voters_together(release: IdleRelease) -> None:
+    assert "only while Kubernetes has fewer than three" in release.apply(replicas=6, **release.pool)
+    release.until_settled()
+    machines = release.machines()
+    assert len(set(machines[:3])) == 3, machines
+    release.cordon(machines[0])
+    release.delete(0)
+    release.until_kept_off_the_others(0)
+    # Neither does an upgrade meanwhile.
+    assert "only while Kubernetes has fewer than three" in release.apply()
+    release.cordon(machines[0], is_cordoned=False)
+    release.until_settled()
+    assert release.machines() == machines
+
+    # An even spread would want these on the new machine, where their volumes are not.
+    release.make_the_volumes_local()
+    release.add_machine("new")
+    for pod in (1, 5):
+        release.delete(pod)
+        release.until_settled()
+    assert release.machines() == machines
+
+
+def strict_voters_stay_apart_when_a_machine_is_gone(release: IdleRelease) -> None:
+    assert "never share a machine" in release.apply(spread={"nodes": "Strict"}, **release.pool)
+    release.until_settled()
+    release.api.call("DELETE", f"nodes/{release.machines()[2]}")
+    release.delete(2)
+    release.until_kept_off_the_others(2)
+    assert "may share a machine" in release.apply(spread={"nodes": "ScheduleAnyway"})
+    release.until_settled()
+
+
+def one_machine_is_enough(release: IdleRelease) -> None:
+    release.apply(**release.pool)
+    release.until_settled()
+    before = release.uids()
+    release.apply(replicas=4)
+    release.until_settled()
+    assert before < release.uids()
+    assert "one of them alone is no majority" in release.refusal(replicas=1)
+
+
+def released_voters_stay_with_their_volumes(release: IdleRelease) -> None:
+    release.apply(chart=RELEASED, **release.pool)
+    release.until_settled()
+    release.make_the_volumes_local()
+    release.add_machine("third")
+    machines, before = release.machines(), release.uids()
+    assert "not on three different ones now" in release.apply()
+    release.until_settled()
+    assert release.machines() == machines
+    assert before.isdisjoint(release.uids())
+    release.apply(updateStrategy={"type": "OnDelete"})
+
+
+def an_upgrade_stops_no_second_pod(release: IdleRelease, first: Path, *options: str) -> None:
+    release.apply(chart=first, **release.pool)
+    release.down = {0}
+    release.until_settled()
+    assert "would stop kafka-1 while kafka-0 is not ready" in release.refusal(config={"num.partitions": 2})
+
+    # The way out that the refusal names.
+    before = release.uids()
+    release.apply(*options, config={"num.partitions": 2}, updateStrategy={"type": "OnDelete"})
+    release.until_settled()
+    release.delete(0)
+    release.until_settled()
+    assert len(before & release.uids()) == 2
+    assert "kafka-0 is not ready" in release.refusal(updateStrategy={"type": "RollingUpdate"})
+    release.down = set()
+    release.until_settled()
+    assert "only while Kubernetes has fewer than three" in release.apply(updateStrategy={"type": "RollingUpdate"})
+    release.until_settled()
+    assert before.isdisjoint(release.uids())
+    assert "minReadySeconds" not in release.stateful_set()["spec"]
+
+    # What restarts nothing is allowed, and so is the repair of an update that has stuck at its first pod.
+    release.down = {1}
+    release.until_settled()
+    release.apply(replicas=4)
+    release.down = {3}
+    release.until_settled()
+    release.apply(config={"num.partitions": 3})
+
+
+def a_released_dependency_keeps_its_names(release: IdleRelease, folder: Path) -> None:
+    def names() -> set[tuple[str, str]]:
+        paths = (f"namespaces/{release.namespace}/{kind}" for kind in ("services", "configmaps"))
+        return {(path, it["metadata"]["name"]) for path in paths for it in release.api.items(path)}
+
+    release.apply(chart=parent_of(RELEASED, folder / "before/shop"), kafka=release.pool)
+    release.until_settled()
+    before, parent = names(), parent_of(CHART, folder / "after/shop")
+    for _ in range(2):
+        release.apply(chart=parent, kafka={"enabled": True})
+        release.until_settled()
+        assert names() == before | {(f"namespaces/{release.namespace}/services", "shop-kafka")}
+
+
+def the_policy_opens_nothing_that_another_has_closed(release: IdleRelease) -> None:
+    path = f"/apis/networking.k8s.io/v1/namespaces/{release.namespace}/networkpolicies"
+
+    def would_be_made_beside(selector: Json, kind: str = "Ingress") -> bool:
+        release.api.call("DELETE", path)
+        spec = {"podSelector": selector, "policyTypes": [kind]}
+        release.api.call("POST", path, {"metadata": {"name": "deny"}, "spec": spec})
+        return "kind: NetworkPolicy" in release.apply("--dry-run=server")
+
+    def name_is(operator: str, *values: str) -> Json:
+        return {"matchExpressions": [{"key": "app.kubernetes.io/name", "operator": operator, "values": values}]}
+
+    assert would_be_made_beside({}, "Egress")
+    assert would_be_made_beside({"matchLabels": {"app": "other"}})
+    assert would_be_made_beside(name_is("NotIn", "highwater"))
+    assert not would_be_made_beside(name_is("In", "highwater"))
+    assert not would_be_made_beside(name_is("Exists"))
+    assert not would_be_made_beside({})
+    assert "makes no NetworkPolicy" in release.apply(**release.pool)
+    assert "even where another policy" in release.apply(networkPolicy={"enabled": True})
+    release.apply(networkPolicy={"enabled": "auto"})
+    assert {policy["metadata"]["name"] for policy in release.api.items(path)} == {"deny", "kafka"}
+
+
+def check_decisions(api: ControlPlane, folder: Path) -> None:
+    step("placement, upgrades and network policies, without brokers")
+    checks: list[tuple[Callable[[IdleRelease], None], IdleRelease]] = [
+        (a_drain_does_not_put_two_voters_together, IdleRelease(api, "drain", 3)),
+        (strict_voters_stay_apart_when_a_machine_is_gone, IdleRelease(api, "strict", 3)),
+        (one_machine_is_enough, IdleRelease(api, "laptop", 1)),
+        (released_voters_stay_with_their_volumes, IdleRelease(api, "shared", 2)),
+        (lambda it: an_upgrade_stops_no_second_pod(it, CHART), IdleRelease(api, "second", 3)),
+        (lambda it: an_upgrade_stops_no_second_pod(it, RELEASED, "--server-side=false"), IdleRelease(api, "old", 3)),
+        (lambda it: a_released_dependency_keeps_its_names(it, folder), IdleRelease(api, "parent", 3, "shop")),
+        (the_policy_opens_nothing_that_another_has_closed, IdleRelease(api, "policy", 0)),
+    ]
+    # They mostly wait for the scheduler.
+    with ThreadPoolExecutor(len(checks)) as threads:
+        for outcome in [threads.submit(check, release) for check, release in checks]:
+            outcome.result()
+    for _, release in checks:
+        release.remove()

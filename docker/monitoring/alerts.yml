@@ -1,11 +1,11 @@
-# Alerts for Prometheus. They take the nodes of one job for one cluster, and only the first needs that job to be
-# called "highwater". Confluent's two jobs, "kafka-broker" and "kafka-controller", work too.
+# Alerts for Prometheus. Nodes are one cluster if they agree in the labels job, env (Confluent's), namespace (in some
+# set-ups kubernetes_namespace) and app_kubernetes_io_instance (the Helm release). All but job may be missing.
 # docs/monitoring.md#alerts says how urgent each is, and its `runbook` names the section of the manual that helps.
 groups:
   - name: highwater
     rules:
       - alert: NodeDown
-        expr: up{job=~"highwater|kafka-broker|kafka-controller"} == 0
+        expr: up{job=~"highwater|kafka-broker|kafka-controller"} == 0 or up{app_kubernetes_io_name="highwater"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -13,7 +13,9 @@ groups:
           runbook: docs/troubleshooting.md#messages
 
       - alert: NoActiveController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job!="kafka-broker"}) == 0
+        expr: >
+          sum by (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance)
+              (kafka_controller_kafkacontroller_activecontrollercount{job!="kafka-broker"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -21,7 +23,9 @@ groups:
           runbook: docs/quorum.md#who-may-vote
 
       - alert: OfflinePartitions
-        expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        expr: >
+          sum by (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance)
+              (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -49,7 +53,8 @@ groups:
         expr: >
           increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
           or (kafka_controller_controllerstats_uncleanleaderelections_total > 0
-              and on (job, instance) time() - process_start_time_seconds < 15 * 60)
+              and on (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, instance)
+              time() - process_start_time_seconds < 15 * 60)
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has elected a leader that may lack acknowledged records."
@@ -82,7 +87,8 @@ groups:
       # Not the errors by which a client is sent to another leader.
       - alert: WritesRefused
         expr: >
-          sum by (job, error) (rate(kafka_network_requestmetrics_errors_total{request="Produce",
+          sum by (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, error)
+              (rate(kafka_network_requestmetrics_errors_total{request="Produce",
               error!~"NONE|NOT_LEADER_OR_FOLLOWER|FENCED_LEADER_EPOCH"}[2m])) > 0
         for: 5m
         labels: {severity: warning}
@@ -93,7 +99,9 @@ groups:
       # Also for groups without members: their consumers may have crashed. A sum is missing while a leader does not
       # answer, and moves with its coordinator; neither may restart the wait.
       - alert: ConsumerGroupLag
-        expr: max by (job, consumergroup, topic) (last_over_time(highwater_consumergroup_lag[5m])) > 10000
+        expr: >
+          max by (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, consumergroup, topic)
+              (last_over_time(highwater_consumergroup_lag[5m])) > 10000
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -121,7 +129,8 @@ groups:
         expr: >
           increase(highwater_share_dead_letters_lost_total[15m]) > 0
           or (highwater_share_dead_letters_lost_total > 0
-              and on (job, instance) time() - process_start_time_seconds < 15 * 60)
+              and on (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, instance)
+              time() - process_start_time_seconds < 15 * 60)
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has given up records of a share group without writing their dead letters."

@@ -84,3 +84,95 @@ tests:
       - expr: count(ALERTS{alertname="DeadLettersLost", alertstate="firing"}) or vector(0)
         eval_time: 50m
         exp_samples: [{value: 0}]
+
+  - name: a healthy cluster does not hide that another has no controller
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", instance="1"}'
+        values: 1x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", instance="2"}'
+        values: 0x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="highwater", namespace="a", app_kubernetes_io_instance="other"}'
+        values: 0x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="highwater", namespace="b", app_kubernetes_io_instance="kafka"}'
+        values: 0x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kubernetes-pods", kubernetes_namespace="c"}'
+        values: 1x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kubernetes-pods", kubernetes_namespace="d"}'
+        values: 0x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka-controller", env="dev"}'
+        values: 1x9
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka-controller", env="prod"}'
+        values: 0x9
+    promql_expr_test:
+      - expr: count by (env, namespace, kubernetes_namespace, app_kubernetes_io_instance) (ALERTS{alertname="NoActiveController", alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{namespace="a", app_kubernetes_io_instance="other"}', value: 1}
+          - {labels: '{namespace="b", app_kubernetes_io_instance="kafka"}', value: 1}
+          - {labels: '{kubernetes_namespace="d"}', value: 1}
+          - {labels: '{env="prod"}', value: 1}
+
+  - name: an alert of a whole cluster names that cluster
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="highwater", namespace="a", app_kubernetes_io_instance="kafka"}'
+        values: 0x20
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="highwater", namespace="a", app_kubernetes_io_instance="other"}'
+        values: 2x20
+      - series: 'kafka_network_requestmetrics_errors_total{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", request="Produce", error="NOT_ENOUGH_REPLICAS"}'
+        values: 7x20
+      - series: 'kafka_network_requestmetrics_errors_total{job="highwater", namespace="a", app_kubernetes_io_instance="other", request="Produce", error="NOT_ENOUGH_REPLICAS"}'
+        values: 0+1x20
+      - series: 'highwater_consumergroup_lag{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", consumergroup="g", topic="t"}'
+        values: 0x20
+      - series: 'highwater_consumergroup_lag{job="highwater", namespace="a", app_kubernetes_io_instance="other", consumergroup="g", topic="t"}'
+        values: 20000x20
+    promql_expr_test:
+      - expr: count by (namespace, app_kubernetes_io_instance) (ALERTS{alertname="OfflinePartitions", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{namespace="a", app_kubernetes_io_instance="other"}', value: 1}
+      - expr: count by (namespace, app_kubernetes_io_instance) (ALERTS{alertname="WritesRefused", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{namespace="a", app_kubernetes_io_instance="other"}', value: 1}
+      - expr: count by (namespace, app_kubernetes_io_instance) (ALERTS{alertname="ConsumerGroupLag", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{namespace="a", app_kubernetes_io_instance="other"}', value: 1}
+
+  - name: the start of a node does not bring back the old losses of its namesake in another cluster
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="highwater", instance="kafka-0", namespace="a"}'
+        values: 1x40
+      - series: 'highwater_share_dead_letters_lost_total{job="highwater", instance="kafka-0", namespace="a"}'
+        values: 1x40
+      - series: 'process_start_time_seconds{job="highwater", instance="kafka-0", namespace="a"}'
+        values: 0x40
+      - series: 'process_start_time_seconds{job="highwater", instance="kafka-0", namespace="b"}'
+        values: _x30 1800x10
+    promql_expr_test:
+      - expr: count(ALERTS) or vector(0)
+        eval_time: 5m
+        exp_samples: [{value: 2}]
+      - expr: count(ALERTS) or vector(0)
+        eval_time: 35m
+        exp_samples: [{value: 0}]
+
+  - name: a pod that is scraped for its annotations is missed, and no other program's
+    interval: 1m
+    input_series:
+      - series: 'up{job="kubernetes-pods", app_kubernetes_io_name="highwater", instance="a"}'
+        values: 0x9
+      - series: 'up{job="kubernetes-pods", app_kubernetes_io_name="shop", instance="b"}'
+        values: 0x9
+      - series: 'up{job="highwater", app_kubernetes_io_name="highwater", instance="c"}'
+        values: 0x9
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="NodeDown", alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}
+          - {labels: '{instance="c"}', value: 1}

@@ -20,6 +20,24 @@ pub(super) fn shipped(name: &str) -> PathBuf {
         .join(name)
 }
 
+/// The labels that tell clusters of one job apart: each with the dashboard's variable for it, and its value here.
+const CLUSTER: [(&str, &str, &str); 3] = [
+    ("env", "$env", "test"),
+    ("namespace", "$namespace", "shop"),
+    ("app_kubernetes_io_instance", "$release", "kafka"),
+];
+
+#[test]
+fn every_panel_of_the_dashboard_shows_one_cluster() {
+    let dashboard = fs::read_to_string(shipped("dashboard.json")).unwrap();
+    let (_, panels) = dashboard.split_once(r#""panels""#).unwrap();
+    let selectors = panels.matches("$job").count();
+    assert!(selectors > 30);
+    for (_, variable, _) in CLUSTER {
+        assert_eq!(panels.matches(variable).count(), selectors, "{variable}");
+    }
+}
+
 pub(super) struct Prometheus {
     process: ManagedProcess,
     port: u16,
@@ -41,10 +59,12 @@ impl Prometheus {
         let wait = Regex::new(r"(?m)^( +for:) .*$").unwrap();
         fs::write(at("alerts.yml"), &*wait.replace_all(&alerts, "$1 1s")).unwrap();
         let targets = Vec::from_iter(targets.map(|port| format!("127.0.0.1:{port}")));
+        let labels = CLUSTER.map(|(label, _, value)| format!("{label}: {value}"));
+        let labels = labels.join(", ");
         let config = format!(
             "global: {{scrape_interval: 3s, evaluation_interval: 1s}}\n\
              rule_files: [alerts.yml]\n\
-             scrape_configs: [{{job_name: highwater, static_configs: [{{targets: {targets:?}}}]}}]\n"
+             scrape_configs: [{{job_name: highwater, static_configs: [{{targets: {targets:?}, labels: {{{labels}}}}}]}}]\n"
         );
         fs::write(at("prometheus.yml"), config).unwrap();
         let port = free_port().unwrap();
@@ -69,8 +89,12 @@ impl Prometheus {
         serde_json::from_str::<Value>(&answer).unwrap()["data"].take()
     }
 
-    /// The series of a query's result.
+    /// The series of a query's result. It may name the cluster by the dashboard's variables.
     pub(super) fn query(&self, query: &str) -> Vec<Value> {
+        let mut query = query.to_owned();
+        for (_, variable, value) in CLUSTER {
+            query = query.replace(variable, value);
+        }
         let encoded = String::from_iter(query.bytes().map(|byte| format!("%{byte:02X}")));
         let data = self.ask(&format!("/api/v1/query?query={encoded}"));
         data["result"].as_array().unwrap().clone()

@@ -10,7 +10,7 @@ from commands import run
 ROOT = Path(__file__).parents[2]
 CHART = ROOT / "docker/chart"
 # As `helm package` made it. Its installations have to go on working.
-RELEASED = Path(__file__).with_name("chart-0.1.15.tgz")
+RELEASED = Path(__file__).with_name("chart-0.1.14.tgz")
 
 
 def helm(*arguments: object, **values: object) -> subprocess.CompletedProcess[str]:

@@ -15,6 +15,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/docker.md", "docker exec secured ", "the same; that test runs this tool in the container"),
     ("docs/groups.md", "highwater consumer-groups $group ", "it needs a Streams application; the `clients` suite follows these steps with one"),
     ("docs/groups.md", "highwater streams-groups $group ", "the same"),
+    ("docs/kubernetes.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),
     ("docs/monitoring.md", "docker compose ", "it needs a Docker daemon; `demonstrations` of the `docker` suite runs it as it stands"),
     ("docs/production.md", "", "it needs several machines; `hosts` of the `docker` suite runs all its commands on some"),
     ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),

@@ -51,7 +51,9 @@ fn its_topics_get_three_replicas() {
         let own = |line: &str| match line.split_once('=') {
             Some(("node.id", _)) => format!("node.id={id}\n"),
             Some(("log.dirs", _)) => format!("log.dirs=data-{id}\n"),
-            Some(("listeners", _)) => line.replace("://", &format!("://kafka{id}.example.org")) + "\n",
+            Some(("listeners", _)) => {
+                line.replace("://", &format!("://kafka{id}.example.org")) + "\n"
+            }
             Some(("advertised.listeners" | "ssl.keystore.location", _)) => {
                 line.replace("kafka1", &format!("kafka{id}")) + "\n"
             }

@@ -139,6 +139,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     group = f"highwater consumer-groups {SERVER} --group billing"
     one.run(f"{group} --reset-offsets --topic orders --to-latest --execute")
     offsets = one.run(f"{group} --describe")
+    assert "orders" in offsets
 
     step("upgrade, grow and back up, under load")
     writer = Writer(CLIENT, "numbers")
@@ -155,7 +156,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     restore(machines)
     until_caught_up(machines)
     assert orders() == before
-    assert "orders" in offsets and one.run(f"{group} --describe") == offsets
+    assert one.run(f"{group} --describe") == offsets
     assert numbers <= {message.key() for message in read(CLIENT, "numbers")}
 
     step("restore from one copy")

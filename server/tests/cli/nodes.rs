@@ -161,7 +161,7 @@ impl Drop for Nodes {
 }
 
 #[test]
-fn a_plan_to_rebalance_needs_no_right_to_the_brokers_settings() {
+fn a_rebalance_without_moves_needs_no_right_to_the_brokers_settings() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut command = highwater(&[
         "--port=0",
@@ -177,7 +177,9 @@ fn a_plan_to_rebalance_needs_no_right_to_the_brokers_settings() {
     while tool(&server, "configs --describe --broker 1").is_ok() {
         assert!(Instant::now() < deadline, "the ACL has no effect");
     }
-    let plan = tool(&server, "rebalance").expect("a plan");
-    assert!(plan.ends_with("Nothing to do.\n"), "{plan}");
+    for line in ["rebalance", "rebalance --execute"] {
+        let plan = tool(&server, line).expect("a plan");
+        assert!(plan.ends_with("Nothing to do.\n"), "{plan}");
+    }
     running.stop();
 }

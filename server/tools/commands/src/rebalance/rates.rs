@@ -7,7 +7,7 @@
 //! highwater.rebalance.leader.replication.throttled.rate.52428800=true
 //! ```
 //!
-//! So the note lasts as long as the rate, whatever becomes of the broker and the topics. The rate is in its name
+//! So the note stays with the rate, whatever becomes of the broker and the topics. The rate is in its name
 //! because brokers do not show the values of keys that they do not know.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,13 +67,18 @@ fn note(key: &str, value: &str) -> String {
     format!("highwater.rebalance.{key}.{value}")
 }
 
-/// Whether an earlier run is known to have left something on a broker, which must be running. A principal that only
-/// prints plans needs no right to see that.
+/// Whether an earlier run is known to have left something on a broker, which must be running.
 pub(super) async fn are_left_on(cluster: &Cluster, id: i32) -> Result<bool> {
-    match Rate::both_of(cluster, id).await {
-        Err(error) if error.is(ResponseError::ClusterAuthorizationFailed) => Ok(false),
-        rates => Ok(rates?.iter().any(|rate| !rate.notes.is_empty())),
+    let rates = Rate::both_of(cluster, id).await;
+    if is_forbidden(&rates) {
+        return Ok(false);
     }
+    Ok(rates?.iter().any(|rate| !rate.notes.is_empty()))
+}
+
+/// A run that throttles nothing needs no right to see the brokers' settings.
+fn is_forbidden<T>(rates: &Result<T, KafkaError>) -> bool {
+    matches!(rates, Err(error) if error.is(ResponseError::ClusterAuthorizationFailed))
 }
 
 /// The rates of one run.
@@ -142,8 +147,12 @@ impl<'a> Rates<'a> {
     }
 
     async fn remove_from(&self, id: i32) -> Result<()> {
+        let rates = Rate::both_of(self.cluster, id).await;
+        if is_forbidden(&rates) && self.set.is_empty() && self.listed.is_empty() {
+            return Ok(());
+        }
         let mut keys = Vec::new();
-        for mut rate in Rate::both_of(self.cluster, id).await? {
+        for mut rate in rates? {
             if self.set.contains(&(id, rate.key)) {
                 rate.notes.push(note(rate.key, &self.bytes_per_second));
             }

@@ -108,7 +108,7 @@ def restore(machines: Sequence[Machine], lost: Sequence[Machine] = ()) -> str:
     for machine in machines:
         (script,) = commands("Restore")
         if lost:
-            script = f"{script.strip()} --lost-data {','.join(str(it.number) for it in lost)}"
+            script = script.replace(" --from ", f" --lost-data {','.join(str(it.number) for it in lost)} --from ")
         if machine in lost:
             script = script.split("\n", 1)[1].replace(" /var/lib/highwater", f" {machine.number}=/var/lib/highwater")
         printed = machine.run(script)

@@ -73,6 +73,10 @@ fn nothing_outside_the_owners_directories_is_given_away() {
         ./highwater recover-metadata "$data" >&2
         ./highwater start --port 0 --data-dir service 2>/dev/null && exit 1
         ./highwater recover-metadata --from "$data" 1=service/new/../../roots/data >&2
+        format='./highwater storage format --standalone -t c --ignore-formatted -c /dev/stdin'
+        echo log.dirs=own | $format >&2
+        echo log.dirs=own,service/more | $format >&2
+        find own ! -uid 0
         rm -r roots/data service/new
         not_its_own linked roots service"#;
     let Some(roots) = as_root(script) else { return };

@@ -53,7 +53,8 @@ pub(super) fn leaving_to_owners<T>(dirs: &[PathBuf], work: impl FnOnce() -> T) -
 
 impl ForeignDir {
     /// The owner is that of `meta.properties`. For root it may also be that of the directory or of the nearest one above
-    /// that exists, or else that of another of `dirs`. Any other user who may write there is taken to be meant to.
+    /// that exists, or for a new directory that of another of `dirs`. Any other user who may write there is taken to be
+    /// meant to.
     pub(super) fn among(dirs: &[PathBuf]) -> Vec<Self> {
         let sibling = dirs.iter().find_map(|dir| Self::find(dir, None));
         let fallback = sibling.map(|it| (it.user, it.group));
@@ -73,6 +74,7 @@ impl ForeignDir {
         let me = geteuid();
         let owner = |it: Stat| (Uid::from_raw(it.st_uid), Gid::from_raw(it.st_gid));
         let identity = statat(&nearest, missing.join(IDENTITY), AtFlags::SYMLINK_NOFOLLOW);
+        let fallback = fallback.filter(|_| identity.is_err());
         let for_root = fstat(&nearest).map(owner).into_iter().chain(fallback);
         let mut candidates =
             (identity.map(owner).into_iter()).chain(for_root.filter(|_| me.is_root()));

@@ -7,7 +7,7 @@ from pathlib import Path
 from chart_helm import CHART, RELEASED, parent_of
 from chart_idle import IdleRelease
 from commands import step
-from control_plane import ControlPlane, Json
+from control_plane import ControlPlane
 
 
 def a_drain_does_not_put_two_voters_together(release: IdleRelease) -> None:
@@ -110,32 +110,8 @@ def a_released_dependency_keeps_its_names(release: IdleRelease, folder: Path) ->
         assert names() == before | {(f"namespaces/{release.namespace}/services", "shop-kafka")}
 
 
-def the_policy_opens_nothing_that_another_has_closed(release: IdleRelease) -> None:
-    path = f"/apis/networking.k8s.io/v1/namespaces/{release.namespace}/networkpolicies"
-
-    def would_be_made_beside(selector: Json, kind: str = "Ingress") -> bool:
-        release.api.call("DELETE", path)
-        spec = {"podSelector": selector, "policyTypes": [kind]}
-        release.api.call("POST", path, {"metadata": {"name": "deny"}, "spec": spec})
-        return "kind: NetworkPolicy" in release.apply("--dry-run=server")
-
-    def name_is(operator: str, *values: str) -> Json:
-        return {"matchExpressions": [{"key": "app.kubernetes.io/name", "operator": operator, "values": values}]}
-
-    assert would_be_made_beside({}, "Egress")
-    assert would_be_made_beside({"matchLabels": {"app": "other"}})
-    assert would_be_made_beside(name_is("NotIn", "highwater"))
-    assert not would_be_made_beside(name_is("In", "highwater"))
-    assert not would_be_made_beside(name_is("Exists"))
-    assert not would_be_made_beside({})
-    assert "makes no NetworkPolicy" in release.apply(**release.pool)
-    assert "even where another policy" in release.apply(networkPolicy={"enabled": True})
-    release.apply(networkPolicy={"enabled": "auto"})
-    assert {policy["metadata"]["name"] for policy in release.api.items(path)} == {"deny", "kafka"}
-
-
 def check_decisions(api: ControlPlane, folder: Path) -> None:
-    step("placement, upgrades and network policies, without brokers")
+    step("placement and upgrades, without brokers")
     checks: list[tuple[Callable[[IdleRelease], None], IdleRelease]] = [
         (a_drain_does_not_put_two_voters_together, IdleRelease(api, "drain", 3)),
         (strict_voters_stay_apart_when_a_machine_is_gone, IdleRelease(api, "strict", 3)),
@@ -144,7 +120,6 @@ def check_decisions(api: ControlPlane, folder: Path) -> None:
         (lambda it: an_upgrade_stops_no_second_pod(it, CHART), IdleRelease(api, "second", 3)),
         (lambda it: an_upgrade_stops_no_second_pod(it, RELEASED, "--server-side=false"), IdleRelease(api, "old", 3)),
         (lambda it: a_released_dependency_keeps_its_names(it, folder), IdleRelease(api, "parent", 3, "shop")),
-        (the_policy_opens_nothing_that_another_has_closed, IdleRelease(api, "policy", 0)),
     ]
     # They mostly wait for the scheduler.
     with ThreadPoolExecutor(len(checks)) as threads:

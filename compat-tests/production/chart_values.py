@@ -48,7 +48,7 @@ def bad_values_are_refused() -> None:
         ("tls.trust.secret=x", "tls.secret"),
         ("tls.secret=x,tls.trust.key=x", "tls.trust.configMap"),
         ("tls.secret=x,tls.trust.secret=x,tls.trust.configMap=x", "either"),
-        ("networkPolicy.enabled=false,networkPolicy.from[0].ipBlock.cidr=10.0.0.0/8", "networkPolicy.from"),
+        ("networkPolicy.from[0].ipBlock.cidr=10.0.0.0/8", "networkPolicy.from"),
         (f"{constraint}.topologyKey=kubernetes.io/hostname,{constraint}.whenUnsatisfiable=DoNotSchedule", "spread"),
         ("replica=4", "replica"),
         ("storage.size=null", "size"),
@@ -107,7 +107,7 @@ def the_usual_values_arrive(folder: Path) -> None:
         tls={"secret": "tls", "trust": {"secret": "authorities", "key": "all.pem"}},
         **same,
     )
-    kinds = "ConfigMap", "NetworkPolicy", "Service", "ServiceAccount", "StatefulSet"
+    kinds = "ConfigMap", "Service", "ServiceAccount", "StatefulSet"
     assert objects.keys() == {"Service/events-nodes", *(f"{kind}/events" for kind in kinds)}
     for name, it in objects.items():
         assert it["metadata"]["labels"]["team"] == "007"
@@ -141,6 +141,12 @@ def the_usual_values_arrive(folder: Path) -> None:
     assert broker["readinessProbe"]["successThreshold"] == 6
 
 
+def the_pods_user_can_be_left_to_the_platform(folder: Path) -> None:
+    for is_enabled in (True, False):
+        context = pod_of(render(folder, podSecurityContext={"enabled": is_enabled}))["securityContext"]
+        assert ("runAsUser" in context, "enabled" in context, context["runAsNonRoot"]) == (is_enabled, False, True)
+
+
 def the_pause_is_in_the_readiness(folder: Path) -> None:
     for replicas, pause in [(3, 30), (1, 0)]:
         probe = pod_of(render(folder, replicas=replicas))["containers"][0]["readinessProbe"]
@@ -150,7 +156,7 @@ def the_pause_is_in_the_readiness(folder: Path) -> None:
 def only_the_controllers_port_is_closed(folder: Path) -> None:
     peers = [{"namespaceSelector": {"matchLabels": {"kafka": "true"}}}]
     for values, allowed in [({}, None), ({"from": peers}, peers)]:
-        objects = render(folder, networkPolicy=values)
+        objects = render(folder, networkPolicy={"enabled": True, **values})
         policy, own = objects["NetworkPolicy/kafka"]["spec"], objects["StatefulSet/kafka"]["spec"]["selector"]
         assert (policy["podSelector"], policy["policyTypes"]) == (own, ["Ingress"])
         inside, *outside = policy["ingress"]
@@ -172,7 +178,7 @@ def the_names_are_the_released_ones(folder: Path) -> None:
 
     secured: Json = {"tls": {"secret": "tls"}, "sasl": {"secret": "sasl"}, "replicas": 4}
     before, after = (render(folder, chart, **secured) for chart in (RELEASED, CHART))
-    assert (identity(after), after.keys() - {"NetworkPolicy/kafka"}) == (identity(before), set(before))
+    assert (identity(after), set(after)) == (identity(before), set(before))
 
     for parent, release, given_up in [
         ("kafka-cluster", "kafka-cluster", set()),
@@ -206,6 +212,7 @@ def the_other_objects_are_accepted(api: ControlPlane, folder: Path) -> None:
         "external": {"type": "LoadBalancer", "host": "kafka-{id}.example.org", "annotations": {"name": "kafka-{id}"}},
         "podMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
         "podSecurityContext": None,
+        "networkPolicy": {"enabled": True},
         "config": {"http.listeners": "https://0.0.0.0:9644"},
         "storage": {"className": "fast"},
         "env": [{"name": "HIGHWATER_LOG_FORMAT", "value": "json"}],
@@ -224,6 +231,7 @@ def check_values(api: ControlPlane, folder: Path) -> None:
     folder.mkdir()
     bad_values_are_refused()
     the_usual_values_arrive(folder)
+    the_pods_user_can_be_left_to_the_platform(folder)
     the_pause_is_in_the_readiness(folder)
     only_the_controllers_port_is_closed(folder)
     the_names_are_the_released_ones(folder)

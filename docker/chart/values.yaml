@@ -1,7 +1,7 @@
 # docs/kubernetes.md is the manual of this chart.
 
 # Brokers, with the ids 0, 1, 2 and so on: three or more, or one for development. The first three are also the
-# controllers. Drain a broker before you lower this. `replicaCount` is another name for it.
+# controllers. Drain a broker before you lower this. If you set `replicaCount`, that counts in its place.
 replicas: 3
 
 # The name of the cluster's objects is the release's, or RELEASE-nameOverride, or fullnameOverride.
@@ -50,7 +50,7 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Set this to null where the platform assigns user and group.
+# Set this to null, or add `enabled: false`, where the platform assigns user and group.
 podSecurityContext:
   runAsUser: 1000
   runAsGroup: 1000
@@ -63,7 +63,7 @@ spread:
   # Whether two controllers may share a machine. All pods prefer the machine with the fewest brokers.
   #   Strict: never. For production.
   #   DoNotSchedule: only while Kubernetes has fewer than three machines, counting drained and tainted ones.
-  #   ScheduleAnyway: yes. For a laptop.
+  #   ScheduleAnyway: yes. For one or two workers beside a tainted control plane.
   nodes: DoNotSchedule
   # How strictly all pods are spread evenly over zones: DoNotSchedule or ScheduleAnyway. With DoNotSchedule, nodes
   # without a zone get no pod.
@@ -147,8 +147,7 @@ service:
 
 # Leaves port 9093 to the cluster's own pods, and allows all other ports, even where another policy denies them.
 networkPolicy:
-  # true, false, or auto: like true, unless `from` is empty and Helm finds that only other policies cover the pods.
-  enabled: auto
+  enabled: false
   # Who may use the other ports, in the form of a policy's `from`. Everybody if empty.
   from: []
 

@@ -25,7 +25,8 @@ spec:
   terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 120 | int }}
   securityContext:
     {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
-    {{- mergeOverwrite $context (.Values.podSecurityContext | default dict) | toYaml | nindent 4 }}
+    {{- $given := .Values.podSecurityContext | default dict }}
+    {{- mergeOverwrite $context (dig "enabled" true $given | ternary (omit $given "enabled") dict) | toYaml | nindent 4 }}
   {{- $pullSecrets := list }}
   {{- range concat (.Values.image.pullSecrets | default list) (.Values.imagePullSecrets | default list) }}
     {{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}

@@ -1,4 +1,7 @@
-{{- if include "highwater.hasNetworkPolicy" . }}
+{{- /* Not by default: policies add up, so this one would open what another denies. */}}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- if and $policy.from (not $policy.enabled) }}{{ fail "networkPolicy.from needs networkPolicy.enabled=true" }}{{ end }}
+{{- if $policy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -15,7 +18,7 @@ spec:
         - {protocol: TCP, port: 9092}
         - {protocol: TCP, port: 9094}
         - {protocol: TCP, port: 9644}
-        {{- with (.Values.networkPolicy | default dict).from }}
+        {{- with $policy.from }}
       from: {{ toJson . }}
         {{- end }}
     # Those of sidecars and service meshes. They have a rule of their own, since not every network plugin knows ranges.
@@ -23,7 +26,7 @@ spec:
         - {protocol: TCP, port: 1, endPort: 9091}
         - {protocol: TCP, port: 9095, endPort: 65535}
         - {protocol: UDP}
-        {{- with (.Values.networkPolicy | default dict).from }}
+        {{- with $policy.from }}
       from: {{ toJson . }}
         {{- end }}
 {{- end }}

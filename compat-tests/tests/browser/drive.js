@@ -1,6 +1,6 @@
 // The playground and its consoles: `node drive.js SCENARIO URL CONSOLE_URL`.
 'use strict';
-const {DESKTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, shows, until} = require('./browser');
+const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, shows, until} = require('./browser');
 
 const [scenario, url, consoleUrl] = process.argv.slice(2);
 
@@ -14,6 +14,21 @@ async function control(page, action) {
 
 const isrIs = isr => [...document.querySelectorAll('#summary .badge')].some(badge => badge.textContent === `ISR {${isr}}`);
 const leaderIs = broker => document.querySelector(`.lane.leader[data-broker="${broker}"]`) !== null;
+
+/** The first element of each selector is wholly visible without scrolling: it is in the window, and nothing clips or covers it. */
+async function checkAboveTheFold(page, ...selectors) {
+  const missing = await page.evaluate(selectors => selectors.filter(selector => {
+    const element = document.querySelector(selector);
+    if (!element || scrollY !== 0) return true;
+    const {left, width, top, bottom} = element.getBoundingClientRect();
+    return ![top + 2, bottom - 2].every(y => element.contains(document.elementFromPoint(left + width / 2, y)));
+  }), selectors);
+  check(missing.length === 0, `not visible without scrolling: ${missing.join(', ')}`);
+  seen(`${selectors.join(', ')} above the fold`);
+}
+
+/** The Produce button, and the latest event of the narration with its rule. */
+const PRODUCE_AND_NARRATION = ['#produce-1', '#events li'];
 
 /** The page shows the eligible set, and the election is told as what it was. */
 async function eligibleReplicas(page, step) {
@@ -60,12 +75,14 @@ const scenarios = {
 
   /** By hand: kill the leader, see the new one; lower the ISR, see the refusal. */
   async playground(browser) {
-    const page = await open(browser, url);
+    const page = await open(browser, url, LAPTOP);
     await until(page, 'broker 1 leads', leaderIs, 1);
     await page.focus('#produce-5');
     await page.keyboard.press('Enter');
     await until(page, 'five records in three logs, committed', () =>
       document.querySelectorAll('.record.in').length === 15 && document.querySelectorAll('.record.open').length === 0);
+    await shows(page, '#events', 'High watermark');
+    await checkAboveTheFold(page, ...PRODUCE_AND_NARRATION);
     await checkAccess(page, 'the playground');
     await checkContrast(page, 'the playground');
     await screenshot(page, 'playground-light');
@@ -81,6 +98,7 @@ const scenarios = {
     await until(page, 'one in sync', isrIs, '2');
     await click(page, '#produce-1');
     await until(page, 'the refusal', () => document.querySelector('#produced .refused')?.textContent.includes('NOT_ENOUGH_REPLICAS'));
+    await checkAboveTheFold(page, ...PRODUCE_AND_NARRATION, '#produced li');
     await page.select('#min-isr', '1');
     await until(page, 'min.insync.replicas set', () => document.getElementById('events').textContent.includes('min.insync.replicas is 1.'));
     await click(page, '#produce-1');
@@ -133,7 +151,7 @@ const scenarios = {
 
   /** Every guided script, by its buttons, to its end. */
   async lessons(browser) {
-    const page = await open(browser, url);
+    const page = await open(browser, url, LAPTOP);
     const lessons = await page.$$eval('[data-lesson]', buttons => buttons.map(button => button.dataset.lesson).filter(Boolean));
     check(lessons.length === 10, `ten scripts, not ${lessons.length}`);
     for (const lesson of lessons) {
@@ -144,6 +162,7 @@ const scenarios = {
         await until(page, `${lesson}: step ${step} can be done`, () => document.getElementById('next').getAttribute('aria-disabled') === 'false');
         const label = await page.$eval('#next', button => button.textContent);
         check(label.startsWith('Next: '), `${lesson}: ${label}`);
+        await checkAboveTheFold(page, '#produce-1', '#steps .current b', '#next');
         await click(page, '#next');
         await until(page, `${lesson}: ${label}`, done => document.querySelectorAll('#steps .done').length === done
           || document.querySelector('#steps .failed'), step);

@@ -123,6 +123,16 @@ function stepItem({step, current}) {
     step.seen ? h('p', {class: 'seen'}, step.seen) : null);
 }
 
+let revealedStep = null;
+
+/** Scrolls the list to the current step when that changes, and otherwise leaves the scrolling to the reader. */
+function revealCurrentStep() {
+  const list = byId('steps'), step = list.querySelector('.current');
+  if (step === revealedStep) return;
+  revealedStep = step;
+  if (step) list.scrollTop = Math.min(step.offsetTop, step.offsetTop + step.offsetHeight - list.clientHeight);
+}
+
 function drawLesson(lesson) {
   byId('lessons').hidden = Boolean(lesson);
   byId('lesson').hidden = !lesson;
@@ -153,6 +163,7 @@ function drawLesson(lesson) {
   else say(next, `Next: ${title}`);
   next.dataset.lesson = lesson.name;
   next.dataset.does = lesson.finished ? 'leave' : lesson.stage === 'not ready' ? 'lesson' : 'next';
+  revealCurrentStep();
 }
 
 const producedSigns = {ok: ['good', '✓'], sent: ['', '→'], refused: ['bad', '✕'], failed: ['warn', '?']};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, TxnProducer, code};
 
-use crate::support::{Playground, drive};
+use crate::support::{Playground, drive, node};
 
 #[test]
 fn the_console_shows_brokers_partitions_and_transactions_live() {
@@ -24,6 +24,13 @@ fn the_console_shows_brokers_partitions_and_transactions_live() {
 #[test]
 fn a_killed_leader_is_replaced_and_a_small_isr_refuses() {
     drive("playground", &Playground::start()).unwrap();
+}
+
+/// `record.js` says how to renew the README's picture with this test.
+#[test]
+fn the_recording_shows_a_failover_that_loses_no_record() {
+    let playground = Playground::start();
+    node("record.js", &[&playground.url]).unwrap();
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //!
 //! [`notes`] has what a page expects to be there already, and every example that is not run, with the reason.
 
+mod figures;
 mod links;
 mod notes;
 mod page;

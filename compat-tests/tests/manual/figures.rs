@@ -1,0 +1,173 @@
+//! The README's figures are those of the tables that it summarises.
+//!
+//! Each claim is built from the measured values, rounded as the README rounds them, and has to be in the README. Values
+//! are found by heading, first cell and position, so the text around them can change.
+
+use regex::Regex;
+
+use crate::read;
+
+const BENCHMARKS: &str = "docs/benchmarks.md";
+const MORE_BENCHMARKS: &str = "compat-tests/src/bin/bench/README.md";
+const TEST_BROKERS: &str = "examples/other-brokers/README.md";
+
+/// The columns of a table that compares the two brokers.
+const HIGHWATER: usize = 2;
+const KAFKA: usize = 3;
+const RATIO: usize = 4;
+
+/// The text below a second-level heading.
+struct Section(String);
+
+impl Section {
+    fn of(page: &str, heading: &str) -> Self {
+        let text = read(page);
+        let mut sections = text.split("\n## ");
+        let found = sections.find_map(|it| it.strip_prefix(heading)?.strip_prefix('\n'));
+        let found = found.unwrap_or_else(|| panic!("{page} has no section {heading}"));
+        Self(found.to_owned())
+    }
+
+    /// A cell of the row that is `below` rows under the first row whose first cell begins with `name`.
+    fn cell(&self, name: &str, below: usize, column: usize) -> &str {
+        let rows = self.0.lines().filter_map(|line| line.strip_prefix('|'));
+        let mut rows = rows.skip_while(|row| !row.trim_start().starts_with(name));
+        let cell = rows.nth(below).and_then(|row| row.split('|').nth(column));
+        cell.unwrap_or_else(|| panic!("no column {column}, {below} rows below {name}"))
+    }
+
+    /// The first number of that cell, which is the median where a range follows.
+    fn value(&self, name: &str, below: usize, column: usize) -> f64 {
+        numbers(self.cell(name, below, column))[0]
+    }
+}
+
+fn numbers(text: &str) -> Vec<f64> {
+    let number = Regex::new(r"[0-9][0-9,]*(\.[0-9]+)?").unwrap();
+    let found = number.find_iter(text);
+    found
+        .map(|it| it.as_str().replace(',', "").parse().unwrap())
+        .collect()
+}
+
+fn lowest(values: &[f64]) -> f64 {
+    values.iter().copied().reduce(f64::min).unwrap()
+}
+
+fn highest(values: &[f64]) -> f64 {
+    values.iter().copied().reduce(f64::max).unwrap()
+}
+
+fn assert_has(text: &str, claims: &[String]) {
+    let missing: Vec<_> = claims.iter().filter(|it| !text.contains(*it)).collect();
+    assert!(
+        missing.is_empty(),
+        "by the tables, README.md should say {missing:#?}"
+    );
+}
+
+fn memory() -> String {
+    let table = Section::of(BENCHMARKS, "One broker");
+    let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value("`ready-empty`", 0, column));
+    format!("takes {ours:.0} MiB, and Kafka {kafka:.0} MiB")
+}
+
+fn perf_tool() -> [String; 2] {
+    let table = Section::of(MORE_BENCHMARKS, "Kafka's own tools");
+    let workloads = ["`perf-uncompressed`", "`perf-lz4`", "`perf-zstd`"];
+    let rates = workloads.map(|name| table.value(name, 0, RATIO));
+    let saved = workloads.map(|name| {
+        let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value(name, 1, column));
+        100.0 * (1.0 - ours / kafka)
+    });
+    [
+        format!("{:.2} to {:.2} times", lowest(&rates), highest(&rates)),
+        format!("{:.0} to {:.0} % less CPU", lowest(&saved), highest(&saved)),
+    ]
+}
+
+fn saturated_broker() -> [String; 3] {
+    let table = Section::of(BENCHMARKS, "Beside the floor");
+    let small = table.value("`produce-1k`", 0, RATIO);
+    let [large, p999] = [0, 2].map(|below| table.value("`produce-64k-sustained`", below, RATIO));
+    [
+        format!("{small:.0} times as many small produce requests"),
+        format!("{large:.1} times the sustained throughput"),
+        format!("p999 latency of sustained writes is {p999:.1} times"),
+    ]
+}
+
+/// These two figures are in the text below the table, where nothing else has a range and a unit of time.
+fn failover() -> String {
+    let Section(text) = Section::of(BENCHMARKS, "Three brokers");
+    let [ours, kafka] = ["ms", "s"].map(|unit| {
+        let median = Regex::new(&format!(r"[0-9.]+ (\([^)]+\) {unit}(?-u:\b)|{unit} \()"));
+        let found = median.unwrap().find(&text);
+        numbers(found.expect("the time of a failover").as_str())[0]
+    });
+    format!("resume in {ours:.0} ms, and with Kafka in {kafka:.0} s")
+}
+
+fn commit_latency() -> String {
+    const P99_RATIO: usize = 6;
+    let Section(text) = Section::of(MORE_BENCHMARKS, "Transactions");
+    let rows = text.lines().filter_map(|line| line.strip_prefix("| `"));
+    let cells = rows.filter_map(|row| row.split('|').nth(P99_RATIO));
+    let ratios: Vec<_> = cells.flat_map(numbers).collect();
+    format!("is up to {:.1} times", highest(&ratios))
+}
+
+fn delete_records() -> String {
+    let table = Section::of(MORE_BENCHMARKS, "Many partitions and distance");
+    let [ours, kafka] = [HIGHWATER, KAFKA].map(|it| numbers(table.cell("`delete-records-", 0, it)));
+    let ratios: Vec<_> = ours.iter().zip(kafka).map(|(a, b)| a / b).collect();
+    let percent = 100.0 * (highest(&ratios) - 1.0);
+    format!("DeleteRecords takes up to {percent:.0} % longer")
+}
+
+#[test]
+fn the_readme_has_only_performance_figures_that_were_measured() {
+    let mut claims = vec![memory(), failover(), commit_latency(), delete_records()];
+    claims.extend(perf_tool());
+    claims.extend(saturated_broker());
+    let Section(mut text) = Section::of("README.md", "Performance");
+    assert_has(&text, &claims);
+
+    let names = ["Kafka 4.4.0", "kill -9", "p99 "];
+    for checked in claims.iter().map(String::as_str).chain(names) {
+        text = text.replace(checked, "");
+    }
+    let unchecked = numbers(&text);
+    assert!(unchecked.is_empty(), "no table is named for {unchecked:?}");
+}
+
+#[test]
+fn the_readme_has_the_measured_startup_times() {
+    const UNTIL_IT_SERVES: usize = 2;
+    let broker = Section::of(BENCHMARKS, "One broker");
+    let memory = broker.value("`ready-empty`", 0, HIGHWATER);
+    let ours = broker.value("`ready-empty`", 2, HIGHWATER);
+    let kafka = broker.value("`ready-empty`", 2, KAFKA) / 1000.0;
+    let test_brokers = Section::of(TEST_BROKERS, "Start times");
+    let three = test_brokers.value("Highwater", 1, UNTIL_IT_SERVES);
+    let fake = test_brokers.value("kfake", 0, UNTIL_IT_SERVES);
+    let claims = [
+        format!("starts in {ours:.0} ms, idles in {memory:.0} MiB"),
+        format!("Three brokers start in {three:.0} ms"),
+        format!("| {ours:.0} ms | {kafka:.1} s | not measured | {fake:.1} ms"),
+    ];
+    assert_has(&read("README.md"), &claims);
+}
+
+#[test]
+fn the_readme_has_the_measured_build_times() {
+    let table = Section::of(BENCHMARKS, "Build");
+    let commands = ["`cargo run`", "`cargo test`", "`cargo build --release"];
+    let [run, test, release] = commands.map(|command| table.value(command, 0, 1));
+    let claims = [
+        format!("the first build takes {run} minutes"),
+        format!("takes another {test} minutes"),
+        format!("builds in about {release} minutes"),
+    ];
+    assert_has(&read("README.md"), &claims);
+}

@@ -49,10 +49,12 @@ fn the_service_starts_after_each_command_of_root() {
         not_its_own service
         serve TERM
         not_its_own service
+        install -d second
+        sed -i '/^log.dirs/s|$|,second|' settings
         serve KILL
         [ -n "$(not_its_own service)" ]
         eval "$(grep -o 'chown -R [^`]*' log)"
-        not_its_own service
+        not_its_own service second
         install -d disks
         sed -i '/^log.dirs/s|$|,disks/new/data|' settings
         ./highwater storage format --standalone -t c -c settings --ignore-formatted >&2
@@ -75,8 +77,8 @@ fn nothing_outside_the_owners_directories_is_given_away() {
         ./highwater recover-metadata --from "$data" 1=service/new/../../roots/data >&2
         format='./highwater storage format --standalone -t c --ignore-formatted -c /dev/stdin'
         echo log.dirs=own | $format >&2
-        echo log.dirs=own,service/more | $format >&2
-        find own ! -uid 0
+        echo log.dirs=own,service/more,third | $format >&2
+        find own third ! -uid 0
         rm -r roots/data service/new
         not_its_own linked roots service"#;
     let Some(roots) = as_root(script) else { return };

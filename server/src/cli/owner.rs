@@ -56,7 +56,10 @@ impl ForeignDir {
     /// that exists, or for a new directory that of another of `dirs`. Any other user who may write there is taken to be
     /// meant to.
     pub(super) fn among(dirs: &[PathBuf]) -> Vec<Self> {
-        let sibling = dirs.iter().find_map(|dir| Self::find(dir, None));
+        let sibling = match dirs.iter().find(|dir| dir.join(IDENTITY).exists()) {
+            Some(formatted) => Self::find(formatted, None),
+            None => dirs.iter().find_map(|dir| Self::find(dir, None)),
+        };
         let fallback = sibling.map(|it| (it.user, it.group));
         Vec::from_iter(dirs.iter().filter_map(|dir| Self::find(dir, fallback)))
     }

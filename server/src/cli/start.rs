@@ -159,6 +159,7 @@ async fn serve(
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;
     let sockets = WebSockets::bind(&current.http_listeners)?;
+    let foreign_dirs = ForeignDir::among(&dirs_to_hand_over(&current));
     format_by_variables(&current, cluster_id, variable)?;
     let dirs = log_dirs::open(current.log_manager(), current.node_id, cluster_id)?;
     if current.quorum.is_quorum_of_one() {
@@ -167,7 +168,7 @@ async fn serve(
     for dir in &dirs.formatted {
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
     }
-    for dir in ForeignDir::among(&dirs_to_hand_over(&current)) {
+    for dir in foreign_dirs {
         tracing::warn!(
             "this node runs as root in the data directory {dir}. After a crash or a kill, that user cannot start it \
              without `{}`",

@@ -78,7 +78,8 @@ spec:
       resources: {{ toJson .Values.resources }}
       securityContext:
         {{- $context = dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
-        {{- mergeOverwrite $context (.Values.securityContext | default dict) | toYaml | nindent 8 }}
+        {{- $given = .Values.securityContext | default dict }}
+        {{- mergeOverwrite $context (dig "enabled" true $given | ternary (omit $given "enabled") dict) | toYaml | nindent 8 }}
       volumeMounts:
         - {name: data, mountPath: /var/lib/highwater}
         - {name: config, mountPath: /config, readOnly: true}

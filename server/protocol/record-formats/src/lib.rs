@@ -2,12 +2,16 @@
 //!
 //! They are read by Kafka's own schemas (`schemas.rs`) and not by the broker's decoders, so every record that Kafka
 //! knows can be printed, also one that Highwater never writes.
+//!
+//! `search` decides which records of any topic a search matches, for the console and for `highwater consume`.
 
 mod coordinator;
 mod json;
 mod metadata;
 mod reader;
 pub mod schemas;
+#[doc(hidden)]
+pub mod search;
 
 pub use coordinator::{CoordinatorKind, CoordinatorRecord, UnknownType};
 pub use json::{Json, java_double};

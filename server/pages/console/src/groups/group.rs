@@ -51,6 +51,9 @@ pub(crate) struct Group {
     ends: BTreeMap<Partition, i64>,
     /// For each partition in which the group has an offset, or may have one.
     lags: BTreeMap<Partition, Option<i64>>,
+    /// The partitions of its topics in which it has no offset, with their records if those are known. The group has yet to
+    /// read all of them or none, depending on where its consumers start.
+    without_offset: BTreeMap<Partition, Option<i64>>,
     /// Why its offsets are not known.
     pub(super) problem: Option<String>,
 }
@@ -256,8 +259,30 @@ impl Group {
             .collect()
     }
 
+    /// Adds the other partitions of the topics that it reads.
+    pub(super) fn add_whole_topics(&mut self, partitions_of: impl Fn(&str) -> usize) {
+        let topics = BTreeSet::from_iter(
+            self.partitions()
+                .into_iter()
+                .map(|(topic, _)| topic.clone()),
+        );
+        let all = topics.iter().flat_map(|topic| {
+            let numbers = (0..).take(partitions_of(topic));
+            numbers.map(|number| (Arc::clone(topic), number))
+        });
+        let others = all.filter(|it| !self.lags.contains_key(it));
+        self.without_offset = others.map(|it| (it, None)).collect();
+    }
+
+    /// Its [partitions](Self::partitions), and [the others](Self::add_whole_topics) of their topics.
+    pub(super) fn shown_partitions(&self) -> BTreeSet<&Partition> {
+        let mut partitions = self.partitions();
+        partitions.extend(self.without_offset.keys());
+        partitions
+    }
+
     pub(super) fn set_ends(&mut self, ends: &Offsets) {
-        let partitions = self.partitions().into_iter();
+        let partitions = self.shown_partitions().into_iter();
         self.ends = partitions
             .filter_map(|partition| Some((partition.clone(), offsets::known(ends, partition)?)))
             .collect();
@@ -278,6 +303,10 @@ impl Group {
             {
                 *lag = lag.map(|lag| lag::readable(lag, &(start..end)));
             }
+        }
+        for (partition, records) in &mut self.without_offset {
+            let log = offsets::known(starts, partition).zip(self.ends.get(partition));
+            *records = log.map(|(start, end)| lag::between(start, *end));
         }
     }
 
@@ -308,6 +337,7 @@ impl Group {
             "protocol": self.protocol,
             "members": self.members.len(),
             "lag": lag,
+            "records_without_offset": lag::sum(self.without_offset.values().copied()),
             "partition_count": partitions.len(),
             "partitions": Vec::from_iter(worst.map(|partition| self.partition_row(partition))),
         })
@@ -344,6 +374,28 @@ mod tests {
         assert_eq!(group.to_row()["lag"], 4, "seven records have expired");
         group.set_ends(&ends([(0, 6)]));
         assert_eq!(group.to_row()["lag"], Value::Null, "not all ends are known");
+    }
+
+    #[test]
+    fn partitions_without_a_commit_are_not_taken_for_read() {
+        let mut group = Group {
+            committed: [(key(0), 493)].into(),
+            lags: [(key(0), None)].into(),
+            ..Group::default()
+        };
+        group.add_whole_topics(|_| 3);
+        let row_with = |group: &mut Group, partitions: i32| {
+            group.set_ends(&ends((0..partitions).map(|it| (it, 600))));
+            group.leave_out_expired(&ends([(0, 0), (1, 0), (2, 100)]));
+            let row = group.to_row();
+            json!([row["lag"], row["records_without_offset"]])
+        };
+        assert_eq!(row_with(&mut group, 3), json!([107, 1100]));
+        assert_eq!(row_with(&mut group, 2), json!([107, null]));
+        assert_eq!(
+            (group.partitions().len(), group.shown_partitions().len()),
+            (1, 3)
+        );
     }
 
     #[test]

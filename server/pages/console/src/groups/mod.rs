@@ -65,7 +65,7 @@ pub(crate) async fn group(caller: &Caller<'_>, asked: Named) -> Result {
     add_ends(caller, &mut groups).await;
     let [group] = groups;
     let mut row = group.to_row();
-    let partitions = group.partitions();
+    let partitions = group.shown_partitions();
     row["topics"] = json!(BTreeSet::from_iter(
         partitions.iter().map(|(topic, _)| &**topic)
     ));
@@ -289,8 +289,13 @@ async fn describe_share_groups(
 }
 
 async fn add_ends(caller: &Caller<'_>, groups: &mut [Group]) {
-    let partitions = BTreeSet::from_iter(groups.iter().flat_map(Group::partitions));
-    let partitions = Vec::from_iter(partitions.into_iter().take(MAX_ENDS).cloned());
+    for group in &mut *groups {
+        group.add_whole_topics(|name| caller.image.topic(name).map_or(0, |it| it.partitions.len()));
+    }
+    let own = BTreeSet::from_iter(groups.iter().flat_map(Group::partitions));
+    let shown = BTreeSet::from_iter(groups.iter().flat_map(Group::shown_partitions));
+    let partitions = own.iter().chain(shown.difference(&own)).take(MAX_ENDS);
+    let partitions = Vec::from_iter(partitions.map(|it| (*it).clone()));
     let (starts, ends) = tokio::join!(
         offsets::at(caller, &partitions, EARLIEST),
         offsets::at(caller, &partitions, LATEST)

@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
+use highwater_record_formats::search::{Matches, Search, Searcher};
 use highwater_storage::record_batch::{
     AbortedTransactions, BatchError, BatchFate, BatchHeader, Batches, Keep, KeptRecord,
     RecordReader, verify_crc,
 };
 
 use super::scan::Direction;
-use super::search::{Matches, Search, Searcher};
 
 /// The answer to a fetch.
 pub(super) struct Chunk {
@@ -69,33 +69,48 @@ impl Batch {
     pub(super) fn entries(
         &self,
         range: &Range<i64>,
-        (search, keep): (Option<&Search>, Keep),
+        reading: (Option<&Search>, Keep),
         direction: Direction,
         limit: usize,
     ) -> Vec<Entry> {
+        let entries = self.entries_unless(range, reading, direction, limit, &|| false);
+        entries.unwrap_or_default()
+    }
+
+    /// As [`entries`](Self::entries), but `None` if `gives_up` says so between two records.
+    pub(super) fn entries_unless(
+        &self,
+        range: &Range<i64>,
+        reading: (Option<&Search>, Keep),
+        direction: Direction,
+        limit: usize,
+        gives_up: &dyn Fn() -> bool,
+    ) -> Option<Vec<Entry>> {
         let (first, last) = (
             self.header.base_offset.max(range.start),
             self.header.last_offset().min(range.end - 1),
         );
-        match self.records(range, (search, keep), direction, limit) {
-            _ if first > last => Vec::new(),
-            Ok(entries) => entries.into(),
-            Err(error) => {
-                let offset = if direction == Direction::Forward {
-                    last
-                } else {
-                    first
-                };
-                let reason =
-                    format!("The batch of offsets {first} to {last} cannot be read: {error}");
-                vec![self.entry(
-                    offset,
-                    self.header.max_timestamp,
-                    Err(reason),
-                    Matches::default(),
-                )]
-            }
-        }
+        Some(
+            match self.records(range, reading, direction, limit, gives_up) {
+                _ if first > last => Vec::new(),
+                Ok(entries) => entries?.into(),
+                Err(error) => {
+                    let offset = if direction == Direction::Forward {
+                        last
+                    } else {
+                        first
+                    };
+                    let reason =
+                        format!("The batch of offsets {first} to {last} cannot be read: {error}");
+                    vec![self.entry(
+                        offset,
+                        self.header.max_timestamp,
+                        Err(reason),
+                        Matches::default(),
+                    )]
+                }
+            },
+        )
     }
 
     fn entry(
@@ -121,15 +136,19 @@ impl Batch {
         (search, keep): (Option<&Search>, Keep),
         direction: Direction,
         limit: usize,
-    ) -> Result<VecDeque<Entry>, BatchError> {
+        gives_up: &dyn Fn() -> bool,
+    ) -> Result<Option<VecDeque<Entry>>, BatchError> {
         verify_crc(&self.bytes)?;
         let (mut reader, mut found) = (RecordReader::new(&self.bytes)?, VecDeque::new());
-        let mut searcher = search.map(Searcher::new);
+        let (mut searcher, mut is_first) = (search.map(Searcher::new), true);
         while let Some((offset, timestamp)) =
             reader.advance()?.filter(|(offset, _)| *offset < range.end)
         {
             if offset < range.start {
                 continue;
+            }
+            if !std::mem::take(&mut is_first) && gives_up() {
+                return Ok(None);
             }
             let record = reader.read(keep, &mut |kind, piece, is_last| {
                 if let Some(searcher) = searcher.as_mut().filter(|_| !self.header.is_control()) {
@@ -150,15 +169,15 @@ impl Batch {
             }
             found.truncate(limit);
         }
-        Ok(found)
+        Ok(Some(found))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use highwater_record_formats::search::Place;
     use highwater_storage::record_batch::{Compression, EndTransactionMarker, RecordBatchBuilder};
 
-    use super::super::search::Place;
     use super::*;
 
     fn data(offset: i64, producer: Option<i64>) -> Bytes {

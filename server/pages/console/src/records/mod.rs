@@ -4,10 +4,8 @@
 //! search is a series of calls, and it stops when the page makes no further one.
 
 mod batches;
-mod filter;
 mod merge;
 mod scan;
-mod search;
 mod view;
 
 use std::collections::BTreeMap;
@@ -20,6 +18,7 @@ use highwater_authorizer::Resource;
 use highwater_client::requests;
 use highwater_config::Budget;
 use highwater_host::{clock, random, task};
+use highwater_record_formats::search::{Place, Search};
 use highwater_storage::BrokerId;
 use highwater_storage::record_batch::Keep;
 use hyper::StatusCode;
@@ -32,7 +31,6 @@ use tokio::time::{Instant, timeout};
 use self::batches::{Chunk, Entry};
 use self::merge::Merged;
 use self::scan::{Direction, Scan};
-use self::search::{Place, Search};
 use self::view::Detail;
 use crate::base64;
 use crate::caller::Caller;

@@ -5,17 +5,19 @@
 
 use std::ops::Range;
 
+use highwater_record_formats::search::Search;
 use highwater_storage::record_batch::Keep;
 use serde_json::Value;
 
 use super::batches::{Chunk, Entry};
-use super::search::Search;
 
 /// The size of the first fetch. Each further one is twice as large, up to the maximum.
 const FIRST_FETCH_BYTES: i32 = 32 << 10;
 const MAX_FETCH_BYTES: i32 = 2 << 20;
 /// How much wider a window is after one in which compaction has left nothing.
 const GAP_GROWTH: i64 = 8;
+/// How much wider a [slice](Scan::slice) is than the one before.
+const SLICE_GROWTH: i64 = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Direction {
@@ -40,6 +42,9 @@ pub(super) struct Scan {
     fetch_bytes: i32,
     /// Backwards: how many offsets before the end of `rest` the next fetch begins.
     window: i64,
+    /// How many offsets of a batch a filter is given at once. It may need minutes for one batch, which can be read only
+    /// forwards. So a slice is given up when time runs out, and slices start small, so that some are always finished.
+    slice: i64,
     /// The leader has less than it had when the range was chosen.
     is_stuck: bool,
     /// The matches, in the order in which the scan met them.
@@ -55,6 +60,7 @@ impl Scan {
             limit,
             fetch_bytes: FIRST_FETCH_BYTES,
             window: 1,
+            slice: 1,
             is_stuck: false,
             found: Vec::new(),
         }
@@ -74,7 +80,7 @@ impl Scan {
         (!is_done).then_some((offset, self.fetch_bytes))
     }
 
-    /// Takes the answer to that fetch. Once `is_late`, it looks at no further batch.
+    /// Takes the answer to that fetch. Once `is_late`, it looks at no further batch, and a filter at no further record.
     pub(super) fn take(
         &mut self,
         chunk: &Chunk,
@@ -113,25 +119,44 @@ impl Scan {
             self.window = (fitting as i64)
                 .clamp(1, offsets.saturating_mul(GAP_GROWTH).max(self.limit as i64));
         }
+        let is_filter = reading.0.is_some_and(Search::is_filter);
+        let gives_up = || is_filter && is_late();
         for batch in &batches {
-            for entry in batch.entries(
-                &self.rest,
-                reading,
-                self.direction,
-                self.limit - self.found.len(),
-            ) {
-                let (offset, timestamp) = (entry.offset, entry.timestamp);
-                self.found.push(Found {
-                    offset,
-                    timestamp,
-                    row: row(&entry),
-                });
-                self.pass(offset..offset + 1);
+            let all = batch.header.base_offset..batch.header.next_offset();
+            loop {
+                let Range { start, end } =
+                    all.start.max(self.rest.start)..all.end.min(self.rest.end);
+                let width = if is_filter { self.slice } else { i64::MAX }.min(end - start);
+                if width <= 0 {
+                    break;
+                }
+                let slice = match self.direction {
+                    Direction::Forward => start..start + width,
+                    Direction::Backward => end - width..end,
+                };
+                let wanted = self.limit - self.found.len();
+                let Some(entries) =
+                    batch.entries_unless(&slice, reading, self.direction, wanted, &gives_up)
+                else {
+                    self.slice = 1;
+                    return;
+                };
+                for entry in entries {
+                    let (offset, timestamp) = (entry.offset, entry.timestamp);
+                    self.found.push(Found {
+                        offset,
+                        timestamp,
+                        row: row(&entry),
+                    });
+                    self.pass(offset..offset + 1);
+                }
+                if self.found.len() >= self.limit {
+                    return;
+                }
+                self.pass(slice);
+                self.slice = self.slice.saturating_mul(SLICE_GROWTH);
             }
-            if self.found.len() >= self.limit {
-                return;
-            }
-            self.pass(batch.header.base_offset..batch.header.next_offset());
+            self.pass(all);
             if is_late() {
                 return;
             }
@@ -152,9 +177,9 @@ impl Scan {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use highwater_record_formats::search::Place;
     use highwater_storage::record_batch::{Record, RecordBatchBuilder};
 
-    use super::super::search::Place;
     use super::*;
 
     /// Batches by their last offset, and each record's offset and whether a search finds it.
@@ -257,6 +282,54 @@ mod tests {
                 Vec::from_iter(wanted.map(|(offset, _)| *offset)),
                 "seed {seed}"
             );
+        }
+    }
+
+    #[test]
+    fn a_filter_stops_inside_a_batch_and_the_next_scan_goes_on_there() {
+        let mut builder = RecordBatchBuilder::new();
+        for offset in 0..200 {
+            builder.append(
+                1,
+                None,
+                Some(format!(r#"{{"a":{}}}"#, offset % 2).as_bytes()),
+            );
+        }
+        let log = Log {
+            batches: vec![(199, builder.build().unwrap())],
+            records: Vec::new(),
+            end: 200,
+        };
+        let search = Search::new(b"a = 1", false, Place::Value);
+        for (direction, records_in_time) in [
+            (Direction::Forward, 0),
+            (Direction::Forward, 30),
+            (Direction::Backward, 0),
+            (Direction::Backward, 30),
+        ] {
+            let (mut rest, mut offsets) = (0..200, Vec::new());
+            while !rest.is_empty() {
+                let (mut scan, asked) = (
+                    Scan::new(rest.clone(), direction, 500),
+                    std::cell::Cell::new(0),
+                );
+                let is_late = || asked.replace(asked.get() + 1) >= records_in_time;
+                let (offset, max_bytes) = scan.next_fetch().unwrap();
+                scan.take(
+                    &fetch(&log, offset, max_bytes),
+                    (Some(&search), Keep::default()),
+                    &|_| Value::Null,
+                    &is_late,
+                );
+                let passed = rest.count() - scan.rest().count();
+                assert!((1..=records_in_time + 5).contains(&passed), "{passed}");
+                offsets.extend(scan.found.iter().map(|found| found.offset));
+                rest = scan.rest();
+            }
+            if direction == Direction::Backward {
+                offsets.reverse();
+            }
+            assert_eq!(offsets, Vec::from_iter((1..200).step_by(2)));
         }
     }
 

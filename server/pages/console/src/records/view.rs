@@ -3,12 +3,12 @@
 use highwater_cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
+use highwater_record_formats::search::Matches;
 use highwater_record_formats::{CoordinatorKind, Json};
 use highwater_storage::record_batch::{BatchFate, Field, Keep, KeptRecord};
 use serde_json::{Value, json};
 
 use super::batches::{Entry, Kind};
-use super::search::Matches;
 use crate::base64;
 
 /// How much of a record is sent.
@@ -81,6 +81,7 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
         value,
         header,
         is_too_large,
+        ..
     } = &entry.matches;
     row["found"] = json!({"key": key, "value": value, "header": header});
     if *is_too_large && value.is_empty() {

@@ -63,7 +63,13 @@ const topicColumns = [
 ];
 
 const groupState = row => row.state === 'Stable' ? badge('good', '✓', row.state) : badge('', '', row.state);
-const groupLag = row => row.partition_count ? numberText(row.lag) : row.type === 'share' ? 'no start offset' : 'none committed';
+// In a partition without an offset, a group has yet to read all records or none, so its lag is a range.
+function groupLag(row) {
+  if (!row.partition_count) return row.type === 'share' ? 'no start offset' : 'none committed';
+  if (row.lag === null || row.records_without_offset === 0) return numberText(row.lag);
+  if (row.records_without_offset === null) return `${numberText(row.lag)} or more`;
+  return `${numberText(row.lag)} to ${numberText(row.lag + row.records_without_offset)}`;
+}
 
 const groupColumns = [
   ['Group', row => link({group: row.group}, row.group)],

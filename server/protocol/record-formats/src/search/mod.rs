@@ -3,6 +3,8 @@
 //! A search has no modes. A field matches if it contains the text, if it is JSON for which the text holds as a filter, or
 //! if it is the number or the UUID that the text names.
 
+mod filter;
+
 use std::ops::Range;
 use std::str::FromStr;
 
@@ -11,7 +13,7 @@ use highwater_storage::record_batch::FieldKind;
 use serde::Deserialize;
 use uuid::Uuid;
 
-use super::filter::Filter;
+use self::filter::Filter;
 
 /// Bytes of a compressed field that are held at once. A filter needs its field whole, so it reads none that is larger.
 const WINDOW_BYTES: usize = 2 << 20;
@@ -25,7 +27,8 @@ const SCHEMA_PREFIX_BYTES: usize = 5;
 /// Where in a record a search looks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Place {
+#[non_exhaustive]
+pub enum Place {
     #[default]
     Anywhere,
     Key,
@@ -34,7 +37,7 @@ pub(super) enum Place {
     Headers,
 }
 
-pub(super) struct Search {
+pub struct Search {
     text: Text,
     filter: Option<Filter>,
     /// The text in binary, if it is a number or a UUID.
@@ -45,7 +48,7 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) fn new(text: &[u8], ignores_case: bool, place: Place) -> Self {
+    pub fn new(text: &[u8], ignores_case: bool, place: Place) -> Self {
         let words = str::from_utf8(text).unwrap_or_default();
         fn bytes<T: FromStr, const N: usize>(
             words: &str,
@@ -72,27 +75,28 @@ impl Search {
         }
     }
 
-    pub(super) fn is_filter(&self) -> bool {
+    pub fn is_filter(&self) -> bool {
         self.filter.is_some()
     }
 }
 
 /// The text around the matches in a field, in parts of which every second one is a match.
-pub(super) type Excerpt = Vec<String>;
+pub type Excerpt = Vec<String>;
 
 /// What a search has found in one record.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Matches {
-    pub(super) key: Excerpt,
-    pub(super) value: Excerpt,
+#[non_exhaustive]
+pub struct Matches {
+    pub key: Excerpt,
+    pub value: Excerpt,
     /// An excerpt of the first header that matches.
-    pub(super) header: Excerpt,
+    pub header: Excerpt,
     /// The filter could not read a field. The record is listed, so that it is not missed in silence.
-    pub(super) is_too_large: bool,
+    pub is_too_large: bool,
 }
 
 /// Searches records whose fields come piece by piece.
-pub(super) struct Searcher<'a> {
+pub struct Searcher<'a> {
     search: &'a Search,
     /// The bytes of the present field that have not been searched, after the overlap.
     window: Vec<u8>,
@@ -103,7 +107,7 @@ pub(super) struct Searcher<'a> {
 }
 
 impl<'a> Searcher<'a> {
-    pub(super) fn new(search: &'a Search) -> Self {
+    pub fn new(search: &'a Search) -> Self {
         Searcher {
             search,
             window: Vec::new(),
@@ -114,12 +118,12 @@ impl<'a> Searcher<'a> {
     }
 
     /// Ends a record.
-    pub(super) fn finish(&mut self) -> Option<Matches> {
+    pub fn finish(&mut self) -> Option<Matches> {
         (self.matches != Matches::default()).then(|| std::mem::take(&mut self.matches))
     }
 
     /// Takes the next piece of a field.
-    pub(super) fn take(&mut self, kind: FieldKind, piece: &[u8], is_last: bool) {
+    pub fn take(&mut self, kind: FieldKind, piece: &[u8], is_last: bool) {
         let place = match kind {
             FieldKind::Key => Place::Key,
             FieldKind::Value => Place::Value,

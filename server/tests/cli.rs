@@ -44,6 +44,8 @@ mod scripts;
 mod security_flags;
 #[path = "cli/share_groups.rs"]
 mod share_groups;
+#[path = "cli/short_forms.rs"]
+mod short_forms;
 #[path = "cli/starting.rs"]
 mod starting;
 #[path = "cli/stored_data.rs"]

@@ -126,6 +126,7 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater --topic ", With("--override http.listeners=127.0.0.1:9644")),
     ("docs/start.md", "echo ", With(DEFAULT_BROKER)),
     ("docs/start.md", "highwater consume ", With(DEFAULT_BROKER)),
+    ("docs/start.md", "highwater groups ", With(DEFAULT_BROKER)),
     ("docs/start.md", "highwater topics ", With(DEFAULT_BROKER)),
     ("docs/start.md", "kill -9 ", After("PID=$(sed -n 's/^  broker-2 .* pid //p' server-2.log)")),
     // In a second terminal, once the killed process has let go of its port.
@@ -135,6 +136,10 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
     ("docs/tools.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create ", After("highwater")),
+    ("docs/tools.md", "highwater topics create ", With(DEFAULT_BROKER)),
+    ("docs/tools.md", "echo 'alice:", With(DEFAULT_BROKER)),
+    ("docs/tools.md", "highwater consume ", With(DEFAULT_BROKER)),
+    ("docs/tools.md", "highwater groups ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater configs --alter --user alice --add-config 'SCRAM", After(SECURED_BROKER)),
     ("docs/tools.md", "highwater configs ", With(AS_ADMIN)),
     ("docs/tools.md", "highwater acls ", With(AS_ADMIN)),

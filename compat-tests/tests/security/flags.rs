@@ -30,11 +30,11 @@ fn check(command: &str, arguments: impl Fn(&Path, u16) -> [String; 2]) {
     command.args(arguments(&folder.path().join("data"), port));
     let log = folder.path().join("log");
     let mut running = ManagedProcess::spawn(command, &log, folder.path()).unwrap();
-    let [java, librdkafka] = [" --command-config ", " -F "].map(|option| {
+    let [java, librdkafka] = [" --command-config ", " and kcat, as in "].map(|option| {
         eventually(LIMIT, "the ready message", || {
             assert_eq!(running.exited().unwrap(), None, "{}", running.log());
             let log = running.log();
-            let (file, _) = log.split_once(option)?.1.split_once([' ', '\n'])?;
+            let (file, _) = log.split_once(option)?.1.split_once([':', '\n'])?;
             Some(file.to_owned())
         })
     });

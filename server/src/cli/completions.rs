@@ -4,12 +4,13 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use clap_complete::Shell;
+use highwater_tools::SHORT_FORMS;
 
 use super::{definition, definition_of_tool, scripts};
 
 /// The script for a shell: for `highwater`, and for every name under which it is one of Kafka's scripts.
 pub(super) fn script(shell: Shell) -> String {
-    let mut script = of(shell, definition(), "highwater");
+    let mut script = of(shell, with_short_forms(definition()), "highwater");
     for name in scripts::names() {
         let tool = scripts::named_by_program(&OsString::from(&name));
         if let Some(definition) = tool.and_then(|tool| definition_of_tool(&tool)) {
@@ -18,6 +19,18 @@ pub(super) fn script(shell: Shell) -> String {
         }
     }
     script
+}
+
+/// The parser does not know the short forms, since they are found before it runs.
+fn with_short_forms(program: clap::Command) -> clap::Command {
+    SHORT_FORMS
+        .iter()
+        .fold(program, |program, form| match form.name.split_once(' ') {
+            Some((tool, _)) => {
+                program.mut_subcommand(tool, |tool| tool.subcommand(form.definition()))
+            }
+            None => program.subcommand(form.definition()),
+        })
 }
 
 fn of(shell: Shell, mut definition: clap::Command, program: &str) -> String {

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use highwater_tools::SHORT_FORMS;
+
 /// Each heading with its commands. A command that is not named here is listed under the last heading.
 const GROUPS: [(&str, &str); 6] = [
     (
@@ -51,9 +53,10 @@ pub(super) fn with_groups(program: clap::Command) -> clap::Command {
     }
     let _ = writeln!(
         list,
-        "{style}Short forms, for the broker on 127.0.0.1:9092 unless --bootstrap-server names another:{style:#}\n{}",
-        super::short_forms::HELP
+        "{style}Short forms, for the broker on 127.0.0.1:9092 unless -b names another:{style:#}"
     );
+    list.extend(SHORT_FORMS.iter().map(|form| entry(form.name, form.about)));
+    list.push('\n');
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}{style}Options:{style:#}\n{{options}}{{after-help}}"
     );

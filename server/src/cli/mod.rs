@@ -23,7 +23,6 @@ mod recover_metadata;
 mod scripts;
 mod secure;
 mod settings;
-mod short_forms;
 mod shortcuts;
 mod signals;
 mod single_dash;
@@ -40,7 +39,7 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use highwater_config as config;
 use highwater_tools as tools;
-use highwater_tools::Tool;
+use highwater_tools::{SHORT_FORMS, ShortForm, Tool};
 
 use self::owner::leaving_to_owners;
 
@@ -149,6 +148,13 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     if let Err(error) = highwater_host::signals::heed_interrupts() {
         return failed(&anyhow::Error::new(error).context("cannot listen for SIGINT"));
     }
+    if let Some((form, words)) = called.short_form() {
+        let mut words = words.to_vec();
+        single_dash::complete(&form.definition(), &mut words);
+        return form
+            .run(&words)
+            .unwrap_or_else(|error| called.refuse(&error));
+    }
     let command = match called.parse() {
         Ok(arguments) => arguments.command,
         Err(error) => return called.refuse(&error),
@@ -167,9 +173,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             .load(std::env::vars_os())
             .map(|config| print(&container::properties(config.static_config().entries()))),
         Command::Completions { shell } => Ok(print(&completions::script(shell))),
-        Command::Tool(tool) => (called.for_local_broker.as_deref())
-            .map_or(Ok(()), short_forms::require_local_broker)
-            .map(|()| tool.run()),
+        Command::Tool(tool) => Ok(tool.run()),
         Command::NodeScript(script) => {
             let start = |settings, on_opened| {
                 let arguments = StartArguments {
@@ -198,8 +202,6 @@ struct Called {
     arguments: Vec<OsString>,
     /// The tool that the program's name stands for: `kafka-topics.sh --list` is `highwater topics --list`.
     script_of: Option<OsString>,
-    /// The short form that was given without `--bootstrap-server`.
-    for_local_broker: Option<String>,
 }
 
 impl Called {
@@ -207,15 +209,24 @@ impl Called {
         let mut arguments: Vec<OsString> = arguments.into_iter().collect();
         let program = arguments.first();
         let script_of = program.and_then(|name| scripts::named_by_program(name));
-        let for_local_broker = match script_of {
-            Some(_) => None,
-            None => short_forms::expand(&mut arguments),
-        };
+        match arguments.get(1).and_then(|word| word.to_str()) {
+            _ if script_of.is_some() => {}
+            Some("help") => {
+                arguments.remove(1);
+                arguments.push("--help".into());
+            }
+            Some("version") => arguments[1] = "--version".into(),
+            _ => {}
+        }
         Called {
-            for_local_broker,
             arguments,
             script_of,
         }
+    }
+
+    /// The short form that was given, and the words after it.
+    fn short_form(&self) -> Option<(&'static ShortForm, &[OsString])> {
+        ShortForm::among(self.arguments.get(1..)?).filter(|_| self.script_of.is_none())
     }
 
     fn parse(&self) -> Result<Arguments, clap::Error> {
@@ -246,6 +257,7 @@ impl Called {
 
     fn is_tool(&self) -> bool {
         self.script_of.is_some()
+            || self.short_form().is_some()
             || self
                 .arguments
                 .get(1)
@@ -257,6 +269,9 @@ impl Called {
         let program = self.arguments.first().map(Path::new);
         let name = program.and_then(Path::file_name);
         let name = name.unwrap_or(OsStr::new("highwater")).to_string_lossy();
+        if let Some((form, _)) = self.short_form() {
+            return format!("{name} {}", form.name);
+        }
         let command = self.arguments.get(1).and_then(|command| command.to_str());
         let commands = definition();
         match command.filter(|command| commands.find_subcommand(command).is_some()) {
@@ -327,7 +342,11 @@ fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, cla
 /// What to do in place of a first word for which the parser has no hint, or a worse one.
 fn meant_by(word: &Path) -> Option<String> {
     let is_near = |name: &&str| wrong_arguments::is_slip(&word.to_string_lossy(), name);
-    if let Some(name) = short_forms::WORDS.into_iter().find(is_near) {
+    let words = SHORT_FORMS
+        .iter()
+        .map(|form| form.name)
+        .filter(|name| !name.contains(' '));
+    if let Some(name) = words.chain(["help", "version"]).find(is_near) {
         return Some(format!("is {name} meant?"));
     }
     match word.to_str() {

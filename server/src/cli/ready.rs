@@ -7,7 +7,7 @@ use std::time::Duration;
 use highwater_config::{ListenerSecurityConfig, SecurityConfig};
 use highwater_network::{Listener, ListenerKind};
 
-use super::secure::Secured;
+use super::secure::{Secured, quoted};
 
 /// What the message tells.
 pub(super) struct Ready<'a> {
@@ -55,26 +55,26 @@ impl Ready<'_> {
         };
         let bootstrap = address(easiest);
         if let Some(secured) = self.secured {
-            let [tool, kcat] = secured.client_arguments();
             return format!(
-                "{text}\n{}\nTry it:\n  \
-                 echo hello | kcat -b {bootstrap}{kcat} -t greetings -P && kcat -b {bootstrap}{kcat} -t greetings -C -e\n  \
-                 highwater topics --bootstrap-server {bootstrap}{tool} --list\n\n",
-                secured.client_settings()
+                "{text}\n{}\nTry it:\n{}\n",
+                secured.client_settings(),
+                examples(&bootstrap, Some(secured), "greetings")
             );
         }
         if let Some(security) = security(easiest) {
             return format!(
-                "{text}\nTry it:\n  kcat -b {bootstrap} -L{}\n\n",
-                kcat_options(security)
+                "{text}\nTry it:\n  {} topics list{}{}\n\n",
+                program(),
+                connection_options(&bootstrap, None),
+                client_options(security)
             );
         }
         let _ = write!(
             text,
-            "\nTry it:\n  \
-             echo hello | kcat -b {bootstrap} -t greetings -P && kcat -b {bootstrap} -t greetings -C -e\n  \
+            "\nTry it:\n{}  \
              python3 -c \"from confluent_kafka import Producer; p = Producer({{'bootstrap.servers': '{bootstrap}'}}); \
-             p.produce('greetings', 'hello from Python'); p.flush()\"\n\n"
+             p.produce('greetings', 'hello from Python'); p.flush()\"\n\n",
+            examples(&bootstrap, None, "greetings")
         );
         text
     }
@@ -93,17 +93,49 @@ impl Ready<'_> {
     }
 }
 
-/// With placeholders for what only the operator knows.
-fn kcat_options(security: &ListenerSecurityConfig) -> String {
-    let mut options = format!(" -X security.protocol={}", security.protocol);
-    if security.protocol.has_tls() {
-        options += " -X ssl.ca.location=CA.pem";
+/// Lines with commands that write a record to `topic` and read it.
+pub(super) fn examples(bootstrap: &str, secured: Option<&Secured>, topic: &str) -> String {
+    let options = connection_options(bootstrap, secured);
+    let program = program();
+    format!(
+        "  echo hello | {program} produce {topic}{options}\n  {program} consume {topic} -e{options}\n"
+    )
+}
+
+/// This program as it was called, since after `cargo run` it is not on the `PATH`.
+pub(super) fn program() -> String {
+    let called = std::env::args_os().next().map(PathBuf::from);
+    let called = called.filter(|path| path.ends_with("highwater"));
+    called.map_or_else(|| "highwater".to_owned(), quoted)
+}
+
+/// What a short form needs to reach this node, with a blank before it.
+pub(super) fn connection_options(bootstrap: &str, secured: Option<&Secured>) -> String {
+    let file = secured.map(Secured::client_arguments).unwrap_or_default();
+    format!(" -b {}{file}", quoted_addresses(bootstrap))
+}
+
+/// A shell would take the brackets of an IPv6 address for a pattern.
+fn quoted_addresses(addresses: &str) -> String {
+    if addresses.contains('[') {
+        format!("'{addresses}'")
+    } else {
+        addresses.to_owned()
     }
+}
+
+/// The file that only the operator can write, and what it must say.
+fn client_options(security: &ListenerSecurityConfig) -> String {
+    let mut options = format!(
+        " --command-config FILE  # with security.protocol={}",
+        security.protocol
+    );
     if let Some(first) = security.mechanisms.first() {
-        let _ = write!(options, " -X sasl.mechanism={}", first.mechanism.name());
-        if first.mechanism != highwater_sasl::Mechanism::OAuthBearer {
-            options += " -X sasl.username=USER -X sasl.password=PASSWORD";
-        }
+        let _ = write!(
+            options,
+            ", sasl.mechanism={} and sasl.jaas.config",
+            first.mechanism.name()
+        );
     }
     options
 }
@@ -161,7 +193,7 @@ mod tests {
         assert!(message.contains(
             "Console on http://127.0.0.1:9644/, metrics on http://127.0.0.1:9644/metrics\n"
         ));
-        assert!(message.contains("  echo hello | kcat -b 127.0.0.1:9092 -t greetings -P && "));
+        assert!(message.contains("  echo hello | highwater produce greetings -b 127.0.0.1:9092\n"));
         assert!(message.contains("{'bootstrap.servers': '127.0.0.1:9092'}"));
     }
 }

@@ -34,10 +34,7 @@ fn help_and_version_are_words_too() {
     for (word, option) in [("help", "--help"), ("version", "--version")] {
         assert_eq!(run(&[word]), run(&[option]));
     }
-    assert_eq!(
-        run(&["help", "consume"]),
-        run(&["console-consumer", "--help"])
-    );
+    assert_eq!(run(&["help", "consume"]), run(&["consume", "--help"]));
 }
 
 #[test]
@@ -49,7 +46,7 @@ fn a_mistake_is_answered_with_what_was_meant() {
         ("console", "highwater --console"),
         ("--console 9000", "--console=9000"),
         ("cluster --console 9000", "--console=9000"),
-        ("produce", "console-producer --help"),
+        ("produce", "highwater produce --help"),
     ] {
         let output = run(&Vec::from_iter(line.split(' ')));
         assert!(

@@ -262,14 +262,15 @@ fn print_ready(
     if let Some(secured) = secured {
         text += &format!("\n{}", secured.client_settings());
     }
-    let [tool, kcat] = secured.map(Secured::client_arguments).unwrap_or_default();
+    let program = super::ready::program();
+    let options = super::ready::connection_options(&bootstrap, secured);
     text += &format!(
         "\nTry it:\n  \
-         highwater topics --bootstrap-server {bootstrap}{tool} --create --topic orders --partitions 3 --replication-factor {}\n  \
-         echo hello | kcat -b {bootstrap}{kcat} -t orders -P -X acks=all && kcat -b {bootstrap}{kcat} -t orders -C -e\n  \
-         kill -9 <pid> of one, then highwater topics --bootstrap-server {bootstrap}{tool} --describe --topic orders\n\
+         {program} topics create orders --partitions 3 --replication-factor {}{options}\n{}  \
+         kill -9 <pid> of one, then {program} topics describe orders{options}\n\
          Ctrl-C stops all.\n\n",
-        nodes.len().min(3)
+        nodes.len().min(3),
+        super::ready::examples(&bootstrap, secured, "orders")
     );
     // A reader that has gone away does not matter.
     print(&text);

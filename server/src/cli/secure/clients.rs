@@ -130,11 +130,8 @@ impl Clients<'_> {
         message
     }
 
-    /// The arguments for Kafka's tools and for kcat, each with a blank before it.
-    pub(super) fn arguments(&self) -> [String; 2] {
-        [
-            format!(" --command-config {}", quoted(self.java_file())),
-            format!(" -F {}", quoted(self.librdkafka_file())),
-        ]
+    /// The arguments for the tools, with a blank before them.
+    pub(super) fn arguments(&self) -> String {
+        format!(" --command-config {}", quoted(self.java_file()))
     }
 }

@@ -96,8 +96,8 @@ impl Secured {
         serde_json::json!({"java": BTreeMap::from_iter(java), "librdkafka": BTreeMap::from_iter(librdkafka)})
     }
 
-    /// What Kafka's tools and what kcat need on their command lines, each with a blank before it.
-    pub(in crate::cli) fn client_arguments(&self) -> [String; 2] {
+    /// What the tools need on their command lines, with a blank before it.
+    pub(in crate::cli) fn client_arguments(&self) -> String {
         self.clients().arguments()
     }
 }

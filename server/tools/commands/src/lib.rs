@@ -39,6 +39,7 @@ mod rebalance;
 pub mod releases;
 mod secrets;
 mod share_groups;
+mod short_forms;
 mod signals;
 mod streams_groups;
 mod table;
@@ -46,4 +47,6 @@ mod tool;
 mod topics;
 mod transactions;
 
+#[doc(hidden)]
+pub use short_forms::{SHORT_FORMS, ShortForm};
 pub use tool::{Tool, is_tool, named_by_program, scripts, with_kafka_values};

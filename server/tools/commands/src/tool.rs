@@ -125,34 +125,10 @@ pub enum Tool {
 impl Tool {
     /// Does what the tool is asked to; its output goes to stdout, an error to stderr.
     pub fn run(self) -> ExitCode {
-        highwater_cluster_client::set_warning_handler(warn);
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build();
-        let result = match runtime {
-            Ok(runtime) => {
-                let mut out = BufWriter::new(io::stdout().lock());
-                let result = runtime.block_on(self.dispatch(&mut out));
-                // What was printed before an error is seen before it.
-                result.and(out.flush().map_err(Error::from))
-            }
-            Err(error) => Err(anyhow!("cannot start: {error}")),
-        };
-        let Err(error) = result else {
-            return ExitCode::SUCCESS;
-        };
-        match (error.downcast_ref::<io::Error>(), error.downcast_ref()) {
-            // A reader that has gone away is no failure.
-            (Some(error), _) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
-            (_, Some(Exit(code))) => ExitCode::from(*code),
-            _ => {
-                warn(&in_full(&error));
-                ExitCode::from(FAILURE)
-            }
-        }
+        run_on_stdout(async |out| self.dispatch(out).await)
     }
 
-    async fn dispatch(self, raw: &mut dyn Write) -> Result<()> {
+    pub(crate) async fn dispatch(self, raw: &mut dyn Write) -> Result<()> {
         let out = &mut Printable(raw);
         match self {
             Tool::Topics(arguments) => topics::run(arguments, out).await,
@@ -182,6 +158,35 @@ impl Tool {
             Tool::Acls(arguments) => acls::run(arguments, out).await,
             Tool::DelegationTokens(arguments) => delegation_tokens::run(arguments, out).await,
             Tool::DumpLog(arguments) => dump_log::run(&arguments, out),
+        }
+    }
+}
+
+/// Runs `work` with stdout, reports its error on stderr, and returns the exit code.
+pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>) -> ExitCode {
+    highwater_cluster_client::set_warning_handler(warn);
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    let result = match runtime {
+        Ok(runtime) => {
+            let mut out = BufWriter::new(io::stdout().lock());
+            let result = runtime.block_on(work(&mut out));
+            // What was printed before an error is seen before it.
+            result.and(out.flush().map_err(Error::from))
+        }
+        Err(error) => Err(anyhow!("cannot start: {error}")),
+    };
+    let Err(error) = result else {
+        return ExitCode::SUCCESS;
+    };
+    match (error.downcast_ref::<io::Error>(), error.downcast_ref()) {
+        // A reader that has gone away is no failure.
+        (Some(error), _) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        (_, Some(Exit(code))) => ExitCode::from(*code),
+        _ => {
+            warn(&in_full(&error));
+            ExitCode::from(FAILURE)
         }
     }
 }
@@ -232,7 +237,7 @@ pub fn with_kafka_values(command: clap::Command) -> clap::Command {
     })
 }
 
-fn take_hyphen_values(command: clap::Command) -> clap::Command {
+pub(crate) fn take_hyphen_values(command: clap::Command) -> clap::Command {
     command
         .mut_args(|argument| {
             let takes_value = argument.get_action().takes_values();

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::bootstrap::{parse_bootstrap, resolvable};
 use super::error::KafkaError;
+use super::missing_security;
 use super::properties::ClientProperties;
 use super::reachable::ask_any;
 use crate::warnings::warn;
@@ -211,7 +212,38 @@ impl Cluster {
     pub(crate) async fn try_any<R: Request>(&self, request: &R) -> Result<R::Response, KafkaError> {
         let mut clients = self.known_clients();
         clients.extend(self.bootstrap.iter().cloned());
-        ask_any(clients, async |client| client.call(request).await).await
+        match ask_any(clients, async |client| client.call(request).await).await {
+            Err(error) => Err(Box::pin(self.explained(error)).await),
+            answer => answer,
+        }
+    }
+
+    /// `error`, or its cause if all bootstrap servers want TLS or a login.
+    async fn explained(&self, error: KafkaError) -> KafkaError {
+        if error.class != "DisconnectException" || !self.known.lock().is_empty() {
+            return error;
+        }
+        let mut cause = None;
+        for client in &self.bootstrap {
+            cause = missing_security::find(client.address(), &self.config).await;
+            if cause.is_none() {
+                break;
+            }
+        }
+        cause.unwrap_or(error)
+    }
+
+    /// Tries once to reach a node. A failure that may pass is only reported as a warning.
+    ///
+    /// # Errors
+    /// When trying again cannot help, as after a refused login.
+    #[doc(hidden)]
+    pub async fn check_connection(&self) -> Result<(), KafkaError> {
+        match self.refresh().await {
+            Err(error) if error.is_retriable => warn(&format!("{}; trying again", error.message)),
+            result => result?,
+        }
+        Ok(())
     }
 
     /// The connections to the nodes that the metadata has named, in the order of their ids.

@@ -9,6 +9,7 @@ mod exceptions;
 mod leaders;
 mod log_dirs;
 mod metadata;
+mod missing_security;
 mod offsets;
 mod producers;
 mod properties;

@@ -129,6 +129,14 @@ impl Consumer {
         &mut self,
         deadline: Option<Instant>,
     ) -> Result<Option<Received>, KafkaError> {
+        self.next_unless(deadline, |_| false).await
+    }
+
+    pub(super) async fn next_unless(
+        &mut self,
+        deadline: Option<Instant>,
+        is_done: impl Fn(&Self) -> bool,
+    ) -> Result<Option<Received>, KafkaError> {
         loop {
             if let Some(received) = self.received.pop_front() {
                 if let Some(position) = self.positions.get_mut(&received.partition) {
@@ -136,7 +144,7 @@ impl Consumer {
                 }
                 return Ok(Some(received));
             }
-            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            if is_done(self) || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Ok(None);
             }
             let stepped = self.step(deadline).await;

@@ -2,6 +2,7 @@
 
 mod assignment;
 mod assignor;
+mod bounds;
 mod client;
 mod config;
 mod fetch;

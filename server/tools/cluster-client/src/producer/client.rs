@@ -106,6 +106,27 @@ impl Producer {
         Ok(producer)
     }
 
+    /// Sends all further records to this partition.
+    ///
+    /// # Errors
+    /// When the topic has no such partition.
+    #[doc(hidden)]
+    pub fn pin_to(&mut self, partition: usize) -> Result<(), KafkaError> {
+        let (topic, count) = (&self.topic, self.leaders.len());
+        if partition >= count {
+            let message = format!(
+                "The topic {topic} has no partition {partition}; its last one is {}.",
+                count - 1
+            );
+            return Err(KafkaError::of_client(
+                "UnknownTopicOrPartitionException",
+                message,
+            ));
+        }
+        self.partitioner.pinned = Some(partition);
+        Ok(())
+    }
+
     pub(super) async fn await_topic(&mut self) -> Result<(), KafkaError> {
         let deadline = Instant::now() + self.config.max_block;
         loop {

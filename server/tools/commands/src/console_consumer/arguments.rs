@@ -79,6 +79,15 @@ impl ConsoleConsumerArguments {
 
     /// Works out what is to be done; refuses options that do not go together.
     pub(super) fn plan(&self) -> Result<Plan> {
+        self.plan_with_default("latest")
+    }
+
+    /// As [`plan`](Self::plan), but reading begins at the earliest offset unless something else is asked for.
+    pub(super) fn plan_from_beginning(&self) -> Result<Plan> {
+        self.plan_with_default("earliest")
+    }
+
+    fn plan_with_default(&self, reset: &str) -> Result<Plan> {
         if self.enable_systest_events {
             bail!("--enable-systest-events is not supported.");
         }
@@ -95,14 +104,19 @@ impl ConsoleConsumerArguments {
         } else if self.offset.is_some() {
             bail!("The partition is required when offset is specified.");
         }
+        let reset = match (self.from_beginning, &self.offset) {
+            (true, _) => "earliest",
+            (_, Some(_)) => "latest",
+            _ => reset,
+        };
         Ok(Plan {
-            subscription: self.subscription()?,
-            properties: self.properties()?,
+            subscription: self.subscription(reset)?,
+            properties: self.properties(reset)?,
             formatter: self.common.formatter()?,
         })
     }
 
-    fn subscription(&self) -> Result<Subscription> {
+    fn subscription(&self, default: &str) -> Result<Subscription> {
         if let Some(pattern) = &self.include {
             return included_topics(pattern);
         }
@@ -110,18 +124,13 @@ impl ConsoleConsumerArguments {
         match self.partition {
             Some(partition) => Ok(Subscription::Partition(
                 TopicPartition::new(topic, partition),
-                self.start()?,
+                self.start(default)?,
             )),
             None => Ok(Subscription::Topics(vec![topic])),
         }
     }
 
-    fn start(&self) -> Result<Start> {
-        let default = if self.from_beginning {
-            "earliest"
-        } else {
-            "latest"
-        };
+    fn start(&self, default: &str) -> Result<Start> {
         let offset = self.offset.as_deref().unwrap_or(default);
         match (offset.to_ascii_lowercase().as_str(), offset.parse()) {
             ("earliest", _) => Ok(Start::Earliest),
@@ -134,7 +143,7 @@ impl ConsoleConsumerArguments {
         }
     }
 
-    fn properties(&self) -> Result<ClientProperties> {
+    fn properties(&self, default_reset: &str) -> Result<ClientProperties> {
         let mut properties = self.common.properties(&self.consumer_config)?;
         if properties.get("group.id").is_some() && self.partition.is_some() {
             bail!("Options group and partition cannot be specified together.");
@@ -148,8 +157,7 @@ impl ConsoleConsumerArguments {
                 );
             }
             Some(_) => {}
-            None if self.from_beginning => properties.set("auto.offset.reset", "earliest"),
-            None => properties.set("auto.offset.reset", "latest"),
+            None => properties.set("auto.offset.reset", default_reset),
         }
         if let Some(level) = &self.isolation_level {
             properties.set("isolation.level", level);

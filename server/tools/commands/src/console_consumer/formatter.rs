@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use anyhow::{Error, Result, bail};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use highwater_cluster_client::consumer::Received;
 
 use super::deserializer::Deserializer;
@@ -17,6 +18,8 @@ pub(super) enum Formatter {
     Default(Box<DefaultFormatter>),
     Logging(Box<DefaultFormatter>),
     NoOp,
+    /// That of `consume --json`, which has no class.
+    Json,
     /// Records of an internal topic, of these types.
     Coordinator(CoordinatorKind, &'static [i16]),
 }
@@ -82,9 +85,39 @@ impl Formatter {
                 Ok(())
             }
             Formatter::NoOp => Ok(()),
+            Formatter::Json => json_line(received, out),
             Formatter::Coordinator(kind, types) => coordinator(*kind, types, received, out),
         }
     }
+}
+
+/// Bytes that are not UTF-8 go into a field whose name ends in `_base64`.
+fn json_line(received: &Received, out: &mut dyn Write) -> Result<()> {
+    let field = |name: &str, bytes: Option<&[u8]>| match bytes.map(|it| (it, str::from_utf8(it))) {
+        None => format!(r#""{name}":null"#),
+        Some((_, Ok(text))) => format!(r#""{name}":{}"#, serde_json::Value::from(text)),
+        Some((bytes, Err(_))) => format!(r#""{name}_base64":"{}""#, BASE64_STANDARD.encode(bytes)),
+    };
+    let record = &received.fetched.record;
+    let headers = record.headers.iter().map(|it| {
+        let (key, value) = (
+            field("key", Some(&it.key)),
+            field("value", it.value.as_deref()),
+        );
+        format!("{{{key},{value}}}")
+    });
+    writeln!(
+        out,
+        r#"{{{},"partition":{},"offset":{},"timestamp":{},{},"headers":[{}],{}}}"#,
+        field("topic", Some(received.partition.topic.as_bytes())),
+        received.partition.partition,
+        record.offset,
+        record.timestamp,
+        field("key", record.key.as_deref()),
+        Vec::from_iter(headers).join(","),
+        field("value", record.value.as_deref()),
+    )?;
+    Ok(())
 }
 
 fn log_line(received: &Received) -> String {

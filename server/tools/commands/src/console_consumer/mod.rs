@@ -1,11 +1,14 @@
-//! `console-consumer`: records become lines of standard output. [`share`] does the same in a share group.
+//! `console-consumer`: records become lines of standard output. [`share`] does the same in a share group, and
+//! [`consume`] is its short form.
 
 mod arguments;
+pub(crate) mod consume;
 mod deserializer;
 mod formatter;
 mod options;
 mod printing;
 pub(crate) mod share;
+mod since;
 
 use std::io::Write;
 
@@ -15,6 +18,7 @@ use highwater_cluster_client::admin::KafkaError;
 use highwater_cluster_client::consumer::{Consumer, ConsumerConfig, Received};
 use tokio::time::Instant;
 
+use self::arguments::Plan;
 use self::printing::{Printer, Source};
 
 const CLIENT_ID: &str = "console-consumer";
@@ -22,19 +26,27 @@ const CLIENT_ID: &str = "console-consumer";
 pub(super) async fn run(arguments: ConsoleConsumerArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     write!(out, "{}", arguments.deprecations())?;
-    let (options, properties) = (&arguments.common, &plan.properties);
-    let config = ConsumerConfig::of(properties)?;
-    let servers = &options.bootstrap_server;
-    let mut consumer =
-        Consumer::connect(servers, properties, CLIENT_ID, config, plan.subscription)?;
+    let mut consumer = connect(&arguments, &plan)?;
     let printer = Printer {
-        options,
+        options: &arguments.common,
         formatter: plan.formatter,
         on_error: arguments.skip_message_on_error.then_some("skipping"),
     };
     let printed = printer.print(&mut consumer, out).await;
     printed.flush(&mut consumer, out)?;
     printed.report(consumer.close().await)
+}
+
+fn connect(arguments: &ConsoleConsumerArguments, plan: &Plan) -> Result<Consumer, KafkaError> {
+    let (servers, properties) = (&arguments.common.bootstrap_server, &plan.properties);
+    let config = ConsumerConfig::of(properties)?;
+    Consumer::connect(
+        servers,
+        properties,
+        CLIENT_ID,
+        config,
+        plan.subscription.clone(),
+    )
 }
 
 impl Source for Consumer {

@@ -14,6 +14,9 @@ use crate::signals::Signals;
 
 /// Where the records come from.
 pub(super) trait Source {
+    /// Whether an error of the consumer fails the tool. Kafka's tools report it and exit with 0.
+    const FAILS_ON_ERRORS: bool = false;
+
     /// Whether a record is here already.
     fn has_received(&self) -> bool;
 
@@ -23,6 +26,16 @@ pub(super) trait Source {
         wanted: u64,
         deadline: Option<Instant>,
     ) -> Result<Option<(Received, Option<i16>)>, KafkaError>;
+
+    /// Whether a record is to be printed and counted.
+    fn is_wanted(&mut self, _received: &Received) -> bool {
+        true
+    }
+
+    /// Whether no record came because there is none left, and not for want of time.
+    fn is_at_its_end(&self) -> bool {
+        false
+    }
 
     /// The last record was written, or else passed over because it cannot be printed.
     fn on_handled(&mut self, _is_written: bool) {}
@@ -62,9 +75,9 @@ impl Printer<'_> {
         Printed { count, end }
     }
 
-    async fn until_end(
+    async fn until_end<S: Source>(
         &self,
-        source: &mut impl Source,
+        source: &mut S,
         count: &mut u64,
         out: &mut dyn Write,
     ) -> End {
@@ -84,7 +97,10 @@ impl Printer<'_> {
                 next = source.next(wanted, deadline) => next,
             };
             let (received, deliveries) = match next {
+                Ok(Some((received, _))) if !source.is_wanted(&received) => continue,
                 Ok(Some(next)) => next,
+                Ok(None) if source.is_at_its_end() => break,
+                Err(error) if S::FAILS_ON_ERRORS => return End::Failed(error.into()),
                 Ok(None) => return terminate("no message in time"),
                 Err(error) => return terminate(&error.in_full()),
             };

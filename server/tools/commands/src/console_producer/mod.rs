@@ -1,12 +1,14 @@
-//! `console-producer`: the lines of standard input become records.
+//! `console-producer`: the lines of standard input become records. [`produce`] is its short form.
 
 mod arguments;
+mod input;
 mod line_reader;
+pub(crate) mod produce;
 
-use std::io::{BufRead as _, IsTerminal as _, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
 
-use anyhow::{Error, Result, bail};
+use anyhow::{Error, Result, anyhow, bail};
 pub(crate) use arguments::ConsoleProducerArguments;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_cluster_client::producer::{Pending, Producer, ProducerConfig, Record};
@@ -14,46 +16,20 @@ use highwater_host::clock::now_ms;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use self::input::{Format, Pieces, cut};
 use self::line_reader::LineReader;
 use crate::error::{Exit, in_full, warn};
 use crate::signals::Signals;
 
 pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write) -> Result<()> {
     let mut reader = LineReader::new(&arguments.reader_properties()?).map_err(Error::msg)?;
-    let properties = arguments.properties()?;
-    if properties.get("transactional.id").is_some() {
-        // Kafka's tool fails at the first record.
-        bail!("The producer property transactional.id is not supported: this tool never commits.");
-    }
-    for text in arguments.deprecations() {
-        writeln!(out, "{text}")?;
-    }
-    out.flush()?;
-    let mut work = Work {
-        config: ProducerConfig::of(&properties)?,
-        properties,
-        cluster: None,
-        producer: None,
-        arguments,
-    };
-    work.cluster = Some(work.connect()?);
-    let mut signals = Signals::listen()?;
-    let code = tokio::select! {
-        biased;
-        code = signals.next() => code,
-        done = work.produce(&mut reader, out) => return done,
-    };
-    // What was read already is sent before the tool ends, unless another signal comes.
-    tokio::select! {
-        biased;
-        _ = signals.next() => {}
-        done = work.finish() => {
-            if let Err(error) = done {
-                warn(&in_full(&error));
-            }
-        }
-    }
-    bail!(Exit(code))
+    let mut work = Work::new(arguments, out)?;
+    let is_typed = io::stdin().is_terminal();
+    let lines = Lines::read("standard input".to_owned(), is_typed, || {
+        cut(io::stdin().lock(), Format::RawLines)
+    });
+    let to_record = |line: Vec<u8>| reader.record(strip_end(&line)).map_err(Error::msg);
+    work.run(lines, to_record, out).await
 }
 
 /// The state that the tool keeps from one input line to the next.
@@ -64,17 +40,87 @@ struct Work {
     /// Made before there is anything to send, so that wrong addresses are reported at once.
     cluster: Option<Cluster>,
     producer: Option<Producer>,
+    /// The partition of all records, if one was chosen.
+    partition: Option<u32>,
+    /// Whether the tool ends if it cannot find the topic. Kafka's tries again with each record.
+    is_strict: bool,
+    /// How many records were not written.
+    given_up: u64,
 }
 
 impl Work {
+    fn new(arguments: ConsoleProducerArguments, out: &mut dyn Write) -> Result<Self> {
+        let properties = arguments.properties()?;
+        if properties.get("transactional.id").is_some() {
+            // Kafka's tool fails at the first record.
+            bail!(
+                "The producer property transactional.id is not supported: this tool never commits."
+            );
+        }
+        for text in arguments.deprecations() {
+            writeln!(out, "{text}")?;
+        }
+        out.flush()?;
+        let mut work = Work {
+            config: ProducerConfig::of(&properties)?,
+            properties,
+            cluster: None,
+            producer: None,
+            arguments,
+            partition: None,
+            is_strict: false,
+            given_up: 0,
+        };
+        work.cluster = Some(work.connect()?);
+        Ok(work)
+    }
+
+    /// Says what is wrong with the connection before anybody types a line.
+    async fn check_connection(&self) -> Result<(), KafkaError> {
+        match &self.cluster {
+            Some(cluster) => cluster.check_connection().await,
+            None => Ok(()),
+        }
+    }
+
+    /// Sends a record for each line, until the input ends or a signal comes.
+    async fn run(
+        &mut self,
+        lines: Lines,
+        mut to_record: impl FnMut(Vec<u8>) -> Result<Record>,
+        out: &mut dyn Write,
+    ) -> Result<()> {
+        let mut signals = Signals::listen()?;
+        let code = tokio::select! {
+            biased;
+            code = signals.next() => code,
+            done = self.produce(lines, &mut to_record, out) => return done,
+        };
+        // What was read already is sent before the tool ends, unless another signal comes.
+        tokio::select! {
+            biased;
+            _ = signals.next() => {}
+            done = self.finish() => {
+                if let Err(error) = done {
+                    warn(&in_full(&error));
+                }
+            }
+        }
+        bail!(Exit(code))
+    }
+
     fn connect(&self) -> Result<Cluster, KafkaError> {
         let servers = &self.arguments.bootstrap_server;
         Cluster::new(servers, &self.properties, "console-producer")
     }
 
-    async fn produce(&mut self, reader: &mut LineReader, out: &mut dyn Write) -> Result<()> {
-        let mut lines = read_lines();
-        let is_prompting = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
+    async fn produce(
+        &mut self,
+        mut lines: Lines,
+        to_record: &mut dyn FnMut(Vec<u8>) -> Result<Record>,
+        out: &mut dyn Write,
+    ) -> Result<()> {
+        let is_prompting = lines.is_typed && io::stdout().is_terminal();
         loop {
             if is_prompting {
                 write!(out, ">")?;
@@ -83,7 +129,7 @@ impl Work {
             let Some(line) = self.next_line(&mut lines).await? else {
                 return self.finish().await;
             };
-            let record = match reader.record(strip_end(&line)) {
+            let record = match line.and_then(&mut *to_record) {
                 Ok(record) => Record {
                     timestamp: now_ms(),
                     ..record
@@ -91,7 +137,7 @@ impl Work {
                 Err(error) => {
                     // The lines before it are sent all the same.
                     self.finish().await?;
-                    bail!(error);
+                    return Err(error);
                 }
             };
             self.maybe_begin(&record).await?;
@@ -106,18 +152,15 @@ impl Work {
     }
 
     /// The next line, while the producer works; none at the end of the input.
-    async fn next_line(
-        &mut self,
-        lines: &mut mpsc::Receiver<std::io::Result<Vec<u8>>>,
-    ) -> Result<Option<Vec<u8>>> {
+    async fn next_line(&mut self, lines: &mut Lines) -> Result<Option<Result<Vec<u8>>>> {
         let rest = self.config.linger.clamp(MIN_POLL_TIME, MAX_POLL_TIME);
         loop {
             let Some(producer) = &mut self.producer else {
-                return Ok(lines.recv().await.transpose()?);
+                return Ok(lines.receiver.recv().await);
             };
             tokio::select! {
                 biased;
-                line = lines.recv() => return Ok(line.transpose()?),
+                line = lines.receiver.recv() => return Ok(line),
                 worked = producer.work_until(Instant::now() + rest) => worked?,
             }
             self.report()?;
@@ -134,6 +177,7 @@ impl Work {
                 }
                 let text = given_up(&self.arguments.topic, &completion.record, &error);
                 warn(&text);
+                self.given_up += 1;
             }
         }
         Ok(())
@@ -150,8 +194,13 @@ impl Work {
         };
         let topic = &self.arguments.topic;
         match Producer::new(cluster, topic, self.config.clone()).await {
-            Ok(producer) => self.producer = Some(producer),
-            Err(error) if self.arguments.sync => return Err(error.into()),
+            Ok(mut producer) => {
+                if let Some(partition) = self.partition {
+                    producer.pin_to(partition as usize)?;
+                }
+                self.producer = Some(producer);
+            }
+            Err(error) if self.arguments.sync || self.is_strict => return Err(error.into()),
             Err(error) => {
                 let pending = Pending::of(record, Instant::now());
                 warn(&given_up(topic, &pending, &error));
@@ -176,18 +225,27 @@ const LINES_AHEAD: usize = 1_000;
 const MIN_POLL_TIME: Duration = Duration::from_millis(50);
 const MAX_POLL_TIME: Duration = Duration::from_millis(500);
 
-/// Reads standard input on a thread of its own, which nobody waits for when the tool ends early.
-fn read_lines() -> mpsc::Receiver<std::io::Result<Vec<u8>>> {
-    let (sender, lines) = mpsc::channel(LINES_AHEAD);
-    std::thread::spawn(move || {
-        for line in std::io::stdin().lock().split(b'\n') {
-            let is_last = line.is_err();
-            if sender.blocking_send(line).is_err() || is_last {
-                break;
+/// The lines of the input, which a thread of its own reads. Nobody waits for that thread when the tool ends early.
+struct Lines {
+    receiver: mpsc::Receiver<Result<Vec<u8>>>,
+    is_typed: bool,
+}
+
+impl Lines {
+    /// `name` is what an error calls the input.
+    fn read(name: String, is_typed: bool, open: impl FnOnce() -> Pieces + Send + 'static) -> Self {
+        let (sender, receiver) = mpsc::channel(LINES_AHEAD);
+        std::thread::spawn(move || {
+            for line in open() {
+                let is_last = line.is_err();
+                let line = line.map_err(|error| anyhow!("Cannot read {name}: {error}."));
+                if sender.blocking_send(line).is_err() || is_last {
+                    break;
+                }
             }
-        }
-    });
-    lines
+        });
+        Lines { receiver, is_typed }
+    }
 }
 
 fn strip_end(line: &[u8]) -> &[u8] {

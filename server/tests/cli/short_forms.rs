@@ -1,0 +1,272 @@
+//! `produce`, `consume`, `topics list`, `groups describe` and the other short forms.
+
+use std::io::Write as _;
+use std::net::TcpListener;
+use std::process::{Command, Output};
+
+use serde_json::{Value, json};
+
+use super::process::{Running, highwater, printed, stderr};
+
+struct Broker {
+    running: Running,
+    dir: tempfile::TempDir,
+}
+
+impl Broker {
+    fn start(options: &str) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let line = format!("--port 0 --data-dir data {options}");
+        let mut command = highwater(&Vec::from_iter(line.split_whitespace()));
+        command.current_dir(dir.path());
+        let running = Running::start(command);
+        Broker { running, dir }
+    }
+
+    /// `~` stands for a blank inside an argument.
+    fn try_with(&self, line: &str, input: &[u8]) -> Output {
+        let words = Vec::from_iter(line.split(' ').map(|word| word.replace('~', " ")));
+        let mut command = highwater(&Vec::from_iter(words.iter().map(String::as_str)));
+        std::fs::write(self.dir.path().join("input"), input).unwrap();
+        command.stdin(std::fs::File::open(self.dir.path().join("input")).unwrap());
+        command.env("HIGHWATER_BOOTSTRAP_SERVER", self.running.address("://"));
+        command.current_dir(self.dir.path()).output().unwrap()
+    }
+
+    #[track_caller]
+    fn run_with(&self, line: &str, input: &[u8]) -> String {
+        let output = self.try_with(line, input);
+        assert!(output.status.success(), "{line}: {}", stderr(&output));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    #[track_caller]
+    fn run(&self, line: &str) -> String {
+        self.run_with(line, b"")
+    }
+
+    #[track_caller]
+    fn assert_fails(&self, line: &str, cause: &str) {
+        let output = self.try_with(line, b"x\n");
+        assert_eq!(output.status.code(), Some(1), "{line}: {output:?}");
+        // Some of Kafka's tools report errors on stdout.
+        let said = stderr(&output) + &String::from_utf8_lossy(&output.stdout);
+        assert!(said.contains(cause), "{line}: {said}");
+    }
+
+    /// What `consume --json` prints, without the timestamps.
+    fn records(&self, options: &str) -> Vec<Value> {
+        let record = |line: &str| {
+            let mut record: Value = serde_json::from_str(line).unwrap();
+            assert!(
+                record
+                    .as_object_mut()
+                    .unwrap()
+                    .remove("timestamp")
+                    .unwrap()
+                    .is_i64()
+            );
+            record
+        };
+        self.run(&format!("consume --json {options}"))
+            .lines()
+            .map(record)
+            .collect()
+    }
+}
+
+#[test]
+fn produce_takes_keys_headers_a_partition_and_a_file() {
+    let broker = Broker::start("--topic t:3");
+    broker.run_with(
+        "produce t -p 2 -K : -H a=b=c -H none",
+        "\u{feff}k:v:w\r\n".as_bytes(),
+    );
+    broker.run_with("produce t -p 2 --whole -k image -f input", b"\xff\r\n\0");
+    broker.run_with("produce t -p 2 --raw -K \\t", b"\xfe\tv\r\n");
+    let headers = json!([{"key": "a", "value": "b=c"}, {"key": "none", "value": null}]);
+    assert_eq!(
+        broker.records("t -e"),
+        [
+            json!({"topic": "t", "partition": 2, "offset": 0, "key": "k", "headers": headers, "value": "v:w"}),
+            json!({"topic": "t", "partition": 2, "offset": 1, "key": "image", "headers": [], "value_base64": "/w0KAA=="}),
+            json!({"topic": "t", "partition": 2, "offset": 2, "key_base64": "/g==", "headers": [], "value": "v\r"}),
+        ]
+    );
+    broker.assert_fails("produce t -p 3", "has no partition 3");
+    broker.assert_fails("produce t -K :", "Line 1 has no key separator");
+    broker.assert_fails("produce t -f absent", "Cannot read absent");
+    broker.assert_fails(
+        "produce t -X max.request.size=10",
+        "1 record(s) were not written",
+    );
+    assert_eq!(broker.records("t -e").len(), 3);
+}
+
+#[test]
+fn consume_chooses_records_by_count_time_and_filter() {
+    let broker = Broker::start("--topic t:3 --topic empty");
+    let numbers =
+        |from: i32, to: i32| String::from_iter((from..to).map(|n| format!("{{\"n\":{n}}}\n")));
+    broker.run_with("produce t -p 1", numbers(0, 200).as_bytes());
+    broker.run_with("produce t -p 0", numbers(200, 202).as_bytes());
+    let last: Value = serde_json::from_str(&broker.run("consume t -j -p 0 -n 1")).unwrap();
+    let since = last["timestamp"].as_i64().unwrap();
+    for (options, expected) in [
+        ("t -e -p 1", numbers(0, 200)),
+        ("t -p 1 -n 2", numbers(0, 2)),
+        ("t --last 5", numbers(197, 202)),
+        ("t --last 1000", numbers(0, 202)),
+        ("t --last 0", String::new()),
+        ("t --last 3 -p 1", numbers(197, 200)),
+        ("t --last 3 --filter n~<~20", numbers(17, 20)),
+        ("t -e --filter N~>=~10~and~n~<~12", numbers(10, 12)),
+        ("t -n 1 --filter 199", numbers(199, 200)),
+        (&format!("t -e --since {since}"), numbers(200, 202)),
+        (&format!("t --last 5 --since {since}"), numbers(200, 202)),
+        ("t -e --since 2200-01-01", String::new()),
+        ("empty -e", String::new()),
+        ("empty --last 3", String::new()),
+    ] {
+        assert_eq!(
+            broker.run(&format!("consume {options}")),
+            expected,
+            "{options}"
+        );
+    }
+    assert_eq!(
+        broker
+            .run("consume --include t.* -e --since 1h")
+            .lines()
+            .count(),
+        202
+    );
+    broker.assert_fails("consume absent -e", "UnknownTopicOrPartition");
+    broker.assert_fails("consume t -e -p 3", "t-3 does not exist");
+    broker.assert_fails("consume t --since yesterday", "expected an age");
+    broker.assert_fails("consume t --last 1 -g g", "group");
+    assert_eq!(broker.run("topics list"), "empty\nt\n");
+}
+
+#[test]
+fn the_end_is_found_behind_the_marker_of_a_transaction() {
+    let broker = Broker::start("--topic t");
+    let server = broker.running.address("://");
+    broker.run(&format!(
+        "producer-perf-test --bootstrap-server {server} --topic t --num-records 3 --record-size 1 --throughput -1 \
+         --transactional-id a"
+    ));
+    for options in ["-e", "--last 3", "-e -g g"] {
+        assert_eq!(
+            broker.records(&format!("t {options}")).len(),
+            3,
+            "{options}"
+        );
+    }
+    assert_eq!(broker.records("t -e -g g").len(), 0);
+}
+
+#[test]
+fn groups_of_each_type_are_listed_and_described_with_their_lag() {
+    let broker = Broker::start("--topic t");
+    let server = broker.running.address("://");
+    broker.run_with("produce t", b"a\nb\nc\n");
+    broker.run("consume t -g billing -n 1");
+    broker.run(&format!(
+        "share-groups --bootstrap-server {server} --reset-offsets --group workers --topic t --to-earliest --execute"
+    ));
+    let rows = |line: &str| {
+        Vec::from_iter(
+            broker
+                .run(line)
+                .lines()
+                .map(|it| Vec::from_iter(it.split_whitespace()).join(" ")),
+        )
+    };
+    let has = |line: &str, start: &str| rows(line).iter().any(|row| row.starts_with(start));
+    assert!(has("groups list", "billing Classic") && has("groups list", "workers Share"));
+    for (group, row) in [
+        ("billing", "billing t 0 1 3 2"),
+        ("workers", "workers t 0 0 3"),
+    ] {
+        for line in [&format!("groups describe {group}"), "groups describe"] {
+            assert!(has(line, row), "{:?}", rows(line));
+        }
+    }
+}
+
+#[test]
+fn a_secured_listener_is_answered_with_what_is_missing() {
+    for (options, missing) in [
+        ("--tls", "requires TLS"),
+        (
+            "--sasl a:secret",
+            "requires a SASL login: set security.protocol=SASL_PLAINTEXT",
+        ),
+    ] {
+        let broker = Broker::start(options);
+        for line in ["produce t", "consume t", "topics list", "groups describe"] {
+            broker.assert_fails(line, missing);
+        }
+        broker.run("topics create t -F data/client.properties");
+    }
+}
+
+#[test]
+fn a_proxy_that_closes_connections_is_tried_until_the_timeout() {
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = proxy.local_addr().unwrap();
+    std::thread::spawn(move || proxy.incoming().for_each(drop));
+    let mut settings = tempfile::NamedTempFile::new().unwrap();
+    writeln!(
+        settings,
+        "default.api.timeout.ms=500\nrequest.timeout.ms=500"
+    )
+    .unwrap();
+    let error = printed(&format!(
+        "topics list -b {address} -F {}",
+        settings.path().display()
+    ))
+    .unwrap_err();
+    assert!(
+        error.contains("Timed out") && !error.contains("requires"),
+        "{error}"
+    );
+}
+
+#[test]
+fn the_commands_of_the_ready_message_work_as_they_stand() {
+    for options in ["", "--tls --sasl a:secret"] {
+        let mut broker = Broker::start(options);
+        let lines = std::iter::repeat_with(|| broker.running.line());
+        let script = String::from_iter(lines.skip_while(|it| it != "Try it:\n").skip(1).take(2));
+        let output = Command::new("sh").args(["-ec", &script]).output().unwrap();
+        assert_eq!(output.stdout, b"hello\n", "{script}{output:?}");
+    }
+}
+
+#[test]
+fn each_has_a_help_of_its_own_and_is_completed() {
+    let completions = printed("completions bash").unwrap();
+    for (name, option) in [
+        ("produce", "--whole"),
+        ("consume", "--last"),
+        ("topics create", "--partitions"),
+        ("groups describe", "--members"),
+    ] {
+        let help = printed(&format!("{name} --help")).unwrap();
+        assert!(
+            help.contains(&format!("Usage: highwater {name} [OPTIONS] [")),
+            "{help}"
+        );
+        assert!(
+            help.contains(option) && help.contains("HIGHWATER_BOOTSTRAP_SERVER"),
+            "{help}"
+        );
+        let case = format!(",{})", name.rsplit(' ').next().unwrap());
+        assert!(
+            completions.contains(&case) && completions.contains(option),
+            "{name}"
+        );
+    }
+}

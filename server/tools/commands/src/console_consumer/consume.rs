@@ -1,0 +1,260 @@
+//! `highwater consume`: `console-consumer` with options to choose which records are printed, and to stop at the end.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::Write;
+
+use anyhow::{Result, ensure};
+use bytes::Bytes;
+use clap::Args;
+use highwater_cluster_client::admin::{EARLIEST, KafkaError, LATEST, TopicPartition};
+use highwater_cluster_client::consumer::{Consumer, Received};
+use highwater_host::clock::now_ms;
+use highwater_record_formats::search::{Place, Search, Searcher};
+use highwater_storage::record_batch::FieldKind;
+use tokio::time::Instant;
+
+use super::formatter::Formatter;
+use super::printing::{Printer, Source};
+use super::{ConsoleConsumerArguments, connect, since};
+use crate::error::warn;
+
+/// The options that say where reading begins.
+const STARTS: [&str; 3] = ["group", "offset", "from_beginning"];
+const FORMATS: [&str; 6] = [
+    "formatter",
+    "formatter_property",
+    "property",
+    "formatter_config",
+    "key_deserializer",
+    "value_deserializer",
+];
+/// By this factor `--last` looks further back in a partition that had too few records.
+const WIDENING: i64 = 8;
+
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+#[derive(Debug, Args)]
+pub(crate) struct ConsumeArguments {
+    #[command(flatten)]
+    console: ConsoleConsumerArguments,
+
+    /// Exit at the end of the topic, instead of waiting for new records
+    #[arg(short, long)]
+    exit: bool,
+
+    /// Print the latest records of all partitions together, and exit
+    #[arg(long, value_name = "COUNT", conflicts_with_all = STARTS)]
+    last: Option<u32>,
+
+    /// Start at an age such as 10m, 2h or 7d, or at a time such as 2026-01-31T12:00, in UTC unless it has a zone
+    #[arg(long, value_name = "TIME", conflicts_with_all = STARTS, value_parser = |text: &str| since::parse(text, now_ms()))]
+    since: Option<i64>,
+
+    /// Print a line of JSON for each record, with its partition, offset, timestamp, key, headers and value
+    #[arg(short, long, short_alias = 'J', conflicts_with_all = FORMATS)]
+    json: bool,
+
+    /// Print only records that contain this text, or whose JSON meets this condition: 'status = FAILED and total > 100'
+    #[arg(long, value_name = "FILTER")]
+    filter: Option<String>,
+}
+
+pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Result<()> {
+    let ConsumeArguments {
+        console,
+        last,
+        since,
+        ..
+    } = &arguments;
+    let mut plan = console.plan_from_beginning()?;
+    let is_placed = last.is_some() || since.is_some();
+    ensure!(
+        !is_placed || plan.properties.get("group.id").is_none(),
+        "--last and --since read without a group, but the client's properties have a group.id."
+    );
+    if arguments.json {
+        plan.formatter = Formatter::Json;
+    }
+    write!(out, "{}", console.deprecations())?;
+    let search = arguments.filter.as_ref().filter(|text| !text.is_empty());
+    let search = search.map(|text| Search::new(text.as_bytes(), true, Place::Anywhere));
+    let mut selection = Selection {
+        consumer: connect(console, &plan)?,
+        searcher: search.as_ref().map(Searcher::new),
+        ends: None,
+        last: None,
+    };
+    if arguments.exit || is_placed {
+        let ends = selection.consumer.offsets_at(LATEST).await?;
+        if is_placed {
+            let mut starts = selection
+                .consumer
+                .offsets_at(since.unwrap_or(EARLIEST))
+                .await?;
+            for (partition, start) in starts.iter_mut().filter(|(_, start)| **start < 0) {
+                *start = ends.get(partition).copied().unwrap_or(0);
+            }
+            match last {
+                Some(count) => selection.read_last(*count, &starts, &ends).await?,
+                None => selection.consumer.seek(&starts),
+            }
+        }
+        selection.ends = arguments.exit.then_some(ends);
+    }
+    let printer = Printer {
+        options: &console.common,
+        formatter: plan.formatter,
+        on_error: console.skip_message_on_error.then_some("skipping"),
+    };
+    let printed = printer.print(&mut selection, out).await;
+    printed.flush(&mut selection, out)?;
+    printed.report(selection.consumer.close().await)
+}
+
+/// The records that the options ask for.
+struct Selection<'a> {
+    consumer: Consumer,
+    searcher: Option<Searcher<'a>>,
+    /// Where reading stops.
+    ends: Option<Offsets>,
+    /// With `--last`, all that is left to print.
+    last: Option<VecDeque<Received>>,
+}
+
+impl Selection<'_> {
+    fn matches(&mut self, received: &Received) -> bool {
+        let Some(searcher) = &mut self.searcher else {
+            return true;
+        };
+        let record = &received.fetched.record;
+        let headers = record.headers.iter();
+        let headers = headers.flat_map(|it| [Some(&it.key), it.value.as_ref()]);
+        let fields = [
+            (FieldKind::Key, &record.key),
+            (FieldKind::Value, &record.value),
+        ];
+        let fields = fields
+            .map(|(kind, bytes)| (kind, bytes.as_ref()))
+            .into_iter();
+        for (kind, bytes) in fields.chain(headers.map(|it| (FieldKind::Header, it))) {
+            if let Some(bytes) = bytes {
+                searcher.take(kind, bytes, true);
+            }
+        }
+        let matches = searcher.finish();
+        if matches.as_ref().is_some_and(|it| it.is_too_large) {
+            warn(&format!(
+                "The record at offset {} of {} is too large to filter, so it counts as a match.",
+                record.offset, received.partition
+            ));
+        }
+        matches.is_some()
+    }
+
+    /// Reads the last `count` matching records between `starts` and `ends`. Offsets do not tell where those begin:
+    /// markers, compaction and the filter all leave gaps. So it reads ever wider ranges, backwards from the end.
+    async fn read_last(&mut self, count: u32, starts: &Offsets, ends: &Offsets) -> Result<()> {
+        let (mut width, count) = (i64::from(count), count as usize);
+        let mut found: BTreeMap<TopicPartition, VecDeque<Received>> = BTreeMap::new();
+        let mut until = ends.clone();
+        loop {
+            let from = Offsets::from_iter(until.iter().map(|(partition, until)| {
+                let has_enough = found.get(partition).map_or(0, VecDeque::len) >= count;
+                let start = starts
+                    .get(partition)
+                    .filter(|_| !has_enough)
+                    .unwrap_or(until);
+                (partition.clone(), (until - width).max(*start).min(*until))
+            }));
+            if from == until {
+                break;
+            }
+            // A partition that is done waits at its end, where there is nothing to fetch.
+            let mut positions = ends.clone();
+            positions.extend(
+                from.clone()
+                    .into_iter()
+                    .filter(|(it, from)| *from < until[it]),
+            );
+            self.consumer.seek(&positions);
+            let mut earlier: BTreeMap<TopicPartition, VecDeque<Received>> = BTreeMap::new();
+            while let Some(received) = self.consumer.next_before(&until, None).await? {
+                let (partition, offset) = (&received.partition, received.fetched.record.offset);
+                if until.get(partition).is_some_and(|it| offset < *it) && self.matches(&received) {
+                    let records = earlier.entry(partition.clone()).or_default();
+                    records.push_back(detached(received));
+                    records.drain(..records.len().saturating_sub(count));
+                }
+            }
+            for (partition, mut records) in earlier {
+                let later = found.entry(partition).or_default();
+                records.append(later);
+                *later = records;
+            }
+            (until, width) = (from, width.saturating_mul(WIDENING));
+        }
+        self.last = Some(latest(found.into_values().collect(), count));
+        Ok(())
+    }
+}
+
+/// A copy that does not keep the whole fetch in memory from which it came.
+fn detached(mut received: Received) -> Received {
+    let record = &mut received.fetched.record;
+    let headers = record.headers.iter_mut();
+    let headers = headers.flat_map(|it| [Some(&mut it.key), it.value.as_mut()]);
+    let fields = [record.key.as_mut(), record.value.as_mut()].into_iter();
+    for bytes in fields.chain(headers).flatten() {
+        *bytes = Bytes::copy_from_slice(bytes);
+    }
+    received
+}
+
+/// The latest `count` records by timestamp, oldest first. Those of one partition stay in the order of their offsets.
+fn latest(mut partitions: Vec<VecDeque<Received>>, count: usize) -> VecDeque<Received> {
+    let mut merged = VecDeque::new();
+    while merged.len() < count {
+        let time = |records: &&mut VecDeque<Received>| {
+            records.back().map(|it| it.fetched.record.timestamp)
+        };
+        let Some(record) = partitions
+            .iter_mut()
+            .max_by_key(time)
+            .and_then(VecDeque::pop_back)
+        else {
+            break;
+        };
+        merged.push_front(record);
+    }
+    merged
+}
+
+impl Source for Selection<'_> {
+    const FAILS_ON_ERRORS: bool = true;
+
+    fn has_received(&self) -> bool {
+        self.last.is_some() || self.consumer.has_received()
+    }
+
+    async fn next(
+        &mut self,
+        _wanted: u64,
+        deadline: Option<Instant>,
+    ) -> Result<Option<(Received, Option<i16>)>, KafkaError> {
+        let received = match (&mut self.last, &self.ends) {
+            (Some(last), _) => last.pop_front(),
+            (_, Some(ends)) => self.consumer.next_before(ends, deadline).await?,
+            _ => self.consumer.next(deadline).await?,
+        };
+        Ok(received.map(|received| (received, None)))
+    }
+
+    fn is_wanted(&mut self, received: &Received) -> bool {
+        self.last.is_some() || self.matches(received)
+    }
+
+    fn is_at_its_end(&self) -> bool {
+        let mut ends = self.ends.iter();
+        self.last.is_some() || ends.any(|ends| self.consumer.has_reached(ends))
+    }
+}

@@ -1,8 +1,8 @@
 //! `produce`, `consume`, `topics list`, `groups describe` and the other short forms.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
 
@@ -125,6 +125,8 @@ fn consume_chooses_records_by_count_time_and_filter() {
         (&format!("t -e --since {since}"), numbers(200, 202)),
         (&format!("t --last 5 --since {since}"), numbers(200, 202)),
         ("t -e --since 2200-01-01", String::new()),
+        ("-t t -p 1 -o 198 -e", numbers(198, 200)),
+        ("t -p 1 -X auto.offset.reset=latest -e", String::new()),
         ("empty -e", String::new()),
         ("empty --last 3", String::new()),
     ] {
@@ -167,11 +169,12 @@ fn the_end_is_found_behind_the_marker_of_a_transaction() {
 }
 
 #[test]
-fn groups_of_each_type_are_listed_and_described_with_their_lag() {
+fn consumer_and_share_groups_are_listed_and_described_with_their_lag() {
     let broker = Broker::start("--topic t");
     let server = broker.running.address("://");
     broker.run_with("produce t", b"a\nb\nc\n");
     broker.run("consume t -g billing -n 1");
+    broker.assert_fails("groups describe absent", "does not exist");
     broker.run(&format!(
         "share-groups --bootstrap-server {server} --reset-offsets --group workers --topic t --to-earliest --execute"
     ));
@@ -213,25 +216,65 @@ fn a_secured_listener_is_answered_with_what_is_missing() {
 }
 
 #[test]
-fn a_proxy_that_closes_connections_is_tried_until_the_timeout() {
-    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = proxy.local_addr().unwrap();
-    std::thread::spawn(move || proxy.incoming().for_each(drop));
-    let mut settings = tempfile::NamedTempFile::new().unwrap();
-    writeln!(
-        settings,
-        "default.api.timeout.ms=500\nrequest.timeout.ms=500"
-    )
-    .unwrap();
-    let error = printed(&format!(
-        "topics list -b {address} -F {}",
-        settings.path().display()
-    ))
-    .unwrap_err();
+fn a_proxy_without_its_broker_is_tried_until_the_timeout() {
+    for answer in ["", "HTTP/1.1 503 Service Unavailable\r\n\r\n"] {
+        let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = proxy.local_addr().unwrap();
+        std::thread::spawn(move || {
+            for mut stream in proxy.incoming().flatten() {
+                let read = stream.read(&mut [0; 1024]);
+                read.and_then(|_| stream.write_all(answer.as_bytes())).ok();
+            }
+        });
+        let mut settings = tempfile::NamedTempFile::new().unwrap();
+        writeln!(
+            settings,
+            "default.api.timeout.ms=500\nrequest.timeout.ms=500"
+        )
+        .unwrap();
+        let error = printed(&format!(
+            "topics list -b {address} -F {}",
+            settings.path().display()
+        ))
+        .unwrap_err();
+        assert!(
+            error.contains("Timed out") && !error.contains("requires"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn consume_stops_at_the_end_that_it_found_and_fails_if_the_topic_is_deleted() {
+    let broker = Broker::start("--topic t:2");
+    // More than a pipe and one fetch hold, so the consumer waits for this reader.
+    let lines = format!("{}\n", "x".repeat(999)).repeat(2000);
+    broker.run_with("produce t -p 0", lines.as_bytes());
+    let consume_around = |meanwhile: &str| {
+        let server = broker.running.address("://");
+        let mut command = highwater(&["consume", "t", "-e", "-b", &server]);
+        let mut child = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        broker.run_with(meanwhile, b"late\n");
+        let is_applied =
+            |_| !meanwhile.contains("delete") || !broker.run("topics list").contains('t');
+        assert!((0..1000).any(is_applied));
+        child.wait_with_output().unwrap()
+    };
+    let output = consume_around("produce t -p 1");
+    assert!(output.status.success() && output.stdout == lines.as_bytes()[1..]);
+    let output = consume_around("topics delete t");
     assert!(
-        error.contains("Timed out") && !error.contains("requires"),
-        "{error}"
+        stderr(&output).contains("UnknownTopicOrPartition"),
+        "{}",
+        stderr(&output)
     );
+    assert_eq!(output.status.code(), Some(1));
+    assert!(!broker.run("topics list").contains('t'));
 }
 
 #[test]

@@ -28,13 +28,15 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 const OPERAND: &str = "operand";
 /// The letters of the tools' options, as in kcat where it has the option.
-const LETTERS: [(&str, char); 6] = [
+const LETTERS: [(&str, char); 8] = [
     ("bootstrap_server", 'b'),
     ("command_config", 'F'),
     ("command_property", 'X'),
     ("group", 'g'),
     ("max_messages", 'n'),
+    ("offset", 'o'),
     ("partition", 'p'),
+    ("topic", 't'),
 ];
 
 /// A short name for a tool.
@@ -343,6 +345,10 @@ async fn tools_of_groups(matches: &ArgMatches) -> Result<Vec<&'static str>> {
         .map(PathBuf::as_path);
     let names = Vec::from_iter(matches.get_many::<String>("group").unwrap_or_default());
     let listed = groups::list(&cluster_options::connect(server, config, &[])?, &[], &[]).await?;
+    let is_listed = |name: &str| listed.iter().any(|it| *it.group_id.0 == *name);
+    if let Some(name) = names.iter().find(|name| !is_listed(name)) {
+        bail!("The group {name} does not exist, or you have no right to describe it.");
+    }
     let asked = listed
         .iter()
         .filter(|it| names.is_empty() || names.iter().any(|name| **name == *it.group_id.0));

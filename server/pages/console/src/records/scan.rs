@@ -130,17 +130,22 @@ impl Scan {
                 if width <= 0 {
                     break;
                 }
-                let slice = match self.direction {
+                let mut slice = match self.direction {
                     Direction::Forward => start..start + width,
                     Direction::Backward => end - width..end,
                 };
                 let wanted = self.limit - self.found.len();
-                let Some(entries) =
+                let Some(mut entries) =
                     batch.entries_unless(&slice, reading, self.direction, wanted, &gives_up)
                 else {
                     self.slice = 1;
                     return;
                 };
+                // A damaged batch is one row, and not one for each slice.
+                if slice != (start..end) && entries.iter().any(|entry| entry.record.is_err()) {
+                    slice = start..end;
+                    entries = batch.entries(&slice, reading, self.direction, wanted);
+                }
                 for entry in entries {
                     let (offset, timestamp) = (entry.offset, entry.timestamp);
                     self.found.push(Found {

@@ -63,6 +63,7 @@ function groupPage(query) {
     glance.show(group ? [
       ['State', groupState(group)],
       ['Members', numberText(group.members)],
+      ['Lag', groupLag(group)],
       ['Type', group.type, group.protocol && named(group.protocol)],
       ['Coordinator', brokerLink(group.coordinator)],
     ] : []);

@@ -1,12 +1,11 @@
 //! Reading between offsets that the caller has chosen.
 
-use std::collections::BTreeMap;
-
-use tokio::time::Instant;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::client::Consumer;
-use super::subscription::{Received, Subscription};
+use super::subscription::Subscription;
 use crate::admin::{KafkaError, TopicPartition};
+use crate::warnings::warn;
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -40,6 +39,12 @@ impl Consumer {
         } else if topics.is_empty() {
             partitions = self.partitions().await?;
         }
+        let partitions = BTreeSet::from_iter(partitions);
+        for partition in self.cluster.without_leader(&partitions).await? {
+            warn(&format!(
+                "The partition {partition} has no leader; waiting for one."
+            ));
+        }
         let level = i8::from(self.config.is_read_committed);
         let listed = self.cluster.list_offsets(partitions, timestamp, level);
         let listed = listed.await?.into_iter();
@@ -55,23 +60,29 @@ impl Consumer {
         }
     }
 
-    /// Whether all records before `ends` have been handed out, of the partitions that are assigned.
-    pub fn has_reached(&self, ends: &Offsets) -> bool {
-        let mut positions = self.positions.iter();
-        let is_read = positions.all(|(it, position)| position.fetch >= ends.get(it).copied());
-        self.received.is_empty() && is_read && (ends.is_empty() || !self.positions.is_empty())
+    /// Reads each partition only up to its offset in `ends`. [`next`](Self::next) then returns `None` at the end, and
+    /// fails if a topic is deleted.
+    pub fn stop_at(&mut self, ends: Offsets) {
+        self.ends = Some(ends);
     }
 
-    /// As [`next`](Self::next), but also `None` once it [has reached](Self::has_reached) `ends`. The last offsets may be
-    /// those of markers, so the records alone do not show that.
-    ///
-    /// # Errors
-    /// When nothing can be read any more.
-    pub async fn next_before(
-        &mut self,
-        ends: &Offsets,
-        deadline: Option<Instant>,
-    ) -> Result<Option<Received>, KafkaError> {
-        self.next_unless(deadline, |it| it.has_reached(ends)).await
+    /// Whether all records before those ends have been handed out, of the partitions that are assigned. The last offsets
+    /// may be those of markers, so the records alone do not show that.
+    pub fn is_at_end(&self) -> bool {
+        let Some(ends) = self.ends.as_ref().filter(|_| self.received.is_empty()) else {
+            return false;
+        };
+        let mut positions = self.positions.iter();
+        let is_read = positions.all(|(it, position)| {
+            position
+                .fetch
+                .is_some_and(|offset| self.is_beyond_end(it, offset))
+        });
+        is_read && (ends.is_empty() || !self.positions.is_empty())
+    }
+
+    pub(super) fn is_beyond_end(&self, partition: &TopicPartition, offset: i64) -> bool {
+        (self.ends.as_ref())
+            .is_some_and(|ends| ends.get(partition).is_none_or(|end| offset >= *end))
     }
 }

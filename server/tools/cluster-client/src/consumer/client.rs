@@ -46,6 +46,8 @@ pub struct Consumer {
     /// Since when a member in the consumer protocol waits for its first partitions.
     pub(super) joining_since: Option<Instant>,
     pub(super) positions: BTreeMap<TopicPartition, Position>,
+    /// Where reading [stops](Self::stop_at).
+    pub(super) ends: Option<BTreeMap<TopicPartition, i64>>,
     /// The highest [rank](Position::rank) so far.
     last_rank: u64,
     pub(super) in_flight: FuturesUnordered<InFlight>,
@@ -98,6 +100,7 @@ impl Consumer {
             has_joined: false,
             joining_since: None,
             positions: BTreeMap::new(),
+            ends: None,
             last_rank: 0,
             in_flight: FuturesUnordered::new(),
             busy: Vec::new(),
@@ -129,22 +132,17 @@ impl Consumer {
         &mut self,
         deadline: Option<Instant>,
     ) -> Result<Option<Received>, KafkaError> {
-        self.next_unless(deadline, |_| false).await
-    }
-
-    pub(super) async fn next_unless(
-        &mut self,
-        deadline: Option<Instant>,
-        is_done: impl Fn(&Self) -> bool,
-    ) -> Result<Option<Received>, KafkaError> {
         loop {
             if let Some(received) = self.received.pop_front() {
+                if self.is_beyond_end(&received.partition, received.fetched.record.offset) {
+                    continue;
+                }
                 if let Some(position) = self.positions.get_mut(&received.partition) {
                     position.consumed = Some(received.fetched.record.offset + 1);
                 }
                 return Ok(Some(received));
             }
-            if is_done(self) || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            if self.is_at_end() || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Ok(None);
             }
             let stepped = self.step(deadline).await;
@@ -164,6 +162,9 @@ impl Consumer {
                 Err(_) => return Ok(()),
             },
             None => self.prepare().await?,
+        }
+        if self.is_at_end() {
+            return Ok(());
         }
         self.begin_fetches();
         let heartbeat = self.membership.as_ref().map(Protocol::next_heartbeat);
@@ -207,7 +208,8 @@ impl Consumer {
             Subscription::Topics(topics) => Some(Vec::from_iter(topics.iter().map(String::as_str))),
             Subscription::Pattern(_) | Subscription::Partition(..) => None,
         };
-        let request = requests::metadata(topics.as_deref()).with_allow_auto_topic_creation(true);
+        let request = requests::metadata(topics.as_deref())
+            .with_allow_auto_topic_creation(self.ends.is_none());
         let cluster = &self.cluster;
         let metadata = cluster.retry("metadata", async || cluster.try_metadata(&request).await);
         let mut partitions = Vec::new();
@@ -278,6 +280,7 @@ impl Consumer {
         for (partition, position) in &self.positions {
             if let (Some(leader), Some(offset)) = (position.leader, position.fetch)
                 && !self.busy.contains(&leader)
+                && !self.is_beyond_end(partition, offset)
             {
                 let wanted = of_leader.entry(leader).or_default();
                 wanted.push((partition.clone(), offset));

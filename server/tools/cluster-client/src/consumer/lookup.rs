@@ -156,6 +156,11 @@ impl Consumer {
         };
         for (partition, leader) in leaders {
             let leader = match leader {
+                Err(error)
+                    if error.is(ResponseError::UnknownTopicOrPartition) && self.ends.is_some() =>
+                {
+                    return Err(error.about_topic(&partition.topic));
+                }
                 Err(error) if error.is_retriable => continue,
                 result => result.map_err(|error| error.about_topic(&partition.topic))?,
             };

@@ -48,7 +48,8 @@ pub struct ProducerConfig {
     /// Requests that may wait for the response of one broker.
     pub(crate) max_in_flight: usize,
     /// The largest record and the largest request, in bytes.
-    pub(crate) max_request_size: usize,
+    #[doc(hidden)]
+    pub max_request_size: usize,
     /// Bytes of the batches that are not acknowledged, at most; each counts with at least its full size.
     pub(crate) buffer_memory: usize,
     /// Attempts after the first.

@@ -109,9 +109,13 @@ impl ConsoleConsumerArguments {
             (_, Some(_)) => "latest",
             _ => reset,
         };
+        // The errors of the subscription come first, as in Kafka.
+        let properties = self.properties(reset);
+        let is_overruled =
+            (properties.as_ref()).is_ok_and(|it| it.get("auto.offset.reset") != Some(reset));
         Ok(Plan {
-            subscription: self.subscription(reset)?,
-            properties: self.properties(reset)?,
+            subscription: self.subscription(if is_overruled { "latest" } else { reset })?,
+            properties: properties?,
             formatter: self.common.formatter()?,
         })
     }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::Write;
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use clap::Args;
 use highwater_cluster_client::admin::{EARLIEST, KafkaError, LATEST, TopicPartition};
@@ -11,7 +12,7 @@ use highwater_cluster_client::consumer::{Consumer, Received};
 use highwater_host::clock::now_ms;
 use highwater_record_formats::search::{Place, Search, Searcher};
 use highwater_storage::record_batch::FieldKind;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::formatter::Formatter;
 use super::printing::{Printer, Source};
@@ -30,6 +31,7 @@ const FORMATS: [&str; 6] = [
 ];
 /// By this factor `--last` looks further back in a partition that had too few records.
 const WIDENING: i64 = 8;
+const TIMED_OUT: &str = "The brokers have not answered within --timeout-ms.";
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -81,16 +83,13 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
     let mut selection = Selection {
         consumer: connect(console, &plan)?,
         searcher: search.as_ref().map(Searcher::new),
-        ends: None,
+        timeout: console.common.timeout(),
         last: None,
     };
     if arguments.exit || is_placed {
-        let ends = selection.consumer.offsets_at(LATEST).await?;
+        let ends = selection.offsets_at(LATEST).await?;
         if is_placed {
-            let mut starts = selection
-                .consumer
-                .offsets_at(since.unwrap_or(EARLIEST))
-                .await?;
+            let mut starts = selection.offsets_at(since.unwrap_or(EARLIEST)).await?;
             for (partition, start) in starts.iter_mut().filter(|(_, start)| **start < 0) {
                 *start = ends.get(partition).copied().unwrap_or(0);
             }
@@ -99,7 +98,9 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
                 None => selection.consumer.seek(&starts),
             }
         }
-        selection.ends = arguments.exit.then_some(ends);
+        if arguments.exit {
+            selection.consumer.stop_at(ends);
+        }
     }
     let printer = Printer {
         options: &console.common,
@@ -115,13 +116,21 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
 struct Selection<'a> {
     consumer: Consumer,
     searcher: Option<Searcher<'a>>,
-    /// Where reading stops.
-    ends: Option<Offsets>,
+    /// `--timeout-ms`, which also limits each wait before the first record is printed.
+    timeout: Option<Duration>,
     /// With `--last`, all that is left to print.
     last: Option<VecDeque<Received>>,
 }
 
 impl Selection<'_> {
+    async fn offsets_at(&self, timestamp: i64) -> Result<Offsets> {
+        let offsets = timeout(
+            self.timeout.unwrap_or(Duration::MAX),
+            self.consumer.offsets_at(timestamp),
+        );
+        Ok(offsets.await.ok().context(TIMED_OUT)??)
+    }
+
     fn matches(&mut self, received: &Received) -> bool {
         let Some(searcher) = &mut self.searcher else {
             return true;
@@ -169,23 +178,21 @@ impl Selection<'_> {
             if from == until {
                 break;
             }
-            // A partition that is done waits at its end, where there is nothing to fetch.
-            let mut positions = ends.clone();
-            positions.extend(
-                from.clone()
-                    .into_iter()
-                    .filter(|(it, from)| *from < until[it]),
-            );
-            self.consumer.seek(&positions);
+            self.consumer.seek(&from);
+            self.consumer.stop_at(until);
             let mut earlier: BTreeMap<TopicPartition, VecDeque<Received>> = BTreeMap::new();
-            while let Some(received) = self.consumer.next_before(&until, None).await? {
-                let (partition, offset) = (&received.partition, received.fetched.record.offset);
-                if until.get(partition).is_some_and(|it| offset < *it) && self.matches(&received) {
-                    let records = earlier.entry(partition.clone()).or_default();
+            while let Some(received) = self
+                .consumer
+                .next(self.timeout.map(|it| Instant::now() + it))
+                .await?
+            {
+                if self.matches(&received) {
+                    let records = earlier.entry(received.partition.clone()).or_default();
                     records.push_back(detached(received));
                     records.drain(..records.len().saturating_sub(count));
                 }
             }
+            ensure!(self.consumer.is_at_end(), TIMED_OUT);
             for (partition, mut records) in earlier {
                 let later = found.entry(partition).or_default();
                 records.append(later);
@@ -241,10 +248,9 @@ impl Source for Selection<'_> {
         _wanted: u64,
         deadline: Option<Instant>,
     ) -> Result<Option<(Received, Option<i16>)>, KafkaError> {
-        let received = match (&mut self.last, &self.ends) {
-            (Some(last), _) => last.pop_front(),
-            (_, Some(ends)) => self.consumer.next_before(ends, deadline).await?,
-            _ => self.consumer.next(deadline).await?,
+        let received = match &mut self.last {
+            Some(last) => last.pop_front(),
+            None => self.consumer.next(deadline).await?,
         };
         Ok(received.map(|received| (received, None)))
     }
@@ -254,7 +260,6 @@ impl Source for Selection<'_> {
     }
 
     fn is_at_its_end(&self) -> bool {
-        let mut ends = self.ends.iter();
-        self.last.is_some() || ends.any(|ends| self.consumer.has_reached(ends))
+        self.last.is_some() || self.consumer.is_at_end()
     }
 }

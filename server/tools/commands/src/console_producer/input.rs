@@ -1,6 +1,6 @@
 //! How the input of `produce` is cut into records.
 
-use std::io::{self, BufRead, Read as _};
+use std::io::{self, BufRead, BufReader, Read as _};
 use std::iter::from_fn;
 
 use crate::error::warn;
@@ -41,36 +41,24 @@ pub(super) fn cut(input: impl BufRead + 'static, format: Format) -> Pieces {
 fn text(mut input: impl BufRead + 'static) -> io::Result<Pieces> {
     let mut start = Vec::new();
     (&mut input).take(4).read_until(b'\n', &mut start)?;
-    let (mark_bytes, utf16_unit): (_, Option<fn(_) -> _>) = match start[..] {
+    let utf16_unit: Option<fn(_) -> _> = match start[..] {
+        // A terminal would wait for a second end of input.
+        [] => return Ok(Box::new(std::iter::empty())),
         [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => return Err(no_text("UTF-32")),
         [b'P', b'K', 3, 4] | [0xd0, 0xcf, 0x11, 0xe0] => {
             return Err(no_text("an office document or an archive"));
         }
-        [0xef, 0xbb, 0xbf, ..] => (3, None),
-        [0xff, 0xfe, ..] => (2, Some(u16::from_le_bytes)),
-        [0xfe, 0xff, ..] => (2, Some(u16::from_be_bytes)),
-        [1..=255, 0, 1..=255, ..] if start.get(3).is_none_or(|it| *it == 0) => {
-            (0, Some(u16::from_le_bytes))
-        }
-        [0, 1..=255, 0, 1..=255] => (0, Some(u16::from_be_bytes)),
-        _ => (0, None),
+        [0xff, 0xfe, ..] => Some(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => Some(u16::from_be_bytes),
+        _ => None,
     };
-    let mut bytes = io::Cursor::new(start.split_off(mark_bytes))
-        .chain(input)
-        .bytes();
+    let mut bytes = BufReader::new(io::Cursor::new(start).chain(input)).bytes();
+    let without_mark = |line: String| line.trim_start_matches('\u{feff}').into();
     let Some(unit) = utf16_unit else {
-        let mut has_warned = false;
-        let lines = lines(bytes).zip(1_u64..).map(move |(line, number)| {
-            Ok(String::from_utf8(line?).unwrap_or_else(|error| {
-                if !std::mem::replace(&mut has_warned, true) {
-                    warn(&format!(
-                        "Line {number} is not UTF-8, so such lines are read as Windows-1252. --raw sends bytes as they are."
-                    ));
-                }
-                error.as_bytes().iter().copied().map(windows_1252).collect()
-            }))
-        });
-        return Ok(Box::new(lines.map(|line| line.map(String::into_bytes))));
+        let mut decoder = Utf8Decoder::default();
+        return Ok(Box::new(
+            lines(bytes).map(move |line| Ok(without_mark(decoder.decode(line?)))),
+        ));
     };
     let damaged = || no_text("damaged UTF-16");
     let units = from_fn(move || {
@@ -81,9 +69,41 @@ fn text(mut input: impl BufRead + 'static) -> io::Result<Pieces> {
         Some(first.and_then(|first| Ok(unit([first, second?]))))
     });
     Ok(Box::new(lines(units).map(move |line| {
-        let text = String::from_utf16(&line?).map_err(|_| damaged())?;
-        Ok(text.into_bytes())
+        String::from_utf16(&line?)
+            .map(without_mark)
+            .map_err(|_| damaged())
     })))
+}
+
+/// Reads lines that should be UTF-8, and warns once of each kind of line that is not.
+#[derive(Default)]
+struct Utf8Decoder {
+    line_number: u64,
+    has_met_invalid: bool,
+    has_met_zero: bool,
+}
+
+impl Utf8Decoder {
+    fn decode(&mut self, line: Vec<u8>) -> String {
+        self.line_number += 1;
+        let number = self.line_number;
+        if !self.has_met_zero && line.contains(&0) {
+            self.has_met_zero = true;
+            warn(&format!(
+                "Line {number} has zero bytes. If the input is UTF-16, save it as UTF-8; if it is binary, use --raw or --whole."
+            ));
+        }
+        String::from_utf8(line).unwrap_or_else(|error| {
+            if !std::mem::replace(&mut self.has_met_invalid, true) {
+                warn(&format!(
+                    "Line {number} has bytes that are not UTF-8, so such bytes are read as Windows-1252. --raw sends them as they are."
+                ));
+            }
+            let chunks = error.as_bytes().utf8_chunks();
+            let characters = chunks.flat_map(|it| it.valid().chars().chain(it.invalid().iter().copied().map(windows_1252)));
+            characters.collect()
+        })
+    }
 }
 
 fn no_text(what: &str) -> io::Error {
@@ -97,27 +117,38 @@ fn windows_1252(byte: u8) -> char {
     (special.and_then(|index| WINDOWS_1252.chars().nth(index))).unwrap_or(char::from(byte))
 }
 
-/// A line ends at LF, CR or CRLF.
-fn lines<T: From<u8> + PartialEq>(
-    mut units: impl Iterator<Item = io::Result<T>>,
+/// A line ends at LF, without the CRs before it. A lone CR ends one only in an input that has no LF at all.
+fn lines<T: From<u8> + PartialEq + Clone>(
+    units: impl Iterator<Item = io::Result<T>>,
 ) -> impl Iterator<Item = io::Result<Vec<T>>> {
-    let mut is_after_cr = false;
-    from_fn(move || {
-        let mut line = Vec::new();
+    let (mut units, mut has_lf) = (units.fuse(), false);
+    let [cr, lf] = [b'\r', b'\n'].map(T::from);
+    let groups = from_fn(move || {
+        let (mut line, mut is_ended) = (Vec::new(), false);
         for unit in &mut units {
-            let unit = match unit {
-                Ok(unit) => unit,
-                Err(error) => return Some(Err(error)),
-            };
-            let was_after_cr = std::mem::replace(&mut is_after_cr, unit == b'\r'.into());
-            if unit != b'\n'.into() && !is_after_cr {
-                line.push(unit);
-            } else if is_after_cr || !was_after_cr {
-                return Some(Ok(line));
+            match unit {
+                Ok(unit) if unit == lf => is_ended = true,
+                Ok(unit) => line.push(unit),
+                Err(error) => return Some(vec![Err(error)]),
+            }
+            if is_ended {
+                break;
             }
         }
-        (!line.is_empty()).then_some(Ok(line))
-    })
+        has_lf |= is_ended;
+        if !is_ended && line.is_empty() {
+            return None;
+        }
+        while line.pop_if(|it| *it == cr).is_some() {}
+        Some(if has_lf {
+            vec![Ok(line)]
+        } else {
+            line.split(|it| *it == cr)
+                .map(|it| Ok(it.to_vec()))
+                .collect()
+        })
+    });
+    groups.flatten()
 }
 
 #[cfg(test)]
@@ -125,7 +156,7 @@ mod tests {
     use super::*;
 
     fn pieces(bytes: &[u8], format: Format) -> Result<Vec<Vec<u8>>, String> {
-        let input = io::BufReader::with_capacity(1, io::Cursor::new(bytes.to_vec()));
+        let input = BufReader::with_capacity(1, io::Cursor::new(bytes.to_vec()));
         let pieces: io::Result<_> = cut(input, format).collect();
         pieces.map_err(|error| error.to_string())
     }
@@ -134,20 +165,31 @@ mod tests {
     fn a_file_as_people_save_it_gives_the_lines_of_the_clean_one() {
         for lines in [&["Zoë: 5 €", "", "Bo"][..], &["a", "b"], &["only"]] {
             let clean = Vec::from_iter(lines.iter().map(|it| it.as_bytes().to_vec()));
-            for (end, last) in [("\n", "\n"), ("\n", ""), ("\r\n", "\r\n"), ("\r", "\r")] {
-                for mark in ["", "\u{feff}"] {
-                    let text = format!("{mark}{}{last}", lines.join(end));
-                    let little = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
-                    let big = Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
-                    for bytes in [text.as_bytes(), &little, &big] {
-                        assert_eq!(pieces(bytes, Format::Text), Ok(clean.clone()), "{bytes:?}");
-                    }
+            for (end, last) in [
+                ("\n", "\n"),
+                ("\n", ""),
+                ("\r\n", "\r\n"),
+                ("\r\r\n", ""),
+                ("\r", "\r"),
+            ] {
+                let text = format!("\u{feff}{}{last}", lines.join(end));
+                let little = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+                let big = Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
+                for bytes in [text.as_bytes(), &text.as_bytes()[3..], &little, &big] {
+                    assert_eq!(pieces(bytes, Format::Text), Ok(clean.clone()), "{bytes:?}");
                 }
             }
         }
         assert_eq!(pieces(b"", Format::Text), Ok(vec![]));
         let windows = pieces(b"Zo\xeb \x80\x9f\r\n", Format::Text);
         assert_eq!(windows, Ok(vec!["Zoë €Ÿ".into()]));
+    }
+
+    #[test]
+    fn what_is_right_in_a_line_stays_as_it_is() {
+        let input = [&b"k\0v\0\n1\r2\n"[..], "\u{feff}東京".as_bytes(), b"\xe9\n"].concat();
+        let expected = ["k\0v\0", "1\r2", "東京é"].map(Vec::from);
+        assert_eq!(pieces(&input, Format::Text), Ok(expected.into()));
     }
 
     #[test]

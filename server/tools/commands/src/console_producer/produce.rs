@@ -15,8 +15,6 @@ use super::{ConsoleProducerArguments, LineReader, Lines, Work};
 
 /// The options that have lines taken apart as text, by Kafka's reader.
 const READER: [&str; 3] = ["reader_property", "property", "reader_config"];
-/// The default of `max.request.size`.
-const MAX_REQUEST_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct ProduceArguments {
@@ -64,10 +62,7 @@ pub(crate) async fn run(arguments: ProduceArguments, out: &mut dyn Write) -> Res
     work.partition = arguments.partition;
     work.is_strict = true;
     let format = match (arguments.whole, arguments.raw) {
-        (true, _) => Format::Whole(
-            work.properties
-                .number("max.request.size", MAX_REQUEST_BYTES)?,
-        ),
+        (true, _) => Format::Whole(work.config.max_request_size as u64),
         (_, true) => Format::RawLines,
         _ => Format::Text,
     };

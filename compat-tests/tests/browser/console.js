@@ -310,6 +310,15 @@ async function groups(page) {
   }
 }
 
+async function unknownLag(page) {
+  tool('topics', ['--create', '--topic', 'partly', '--partitions', '2']);
+  for (const partition of ['0', '1']) tool('produce', ['partly', '--partition', partition], 'a\nb\nc\n');
+  tool('consumer-groups', ['--reset-offsets', '--group', 'partly', '--topic', 'partly:0', '--to-offset', '1', '--execute']);
+  await visit(page, {group: 'partly'});
+  await shows(page, '#tiles', 'Lag2 to 5');
+  await look(page, 'group-partly');
+}
+
 async function shareGroups(page) {
   const group = `shared ${MARKUP}`;
   tool('configs', ['--alter', '--group', group, '--add-config', 'share.auto.offset.reset=earliest']);
@@ -463,7 +472,7 @@ run(async browser => {
   const page = await open(browser, url);
   await press(page, '.skip');
   check(await page.evaluate(() => document.activeElement.id) === 'main', 'the first link does not lead past the header');
-  const parts = scenario === 'streams' ? [streamsGroups] : [overview, records, oddRecords, realRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, changes];
+  const parts = scenario === 'streams' ? [streamsGroups] : [overview, records, oddRecords, realRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, unknownLag, changes];
   for (const part of parts) {
     await part(page);
     seen(part.name);

@@ -63,9 +63,9 @@ function groupPage(query) {
     glance.show(group ? [
       ['State', groupState(group)],
       ['Members', numberText(group.members)],
-      ['Lag', groupLag(group)],
       ['Type', group.type, group.protocol && named(group.protocol)],
       ['Coordinator', brokerLink(group.coordinator)],
+      ['Lag', groupLag(group)],
     ] : []);
     if (group && group.lag !== null) lag.add(Date.now(), group.lag);
   };

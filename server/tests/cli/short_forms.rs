@@ -244,37 +244,54 @@ fn a_proxy_without_its_broker_is_tried_until_the_timeout() {
     }
 }
 
-#[test]
-fn consume_stops_at_the_end_that_it_found_and_fails_if_the_topic_is_deleted() {
+/// Runs `consume t -e` with `options`, and does something to the broker before it has read all.
+fn consume_around(options: &[&str], meanwhile: impl FnOnce(&Broker)) -> (Broker, Output) {
     let broker = Broker::start("--topic t:2");
     // More than a pipe and one fetch hold, so the consumer waits for this reader.
     let lines = format!("{}\n", "x".repeat(999)).repeat(2000);
     broker.run_with("produce t -p 0", lines.as_bytes());
-    let consume_around = |meanwhile: &str| {
-        let server = broker.running.address("://");
-        let mut command = highwater(&["consume", "t", "-e", "-b", &server]);
-        let mut child = command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-        broker.run_with(meanwhile, b"late\n");
-        let is_applied =
-            |_| !meanwhile.contains("delete") || !broker.run("topics list").contains('t');
-        assert!((0..1000).any(is_applied));
-        child.wait_with_output().unwrap()
-    };
-    let output = consume_around("produce t -p 1");
-    assert!(output.status.success() && output.stdout == lines.as_bytes()[1..]);
-    let output = consume_around("topics delete t");
-    assert!(
-        stderr(&output).contains("UnknownTopicOrPartition"),
-        "{}",
-        stderr(&output)
+    let mut command = highwater(&["consume", "t", "-e", "-b", &broker.running.address("://")]);
+    command
+        .args(options)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    meanwhile(&broker);
+    let output = child.wait_with_output().unwrap();
+    (broker, output)
+}
+
+#[test]
+fn consume_stops_at_the_end_that_it_found() {
+    let (_, output) = consume_around(&[], |broker| {
+        drop(broker.run_with("produce t -p 1", b"late\n"))
+    });
+    assert_eq!(
+        (output.status.code(), output.stdout.len()),
+        (Some(0), 1_999_999)
     );
-    assert_eq!(output.status.code(), Some(1));
-    assert!(!broker.run("topics list").contains('t'));
+}
+
+#[test]
+fn consume_fails_if_it_cannot_reach_that_end() {
+    let has_topic = |broker: &Broker| broker.run("topics list").lines().any(|it| it == "t");
+    for options in [&[][..], &["-g", "g", "-X", "auto.commit.interval.ms=1"]] {
+        let (broker, output) = consume_around(options, |broker| {
+            broker.run("topics delete t");
+            assert!((0..1000).any(|_| !has_topic(broker)));
+        });
+        let said = stderr(&output);
+        assert!(
+            said.contains("UnknownTopicOrPartition") && !said.contains("timed out"),
+            "{said}"
+        );
+        assert_eq!((output.status.code(), has_topic(&broker)), (Some(1), false));
+    }
+    let (_, output) = consume_around(&["--timeout-ms", "5000"], |broker| {
+        broker.running.signal("KILL")
+    });
+    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
 }
 
 #[test]

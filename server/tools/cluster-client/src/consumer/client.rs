@@ -264,14 +264,22 @@ impl Consumer {
         if offsets.is_empty() {
             return Ok(());
         }
+        let topics = Vec::from_iter(BTreeSet::from_iter(
+            offsets.keys().map(|it| it.topic.as_str()),
+        ));
+        let about_topics = |error: KafkaError| error.about_topic(&topics.join(", "));
+        if self.ends.is_some() {
+            // The commit would wait for a deleted topic to come back.
+            self.cluster
+                .partitions_of(&topics)
+                .await
+                .map_err(about_topics)?;
+        }
         match self.cluster.commit(&membership.committer(), &offsets).await {
             Err(error) if error.is(ResponseError::RebalanceInProgress) => Ok(()),
             Err(error) if error.is(ResponseError::StaleMemberEpoch) => Ok(()),
             Err(error) if error.is_any(&EVICTED) => Ok(()),
-            result => result.map_err(|error| {
-                let topics: BTreeSet<_> = offsets.keys().map(|it| it.topic.as_str()).collect();
-                error.about_topic(&Vec::from_iter(topics).join(", "))
-            }),
+            result => result.map_err(about_topics),
         }
     }
 

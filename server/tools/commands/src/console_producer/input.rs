@@ -42,8 +42,6 @@ fn text(mut input: impl BufRead + 'static) -> io::Result<Pieces> {
     let mut start = Vec::new();
     (&mut input).take(4).read_until(b'\n', &mut start)?;
     let utf16_unit: Option<fn(_) -> _> = match start[..] {
-        // A terminal would wait for a second end of input.
-        [] => return Ok(Box::new(std::iter::empty())),
         [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => return Err(no_text("UTF-32")),
         [b'P', b'K', 3, 4] | [0xd0, 0xcf, 0x11, 0xe0] => {
             return Err(no_text("an office document or an archive"));
@@ -52,6 +50,9 @@ fn text(mut input: impl BufRead + 'static) -> io::Result<Pieces> {
         [0xfe, 0xff, ..] => Some(u16::from_be_bytes),
         _ => None,
     };
+    // A terminal reports the end of its input only once.
+    let has_ended = start.len() < 4 && !start.ends_with(b"\n");
+    let input = input.take(if has_ended { 0 } else { u64::MAX });
     let mut bytes = BufReader::new(io::Cursor::new(start).chain(input)).bytes();
     let without_mark = |line: String| line.trim_start_matches('\u{feff}').into();
     let Some(unit) = utf16_unit else {

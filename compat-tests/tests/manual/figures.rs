@@ -162,7 +162,11 @@ fn the_readme_has_the_measured_startup_times() {
 #[test]
 fn the_readme_has_the_measured_build_times() {
     let table = Section::of(BENCHMARKS, "Build");
-    let commands = ["`cargo run`", "`cargo test`", "`cargo build --release"];
+    let commands = [
+        "`cargo run`",
+        "`cargo test`",
+        "`cargo build --release -p highwater`",
+    ];
     let [run, test, release] = commands.map(|command| table.value(command, 0, 1));
     let claims = [
         format!("the first build takes {run} minutes"),

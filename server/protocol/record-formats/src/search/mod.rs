@@ -1,4 +1,4 @@
-//! Whether a record matches a search, and where.
+//! Whether a record matches a search of the console or of `highwater consume --filter`, and where.
 //!
 //! A search has no modes. A field matches if it contains the text, if it is JSON for which the text holds as a filter, or
 //! if it is the number or the UUID that the text names.

@@ -1,5 +1,7 @@
 //! What the documents say of the code is so.
 
+mod layers;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -12,7 +12,7 @@ const TESTS: &str = "\
 68 %
     both    storage/host/src/memory/tests.rs::the_measured_figure_decides_whatever_the_count_says
     both    server/node/records/src/fetch_session/cache.rs::a_node_that_is_short_of_memory_opens_sessions_only_for_followers
-    both    server/pages/web/src/broker_pages.rs::a_node_that_is_short_of_memory_holds_one_scrape_at_a_time
+    both    server/node/web/src/broker_pages.rs::a_node_that_is_short_of_memory_holds_one_scrape_at_a_time
 72 %
     both    storage/host/src/memory/tests.rs::the_kind_that_fills_the_memory_is_refused_before_the_others_and_they_before_its_members
     both    compat-tests/tests/cluster/memory/full.rs::after_a_flood_of_groups_every_other_kind_gets_its_share
@@ -51,12 +51,12 @@ metadata.state.max.bytes
     both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
 http.max.response.bytes
     both    server/tests/memory/routes.rs::no_route_takes_a_broker_beyond_its_budgets
-    both    server/pages/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not
+    both    server/node/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not
 max.connections, also
     both    server/tests/network/serving.rs::at_max_connections_a_client_waits_until_another_ends
     both    server/tests/network/limits.rs::a_listener_at_its_own_limit_accepts_again_when_a_connection_ends
     both    server/tests/network/memory.rs::among_many_connections_small_frames_count_too
-    both    server/node/network/src/memory/mod.rs::requests_and_connections_get_less_as_state_fills_the_memory_unless_they_are_set
+    both    server/protocol/network/src/memory/mod.rs::requests_and_connections_get_less_as_state_fills_the_memory_unless_they_are_set
 max.connections.before.login
     refused server/tests/network/limits.rs::connections_that_do_not_log_in_are_few_and_leave_the_others_alone
     served  server/tests/network/limits.rs::a_fleet_that_returns_at_once_logs_in_in_turn
@@ -65,7 +65,7 @@ strangers on any other listener
 max.connections.per.ip
     both    server/tests/network/serving.rs::connections_from_one_address_are_limited_and_counted_again_when_one_ends
 max.connection.creation.rate
-    both    server/node/network/src/connection_rates.rs::the_rate_of_all_pauses_every_listener_but_that_of_the_brokers
+    both    server/protocol/network/src/connection_rates.rs::the_rate_of_all_pauses_every_listener_but_that_of_the_brokers
 file descriptors
     both    server/tests/network/descriptors.rs::without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some
 connections.max.login.ms
@@ -81,7 +81,7 @@ refused batches
     both    server/node/records/src/api/produce/retries.rs::connections_share_their_room_and_keep_the_newest_refusals
 sasl.server.max.receive.size
     both    server/tests/limits/connections.rs::a_login_may_fill_the_largest_frame_and_no_more
-    refused server/node/network/src/login/tests.rs::a_stranger_has_no_long_list_decoded
+    refused server/protocol/network/src/login/tests.rs::a_stranger_has_no_long_list_decoded
 socket.request.max.bytes
     both    server/tests/network/serving.rs::the_largest_request_is_served_and_one_byte_more_is_not
 weight
@@ -167,7 +167,7 @@ controller_mutation_rate
     both    server/tests/broker/limits.rs::topics_are_created_automatically_only_within_the_mutation_quota
     both    compat-tests/tests/security/quotas.rs::mutations_beyond_the_quota_are_refused_or_for_old_clients_throttled
 connection_creation_rate
-    both    server/node/network/src/connection_rates.rs::an_address_above_its_rate_is_refused_and_others_are_not
+    both    server/protocol/network/src/connection_rates.rs::an_address_above_its_rate_is_refused_and_others_are_not
 log.cleaner.dedupe.buffer.size
     refused storage/src/record_batch/compaction/offset_map.rs::a_full_map_is_within_its_bytes_even_while_a_table_grows
     both    storage/src/log_manager/tests/reconfiguring.rs::a_smaller_key_map_takes_more_passes
@@ -182,25 +182,25 @@ files with unsynced writes
 offsets of a partition
     both    storage/src/log/tests/large_offsets.rs::a_batch_for_which_no_offsets_are_left_is_refused
 connections that are being served
-    both    server/pages/web/src/server/tests.rs::silent_clients_keep_nobody_waiting_and_the_oldest_gives_way
+    both    server/node/web/src/server/tests.rs::silent_clients_keep_nobody_waiting_and_the_oldest_gives_way
 size of a request's head
     both    server/tests/limits/http.rs::a_head_may_have_16_kib_and_the_body_of_a_call_2_mib
-    refused server/pages/web/src/server/tests.rs::clients_that_send_nothing_are_dropped_and_make_room_for_others
+    refused server/node/web/src/server/tests.rs::clients_that_send_nothing_are_dropped_and_make_room_for_others
 lifetime of a connection
     refused server/tests/limits/http.rs::a_call_whose_body_never_comes_is_closed_at_the_end_of_its_lifetime
-    served  server/pages/web/src/server/tests.rs::a_stream_of_events_outlasts_other_requests
+    served  server/node/web/src/server/tests.rs::a_stream_of_events_outlasts_other_requests
 committed offsets whose lag
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 kinds of client software
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 open overview pages
-    both    server/pages/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
+    both    server/node/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
 calls that read records
     refused server/tests/limits/http.rs::a_third_call_that_reads_records_waits_and_gives_up
     served  server/tests/limits/http.rs::two_calls_read_records_at_the_same_time
 one such call
     refused server/tests/cli/console.rs::cursors_follow_retention_and_the_tail_never_falls_behind
-    served  server/pages/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
+    served  server/node/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
 partitions in a chart
     both    server/tests/memory/routes.rs::a_chart_may_have_20_000_partitions
 ";

@@ -489,11 +489,11 @@ fn a_metadata_log_of_apache_kafka_is_taken_over() {
     };
     file(
         "00000000000000000000.log",
-        include_bytes!("../../node/metadata/src/testdata/apache-kafka-4.4.0.log"),
+        include_bytes!("../../metadata/src/testdata/apache-kafka-4.4.0.log"),
     );
     file(
         "00000000000000000000-0000000000.checkpoint",
-        include_bytes!("../../node/metadata/src/testdata/apache-kafka-4.4.0.checkpoint"),
+        include_bytes!("../../metadata/src/testdata/apache-kafka-4.4.0.checkpoint"),
     );
     let (_logs, recovered) = open(dir.path());
     let image = recovered.image();

@@ -6,8 +6,7 @@ use highwater_cluster::ClusterImage;
 use highwater_cluster::acls::{Acl, CLUSTER_NAME, PatternType, Permission};
 use highwater_config::AuthorizerConfig;
 use highwater_metadata::MetadataPublisher;
-use highwater_network::{Proof, RequestContext, Session};
-use highwater_peer::controller_channel::LocalController;
+use highwater_network::{Listener, ListenerKind, Proof, RequestContext, Session};
 use kafka_protocol::ResponseError::*;
 use kafka_protocol::messages::ApiKey;
 use uuid::Uuid;
@@ -60,10 +59,25 @@ fn open() -> AuthorizerConfig {
 
 /// A request on the listener CONTROLLER.
 fn request(user: &str, api: ApiKey) -> RequestContext {
+    let address = ([127, 0, 0, 1], 0).into();
     RequestContext {
         api_key: api as i16,
+        api_version: 0,
+        correlation_id: 0,
+        client_id: None,
+        listener: Arc::new(Listener {
+            name: "CONTROLLER".to_owned(),
+            kind: ListenerKind::Controller,
+            local_address: address,
+            advertised_host: "localhost".into(),
+            advertised_port: 0,
+        }),
+        peer: address,
+        connection_id: 0,
+        metrics: Arc::default(),
         session: Arc::new(Session::new(format!("User:{user}"), Proof::Sasl)),
-        ..LocalController::new(Arc::default()).context()
+        allowance: None,
+        not_controller: None,
     }
 }
 

@@ -4,10 +4,10 @@
 pub(crate) const PLAYGROUND: &str = concat!(
     include_str!("page/playground.html"),
     "<style nonce=\"{nonce}\">\n",
-    include_str!("../../web/src/page/style.css"),
+    include_str!("../../../node/web/src/page/style.css"),
     include_str!("page/playground.css"),
     "</style>\n<script nonce=\"{nonce}\">\n'use strict';\n",
-    include_str!("../../web/src/page/common.js"),
+    include_str!("../../../node/web/src/page/common.js"),
     include_str!("page/playground.js"),
     include_str!("page/controls.js"),
     "</script>\n</body>\n</html>\n"

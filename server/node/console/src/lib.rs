@@ -1,4 +1,4 @@
-//! What the console shows and does. Its pages are in `server/pages/web/src/page`.
+//! What the console shows and does. Its pages are in `server/node/web/src/page`.
 //!
 //! Leaders, in-sync replicas and epochs come from this node's copy of the metadata. For everything else the brokers are
 //! asked in Kafka's own requests, this one without a socket and the others over their listener for brokers. They are

@@ -18,7 +18,7 @@ A denial is the error for the type of resource, such as TOPIC_AUTHORIZATION_FAIL
 for all topics, or by a regular expression, leaves out the topics that the client has no right on. The configurations of brokers,
 loggers and client metrics belong to the cluster. QuorumMessage is what Highwater's controllers send each other.
 
-<!-- Generated from server/security/authorizer/src/table.rs: HIGHWATER_REWRITE_DOCS=1 cargo test -p highwater-authorizer -->
+<!-- Generated from server/control-plane/authorizer/src/table.rs: HIGHWATER_REWRITE_DOCS=1 cargo test -p highwater-authorizer -->
 
 | API | needs |
 |---|---|

@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_the_keys_that_kafka_lacks() {
-        let page = include_str!("../../../../docs/configuration.md");
+        let page = include_str!("../../../docs/configuration.md");
         let marks = ["Highwater's own key.", "Not in Apache Kafka."];
         let own = keys::all().filter(|key| marks.iter().any(|mark| key.doc.ends_with(mark)));
         let missing = missing_in(page, "## Highwater's own settings", own);
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_the_defaults_that_differ() {
-        let page = include_str!("../../../../docs/differences.md");
+        let page = include_str!("../../../docs/differences.md");
         let differing = keys::all().filter(|key| key.default != key.kafka_default);
         let missing = missing_in(page, "## Defaults", differing);
         assert!(missing.is_empty(), "{missing:?}");

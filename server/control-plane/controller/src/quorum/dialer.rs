@@ -38,10 +38,15 @@ impl Connection {
 /// authentication failed.
 type Outcome = Result<Connection, String>;
 
+struct KeptOutcome {
+    since: Instant,
+    outcome: Outcome,
+}
+
 #[derive(Clone)]
 pub(super) struct Dialer {
     config: Arc<ClientConfig>,
-    kept: Arc<Mutex<BTreeMap<Address, (Instant, Outcome)>>>,
+    kept: Arc<Mutex<BTreeMap<Address, KeptOutcome>>>,
 }
 
 impl Dialer {
@@ -61,7 +66,8 @@ impl Dialer {
         if let Some(outcome) = self.take_kept(&address) {
             return outcome.map_err(refusal);
         }
-        let addresses = resolve(&address.0, address.1, Fallback::LastKnown).await?;
+        let (host, port) = &address;
+        let addresses = resolve(host, *port, Fallback::LastKnown).await?;
         let stream = net::connect(&addresses, None).await?;
         stream.enable_nodelay()?;
         if self.config.security.current().is_plain() {
@@ -82,8 +88,13 @@ impl Dialer {
         address: Address,
         done: oneshot::Sender<io::Result<Connection>>,
     ) {
-        let keep = |outcome| (self.kept.lock()).insert(address.clone(), (clock::now(), outcome));
-        let result = match secure(stream, &address.0, address.1, &self.config).await {
+        let keep = |outcome| {
+            let mut kept = self.kept.lock();
+            let since = clock::now();
+            kept.insert(address.clone(), KeptOutcome { since, outcome })
+        };
+        let (host, port) = &address;
+        let result = match secure(stream, host, *port, &self.config).await {
             Ok((stream, renew_at)) => Ok(Connection { stream, renew_at }),
             Err(error) if error.is_authentication() => {
                 keep(Err(error.to_string()));
@@ -100,12 +111,12 @@ impl Dialer {
     /// until it expires.
     fn take_kept(&self, address: &Address) -> Option<Outcome> {
         let mut kept = self.kept.lock();
-        kept.retain(|_, (since, outcome)| {
+        kept.retain(|_, KeptOutcome { since, outcome }| {
             since.elapsed() < KEPT && outcome.as_ref().map_or(true, Connection::is_usable)
         });
-        match kept.get(address)? {
-            (_, Err(reason)) => Some(Err(reason.clone())),
-            (_, Ok(_)) => kept.remove(address).map(|(_, connection)| connection),
+        match &kept.get(address)?.outcome {
+            Err(reason) => Some(Err(reason.clone())),
+            Ok(_) => kept.remove(address).map(|it| it.outcome),
         }
     }
 }

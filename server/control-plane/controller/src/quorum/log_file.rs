@@ -232,14 +232,14 @@ impl LogFile {
         };
         let mut bytes = [0; FRAME_BYTES];
         fs::read_exact_at(&self.file, &mut bytes, position).map_err(failed)?;
-        let (size, stored, durable) = parse_frame(&bytes);
+        let Frame { size, crc, durable } = parse_frame(&bytes);
         if size > MAX_RECORD_BYTES || size as u64 > rest {
             return Ok(None);
         }
         let mut content = vec![0; size];
         let start = position + FRAME_BYTES as u64;
         fs::read_exact_at(&self.file, &mut content, start).map_err(failed)?;
-        Ok((stored == checksum(durable, &content)).then_some(content))
+        Ok((crc == checksum(durable, &content)).then_some(content))
     }
 
     /// Truncates the file, which has `len` bytes, after its last valid record. Fails instead if a later record shows
@@ -248,10 +248,10 @@ impl LogFile {
         let mut rest = vec![0; usize::try_from(len - self.end).unwrap_or(usize::MAX)];
         fs::read_exact_at(&self.file, &mut rest, self.end).map_err(self.failed("read"))?;
         for (position, bytes) in rest.windows(FRAME_BYTES).enumerate().skip(1) {
-            let (size, stored, durable) = parse_frame(bytes);
+            let Frame { size, crc, durable } = parse_frame(bytes);
             if (self.end + 1..=len).contains(&durable)
                 && let Some(content) = rest[position + FRAME_BYTES..].get(..size)
-                && stored == checksum(durable, content)
+                && crc == checksum(durable, content)
             {
                 return Err(self.corrupt(format!(
                     "the record at {} is damaged, and was whole when later ones were written",
@@ -283,10 +283,21 @@ impl LogFile {
     }
 }
 
-/// Parses what precedes the content of a record: the content's length in bytes, the checksum, and the file position up
-/// to which the file had been synced when the record was written.
-fn parse_frame(mut bytes: &[u8]) -> (usize, u32, u64) {
-    (bytes.get_u32() as usize, bytes.get_u32(), bytes.get_u64())
+/// What precedes the content of a record.
+struct Frame {
+    /// The content's length in bytes.
+    size: usize,
+    crc: u32,
+    /// The file position up to which the file had been synced when the record was written.
+    durable: u64,
+}
+
+fn parse_frame(mut bytes: &[u8]) -> Frame {
+    Frame {
+        size: bytes.get_u32() as usize,
+        crc: bytes.get_u32(),
+        durable: bytes.get_u64(),
+    }
 }
 
 /// The CRC-32C of a record: of `durable`, the file position that had been synced when it was written, and its

@@ -14,7 +14,7 @@ use super::lease::Lease;
 use super::log_store::LogStore;
 use super::origin::runs_alone;
 use super::reachable::Reachable;
-use super::roster::{Roster, own_address};
+use super::roster::{OwnId, Roster, own_address};
 use super::types::{LogId, Vote};
 use crate::quorum_view::QuorumView;
 
@@ -42,7 +42,7 @@ impl Node {
     /// `asker` is the Raft id of the peer that asks, or `None` for this node's own use.
     pub(super) fn status(&self, asker: Option<u64>) -> LogStatus {
         // Read the roster first: the store has the identity before the roster says "admitted".
-        let (id, is_admitted) = self.roster.own();
+        let OwnId { id, is_admitted } = self.roster.own();
         let vote = self.vote().leader_id;
         let settings = &self.roster.settings;
         LogStatus {
@@ -68,7 +68,8 @@ impl Node {
     /// Whether this node may take part in Raft and is the only controller, so that it elects itself without asking
     /// anyone: see [`runs_alone`].
     pub(super) fn is_alone(&self) -> bool {
-        let (roster, (id, is_admitted)) = (&self.roster, self.roster.own());
+        let roster = &self.roster;
+        let OwnId { id, is_admitted } = roster.own();
         is_admitted && runs_alone(&roster.membership(), id, &roster.settings, &self.store)
     }
 

@@ -170,8 +170,9 @@ fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&(String, u16)>
     let ([], [server]) = (&settings.voters[..], &settings.bootstrap_servers[..]) else {
         return None;
     };
-    let is_own = [0, server.1].contains(&own.port)
-        && ["localhost", "127.0.0.1", &own.host].contains(&server.0.as_str());
+    let (host, port) = server;
+    let is_own = [0, *port].contains(&own.port)
+        && ["localhost", "127.0.0.1", &own.host].contains(&host.as_str());
     (!is_own).then_some(server)
 }
 

@@ -12,10 +12,16 @@ use parking_lot::Mutex;
 
 use super::message::{NO_RIGHT_HINT, OTHER_CLUSTER_HINT};
 
-/// The outage of each peer, by name, so that a change is logged once and not for every request. The flag says whether
-/// the peer's last failure was a refusal.
+/// The outage of each peer, by name, so that a change is logged once and not for every request.
 #[derive(Clone, Default)]
-pub(super) struct Reachable(Arc<Mutex<BTreeMap<String, (Outage, bool)>>>);
+pub(super) struct Reachable(Arc<Mutex<BTreeMap<String, PeerOutage>>>);
+
+#[derive(Default)]
+struct PeerOutage {
+    outage: Outage,
+    /// Whether the peer's last failure was a refusal.
+    was_refused: bool,
+}
 
 impl Reachable {
     /// A failure after this long a pause starts a new outage. A follower rarely calls its peers, so an old failure says
@@ -27,7 +33,10 @@ impl Reachable {
     pub(super) fn note(&self, controller: &str, failure: Option<&io::Error>) {
         let mut outages = self.0.lock();
         let is_new = !outages.contains_key(controller);
-        let (outage, was_refused) = outages.entry(controller.to_owned()).or_default();
+        let PeerOutage {
+            outage,
+            was_refused,
+        } = outages.entry(controller.to_owned()).or_default();
         if let Some(error) = failure {
             // A change between silence and refusal starts a new outage, so that the reason for the refusal is logged.
             let is_refused = error.kind() == io::ErrorKind::PermissionDenied;

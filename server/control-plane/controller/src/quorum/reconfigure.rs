@@ -73,15 +73,27 @@ impl Pending {
     }
 }
 
+/// A term in which this node has been the active controller.
+struct ActiveTerm {
+    term: u64,
+    since: Instant,
+}
+
+/// A change of the voters that the previous leader left half done.
+struct InheritedChange {
+    /// The nodes that the change adds or removes.
+    node_ids: BTreeSet<i32>,
+    found_at: Instant,
+}
+
 /// The task that changes the membership.
 pub(super) struct Reconfigurer {
     raft: Raft,
     node: Arc<Node>,
     pending: Option<Pending>,
-    /// The last term in which this node was active, and since when.
-    active: (u64, Instant),
-    /// The nodes that are added or removed by a change that this leader found half done, and when it found it.
-    inherited: Option<(BTreeSet<i32>, Instant)>,
+    /// The last term in which this node was active.
+    active: ActiveTerm,
+    inherited: Option<InheritedChange>,
 }
 
 impl Reconfigurer {
@@ -90,7 +102,10 @@ impl Reconfigurer {
             raft,
             node,
             pending: None,
-            active: (0, clock::now()),
+            active: ActiveTerm {
+                term: 0,
+                since: clock::now(),
+            },
             inherited: None,
         }
     }
@@ -139,10 +154,16 @@ impl Reconfigurer {
         }
         let stored = &metrics.membership_config;
         let membership = stored.membership().clone();
-        if self.active.0 != metrics.current_term {
-            self.active = (metrics.current_term, clock::now());
+        if self.active.term != metrics.current_term {
+            self.active = ActiveTerm {
+                term: metrics.current_term,
+                since: clock::now(),
+            };
             self.inherited = match membership.get_joint_config().as_slice() {
-                [old, new] => Some((&node_ids(old) ^ &node_ids(new), clock::now())),
+                [old, new] => Some(InheritedChange {
+                    node_ids: &node_ids(old) ^ &node_ids(new),
+                    found_at: clock::now(),
+                }),
                 _ => None,
             };
         }
@@ -155,8 +176,8 @@ impl Reconfigurer {
         let silent_for = |limit: Duration| {
             let members = membership.nodes().map(|(id, _)| *id);
             let silent = members.filter(|id| {
-                let since = roster.last_heard(*id).unwrap_or(self.active.1);
-                *id != metrics.id && since.max(self.active.1).elapsed() > limit
+                let since = roster.last_heard(*id).unwrap_or(self.active.since);
+                *id != metrics.id && since.max(self.active.since).elapsed() > limit
             });
             silent.collect()
         };
@@ -265,7 +286,7 @@ impl Reconfigurer {
             .all(|set| node_ids(set).contains(&id) == is_added);
         let limit = self.node.lease.limit() * RESEND_LEASES;
         self.inherited
-            .take_if(|(ids, at)| is_done && ids.contains(&id) && at.elapsed() < limit)
+            .take_if(|it| is_done && it.node_ids.contains(&id) && it.found_at.elapsed() < limit)
             .is_some()
     }
 

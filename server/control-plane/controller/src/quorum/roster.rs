@@ -54,6 +54,12 @@ struct State {
     reached: BTreeMap<u64, Address>,
 }
 
+/// This node's Raft id and its admission, read under one lock so that they belong together.
+pub(super) struct OwnId {
+    pub(super) id: u64,
+    pub(super) is_admitted: bool,
+}
+
 struct Heard {
     at: Instant,
     /// `None` for a peer of an earlier release, which sends no profile.
@@ -92,13 +98,16 @@ impl Roster {
     }
 
     /// This node's Raft id, and whether it is admitted under that id, which means that it may take part in Raft.
-    pub(super) fn own(&self) -> (u64, bool) {
+    pub(super) fn own(&self) -> OwnId {
         let state = self.state.lock();
-        (state.id, state.is_admitted)
+        OwnId {
+            id: state.id,
+            is_admitted: state.is_admitted,
+        }
     }
 
     pub(super) fn id(&self) -> u64 {
-        self.own().0
+        self.own().id
     }
 
     /// Records that this node may take part in Raft from now on, under the Raft id `id`.
@@ -165,7 +174,7 @@ impl Roster {
             address: own_address(&self.settings),
             directory_id: self.settings.directory_id.into_bytes(),
             listed: listed(&self.settings),
-            may_vote: self.own().1,
+            may_vote: self.own().is_admitted,
         }
     }
 

@@ -35,6 +35,13 @@ use crate::voter_set::{VoterChange, VoterChangeError};
 /// The largest snapshot that is accepted: more than any cluster's metadata.
 const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
 
+/// The snapshot that is being received.
+#[derive(Clone)]
+struct IncomingSnapshot {
+    id: String,
+    received_bytes: u64,
+}
+
 /// Answers the requests of other controllers, and takes requests to change the voters.
 pub struct QuorumServer {
     /// openraft's handle; `None` until this node is admitted.
@@ -42,8 +49,7 @@ pub struct QuorumServer {
     pub(super) node: Arc<Node>,
     initial_vote: QuorumVote,
     changes: mpsc::Sender<Request>,
-    /// The id of the snapshot that is being received, and how many of its bytes have arrived.
-    receiving: Mutex<Option<(String, u64)>>,
+    receiving: Mutex<Option<IncomingSnapshot>>,
     /// Limits how often a full disk is logged.
     no_space: Mutex<Outage>,
 }
@@ -330,16 +336,19 @@ impl QuorumServer {
     ) -> Result<Answer, String> {
         let (id, offset) = (request.meta.snapshot_id.clone(), request.offset);
         let end = offset.saturating_add(request.data.len() as u64);
-        let received = self.receiving.lock().clone().filter(|it| it.0 == id);
+        let received = self.receiving.lock().clone().filter(|it| it.id == id);
         // openraft grows its buffer to the claimed offset, so a gap would let a peer allocate any amount of memory.
-        if offset > received.map_or(0, |it| it.1) || end > MAX_SNAPSHOT_BYTES {
+        if offset > received.map_or(0, |it| it.received_bytes) || end > MAX_SNAPSHOT_BYTES {
             let [expect, got] = [(id.clone(), 0), (id, offset)].map(SnapshotSegmentId::from);
             return Ok(Answer::SnapshotMismatch(SnapshotMismatch { expect, got }));
         }
         match raft.install_snapshot(request).await {
             Ok(response) => {
                 self.node.on_contact();
-                *self.receiving.lock() = Some((id, end));
+                *self.receiving.lock() = Some(IncomingSnapshot {
+                    id,
+                    received_bytes: end,
+                });
                 Ok(Answer::InstallSnapshot(response))
             }
             Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => {

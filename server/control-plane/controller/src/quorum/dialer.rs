@@ -36,7 +36,12 @@ impl Connection {
 
 /// The result of a handshake that the next caller can use: a connection whose caller stopped waiting, or the reason why
 /// authentication failed.
-type Outcome = Result<Connection, String>;
+type Outcome = Result<Connection, AuthenticationFailed>;
+
+/// A failed TLS handshake or login. It holds the error's text, so that every caller can get a copy.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{0}")]
+struct AuthenticationFailed(String);
 
 struct KeptOutcome {
     since: Instant,
@@ -97,8 +102,9 @@ impl Dialer {
         let result = match secure(stream, host, *port, &self.config).await {
             Ok((stream, renew_at)) => Ok(Connection { stream, renew_at }),
             Err(error) if error.is_authentication() => {
-                keep(Err(error.to_string()));
-                Err(refusal(error.to_string()))
+                let reason = AuthenticationFailed(error.to_string());
+                keep(Err(reason.clone()));
+                Err(refusal(reason))
             }
             Err(error) => Err(io::Error::other(error)),
         };
@@ -122,6 +128,6 @@ impl Dialer {
 }
 
 /// The error for a failed TLS handshake or login: `reason`, with the kind `PermissionDenied`.
-fn refusal(reason: String) -> io::Error {
+fn refusal(reason: AuthenticationFailed) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, reason)
 }

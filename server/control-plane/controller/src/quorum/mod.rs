@@ -53,6 +53,7 @@ mod plan;
 mod reachable;
 mod rebuild;
 mod reconfigure;
+mod refusal;
 mod roster;
 mod rpc;
 mod running;

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::{clock, task};
-use highwater_metadata::RECOVERY_HINT;
 use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
@@ -23,11 +22,12 @@ use super::event::QuorumEvent;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::member::entry_bytes;
 use super::message::{
-    ANY_NODE, Answer, Envelope, Message, NO_RIGHT_HINT, OTHER_CLUSTER_HINT, QUORUM_API_VERSION,
-    SenderInfo, encode_answer, take_optional,
+    ANY_NODE, Answer, Envelope, Message, QUORUM_API_VERSION, SenderInfo, encode_answer,
+    take_optional,
 };
 use super::node::Node;
 use super::reconfigure::Request;
+use super::refusal::{Divergence, Refusal};
 use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote, records_of};
 use crate::raft_id::node_id;
 use crate::voter_set::{VoterChange, VoterChangeError};
@@ -142,8 +142,9 @@ impl QuorumServer {
     /// # Errors
     /// When it cannot be encoded.
     pub fn unauthorized(principal: &str) -> Result<Vec<u8>, String> {
-        let reason = format!("{principal} {NO_RIGHT_HINT}");
-        postcard::to_stdvec(&Answer::Refused(reason)).map_err(text)
+        let principal = principal.to_owned();
+        let answer = Answer::from(Refusal::Unauthorized { principal });
+        postcard::to_stdvec(&answer).map_err(|error| error.to_string())
     }
 
     /// Processes the quorum request in `body`, the bytes after the request header, and returns the encoded answer.
@@ -154,7 +155,7 @@ impl QuorumServer {
         if api_version != QUORUM_API_VERSION {
             return Err(format!("version {api_version} is of another release"));
         }
-        self.respond(body).await.map_err(text)
+        self.respond(body).await.map_err(|error| error.to_string())
     }
 
     /// Decodes the parts of a request, processes it, and encodes the answer together with this node's status.
@@ -169,33 +170,33 @@ impl QuorumServer {
         if is_ping {
             status.addresses = roster.addresses();
         }
-        let answer = answer.unwrap_or_else(Answer::Refused);
+        let answer = answer.unwrap_or_else(Answer::from);
         let response = encode_answer(&answer, &roster.profile(), roster.leader(), &status)?;
         view.counters().on_served(body.len(), response.len());
         Ok(response)
     }
 
     /// Checks the cluster id, target and history of a decoded request, records that its sender is live, and dispatches
-    /// it. An error is the reason for a refusal.
+    /// it.
     async fn answer(
         &self,
         mut envelope: Envelope,
         trailer: Option<Trailer>,
         sender: Option<SenderInfo>,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, Refusal> {
         let Node {
             roster, cluster_id, ..
         } = &*self.node;
         if *envelope.cluster_id != **cluster_id {
-            let other = envelope.cluster_id;
-            return Err(format!(
-                "this is cluster {cluster_id}, not {other}: {OTHER_CLUSTER_HINT}"
-            ));
+            return Err(Refusal::OtherCluster {
+                own: cluster_id.to_string(),
+                other: envelope.cluster_id,
+            });
         }
         let own = roster.settings.node_id;
         let is_for_any = envelope.target == ANY_NODE && matches!(envelope.message, Message::Ping);
         if node_id(envelope.target) != own && !is_for_any {
-            return Err(format!("this is node {own}"));
+            return Err(Refusal::OtherNode { own });
         }
         if let Some(trailer) = trailer
             && let Some(veto) = self.check_history(&envelope, trailer).await?
@@ -213,7 +214,7 @@ impl QuorumServer {
             (Message::PreVote(last), raft) => Ok(Answer::PreVote(
                 raft.is_some_and(|raft| would_vote(&raft, &self.node, last)),
             )),
-            (_, None) => Err(format!("node {own} runs on a new or copied directory")),
+            (_, None) => Err(Refusal::NotAdmitted { own }),
             (Message::AppendEntries(request), Some(raft)) => self.append(&raft, request).await,
             (Message::Vote(request), Some(raft)) => self.vote(&raft, request).await,
             (Message::InstallSnapshot(request), Some(raft)) => self.install(&raft, request).await,
@@ -227,10 +228,10 @@ impl QuorumServer {
         &self,
         envelope: &Envelope,
         trailer: Trailer,
-    ) -> Result<Option<Answer>, String> {
+    ) -> Result<Option<Answer>, Refusal> {
         let applied = self.node.view.metadata_log().history();
         if let Some(offset) = applied.divergence(&trailer.history) {
-            return Err(self.refuse_history(envelope, &format!("offset {offset}")));
+            return Err(self.refuse_history(envelope, Divergence::Offset(offset)));
         }
         match &envelope.message {
             Message::AppendEntries(request) => {
@@ -240,7 +241,7 @@ impl QuorumServer {
                     conflict(&node.store, &applied, &request, trailer.previous)
                 });
                 match index.await? {
-                    Some(index) => Err(self.refuse_history(envelope, &format!("entry {index}"))),
+                    Some(index) => Err(self.refuse_history(envelope, Divergence::Entry(index))),
                     None => Ok(None),
                 }
             }
@@ -252,31 +253,29 @@ impl QuorumServer {
         }
     }
 
-    /// Words the refusal of a request whose history differs from `extent` on. If the sender is a leader, this node can
+    /// The refusal of a request whose history differs from `divergence` on. If the sender is a leader, this node can
     /// never follow it, so this also reports the controller as failed.
-    fn refuse_history(&self, envelope: &Envelope, extent: &str) -> String {
-        let reason = format!(
-            "controller {} has another history than controller {} from {extent} on. If new nodes have started a cluster \
-             of their own, empty them and start them while the old ones run. If controllers were emptied or restored \
-             from a backup, {RECOVERY_HINT}",
-            node_id(envelope.sender),
-            self.node.roster.settings.node_id
-        );
+    fn refuse_history(&self, envelope: &Envelope, divergence: Divergence) -> Refusal {
+        let refusal = Refusal::OtherHistory {
+            sender: node_id(envelope.sender),
+            own: self.node.roster.settings.node_id,
+            divergence,
+        };
         if let Message::AppendEntries(_) | Message::InstallSnapshot(_) = envelope.message {
-            self.node.report(QuorumEvent::Failed(reason.clone()));
+            self.node.report(QuorumEvent::Failed(refusal.to_string()));
         }
-        reason
+        refusal
     }
 
     /// Passes a vote request to openraft, unless the candidate's log ends before this node's `min_log_id`. A granted
     /// vote restarts the election timeout.
-    async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Result<Answer, String> {
+    async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Result<Answer, Refusal> {
         let node = &self.node;
         if request.last_log_id < node.min_log_id() {
             let refusal = VoteResponse::new(node.vote(), node.min_log_id(), false);
             return Ok(Answer::Vote(refusal));
         }
-        let response = raft.vote(request).await.map_err(text)?;
+        let response = raft.vote(request).await.map_err(Refusal::failed)?;
         if response.vote_granted {
             node.on_contact();
             node.lease.on_term(response.vote.leader_id().term);
@@ -288,10 +287,10 @@ impl QuorumServer {
     async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Node) -> T + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T, Refusal> {
         let node = Arc::clone(&self.node);
         let done = task::spawn_blocking(move || work(&node));
-        done.await.map_err(text)
+        done.await.map_err(Refusal::failed)
     }
 
     /// Passes an AppendEntries request to openraft, after checking that its entries have no gap and reserving disk
@@ -300,9 +299,9 @@ impl QuorumServer {
         &self,
         raft: &Raft,
         request: AppendEntriesRequest<QuorumTypes>,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, Refusal> {
         if !is_continuous(request.prev_log_id, &request.entries) {
-            return Err("the entries have a gap".to_owned());
+            return Err(Refusal::EntryGap);
         }
         if !request.entries.is_empty() {
             let bytes = request.entries.iter().map(size_bytes).sum();
@@ -311,14 +310,17 @@ impl QuorumServer {
             if let Err(error) = reserved.await? {
                 let level = self.no_space.lock().on_failure(clock::now());
                 log_at!(level, %error, "no space for what the active controller writes");
-                return Err(text(error));
+                return Err(Refusal::NoSpace(error.into()));
             }
             self.no_space.lock().end();
         }
         let records = request.entries.iter().filter_map(records_of);
         let fetched = &self.node.view.counters().fetched_records;
         fetched.add(records.map(|entry| entry.records()).sum());
-        let response = raft.append_entries(request).await.map_err(text)?;
+        let response = raft
+            .append_entries(request)
+            .await
+            .map_err(Refusal::failed)?;
         // Any answer but a higher vote accepts the sender as the leader.
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.node.on_contact();
@@ -333,7 +335,7 @@ impl QuorumServer {
         &self,
         raft: &Raft,
         request: InstallSnapshotRequest<QuorumTypes>,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, Refusal> {
         let (id, offset) = (request.meta.snapshot_id.clone(), request.offset);
         let end = offset.saturating_add(request.data.len() as u64);
         let received = self.receiving.lock().clone().filter(|it| it.id == id);
@@ -354,13 +356,9 @@ impl QuorumServer {
             Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => {
                 Ok(Answer::SnapshotMismatch(mismatch))
             }
-            Err(error) => Err(text(error)),
+            Err(error) => Err(Refusal::failed(error)),
         }
     }
-}
-
-fn text(error: impl ToString) -> String {
-    error.to_string()
 }
 
 /// Whether the indexes of `entries` continue from `prev_log_id` without a gap.

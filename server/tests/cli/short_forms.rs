@@ -295,6 +295,46 @@ fn consume_fails_if_it_cannot_reach_that_end() {
 }
 
 #[test]
+fn the_command_config_may_be_a_pipe() {
+    let broker = Broker::start("--topic t --sasl a:secret");
+    broker.run_with("produce t -F data/client.properties", b"a\n");
+    broker.run("consume t -g billing -n 1 -F data/client.properties");
+    let dir = broker.dir.path();
+    std::fs::write(
+        dir.join("meta.properties"),
+        "directory.id=MkU3OEVBNTcwNTJENDM2Qg",
+    )
+    .unwrap();
+    let client = std::fs::read_to_string(dir.join("data/client.properties")).unwrap();
+    let controller = "node.id=7\nprocess.roles=controller\nlog.dirs=.\n\
+                      controller.listener.names=C\nlisteners=C://127.0.0.1:0\n";
+    let server = broker.running.address("://");
+    for (tool, rest, properties, expected) in [
+        (
+            "groups describe",
+            "billing",
+            client.as_str(),
+            "CURRENT-OFFSET",
+        ),
+        (
+            "metadata-quorum",
+            "add-controller --dry-run",
+            controller,
+            "adding controller 7",
+        ),
+    ] {
+        let line = format!("{tool} --bootstrap-server {server} --command-config /dev/stdin {rest}");
+        let (reader, mut writer) = std::io::pipe().unwrap();
+        writer.write_all(properties.as_bytes()).unwrap();
+        drop(writer);
+        let mut command = highwater(&Vec::from_iter(line.split(' ')));
+        let output = command.current_dir(dir).stdin(reader).output().unwrap();
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert!(stdout.contains(expected), "{line}: {output:?}");
+    }
+}
+
+#[test]
 fn the_commands_of_the_ready_message_work_as_they_stand() {
     for options in ["", "--tls --sasl a:secret"] {
         let mut broker = Broker::start(options);

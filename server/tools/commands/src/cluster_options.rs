@@ -50,14 +50,21 @@ pub(crate) struct EitherBootstrap {
 
 impl EitherBootstrap {
     pub(crate) fn cluster(&self, command_config: Option<&Path>) -> Result<Cluster, KafkaError> {
-        let properties = ClientProperties::load(command_config)?;
+        self.cluster_with(&ClientProperties::load(command_config)?)
+    }
+
+    /// Creates the admin client from properties that are already loaded.
+    pub(crate) fn cluster_with(
+        &self,
+        properties: &ClientProperties,
+    ) -> Result<Cluster, KafkaError> {
         match (&self.bootstrap_controller, &self.bootstrap_server) {
             (Some(controllers), _) => {
-                Cluster::of(Endpoint::Controllers, controllers, &properties, CLIENT_ID)
+                Cluster::of(Endpoint::Controllers, controllers, properties, CLIENT_ID)
             }
             (None, brokers) => {
                 let brokers = brokers.as_deref().unwrap_or_default();
-                Cluster::new(brokers, &properties, CLIENT_ID)
+                Cluster::new(brokers, properties, CLIENT_ID)
             }
         }
     }

@@ -11,12 +11,14 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::{Arg, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
+use highwater_cluster_client::admin::{ClientProperties, Cluster};
 use tokio::net::TcpStream;
 
 use crate::console_consumer::consume::{self, ConsumeArguments};
 use crate::console_producer::produce::{self, ProduceArguments};
+use crate::printable::Printable;
 use crate::tool::{Tool, run_on_stdout, take_hyphen_values};
-use crate::{cluster_options, groups};
+use crate::{cluster_options, consumer_groups, groups, share_groups, streams_groups};
 
 /// Where `highwater` listens without any setting.
 const LOCAL_BROKER: &str = "127.0.0.1:9092";
@@ -291,16 +293,33 @@ impl ShortForm {
             Some(("console-consumer", own)) => {
                 consume::run(ConsumeArguments::from_arg_matches(own)?, out).await
             }
-            Some(("consumer-groups", own)) => {
-                for tool in tools_of_groups(own).await? {
-                    Tool::from_arg_matches(&self.parse(tool, words)?)?
-                        .dispatch(out)
-                        .await?;
-                }
-                Ok(())
-            }
+            Some(("consumer-groups", own)) => self.describe_groups(own, words, out).await,
             _ => Tool::from_arg_matches(matches)?.dispatch(out).await,
         }
+    }
+
+    /// Runs the tool for each type of group that is to be described. The tools share one copy of the client properties,
+    /// because `--command-config` may be a pipe, which can be read only once.
+    async fn describe_groups(
+        &self,
+        matches: &ArgMatches,
+        words: &[OsString],
+        out: &mut dyn Write,
+    ) -> Result<()> {
+        let file = matches.get_one::<PathBuf>("command_config");
+        let properties = ClientProperties::load(file.map(PathBuf::as_path))?;
+        let loaded = Some(&properties);
+        let out = &mut Printable(out);
+        for name in tools_of_groups(matches, &properties).await? {
+            let tool = Tool::from_arg_matches(&self.parse(name, words)?)?;
+            match tool {
+                Tool::ConsumerGroups(it) => consumer_groups::run(it, loaded, out).await?,
+                Tool::ShareGroups(it) => share_groups::run(it, loaded, out).await?,
+                Tool::StreamsGroups(it) => streams_groups::run(it, loaded, out).await?,
+                _ => unreachable!("{name} is not a tool for groups"),
+            }
+        }
+        Ok(())
     }
 
     /// Fails at once if no broker runs on this machine, where the tool would go on trying for a minute.
@@ -336,15 +355,16 @@ fn without_condition(option: Arg) -> Arg {
 }
 
 /// The tools that describe the groups which are asked for: Kafka has one for each type of group.
-async fn tools_of_groups(matches: &ArgMatches) -> Result<Vec<&'static str>> {
+async fn tools_of_groups(
+    matches: &ArgMatches,
+    properties: &ClientProperties,
+) -> Result<Vec<&'static str>> {
     let server = matches
         .get_one::<String>("bootstrap_server")
         .map_or("", String::as_str);
-    let config = matches
-        .get_one::<PathBuf>("command_config")
-        .map(PathBuf::as_path);
+    let cluster = Cluster::new(server, properties, cluster_options::CLIENT_ID)?;
     let names = Vec::from_iter(matches.get_many::<String>("group").unwrap_or_default());
-    let listed = groups::list(&cluster_options::connect(server, config, &[])?, &[], &[]).await?;
+    let listed = groups::list(&cluster, &[], &[]).await?;
     let is_listed = |name: &str| listed.iter().any(|it| *it.group_id.0 == *name);
     if let Some(name) = names.iter().find(|name| !is_listed(name)) {
         bail!("The group {name} does not exist, or you have no right to describe it.");

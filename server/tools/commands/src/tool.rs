@@ -141,10 +141,10 @@ impl Tool {
             Tool::BrokerApiVersions(arguments) => broker_api_versions::run(arguments, out).await,
             Tool::MetadataQuorum(arguments) => metadata_quorum::run(arguments, out).await,
             Tool::DeleteRecords(arguments) => delete_records::run(arguments, out).await,
-            Tool::ConsumerGroups(arguments) => consumer_groups::run(arguments, out).await,
+            Tool::ConsumerGroups(arguments) => consumer_groups::run(arguments, None, out).await,
             Tool::ConsoleConsumer(arguments) => console_consumer::run(arguments, out.0).await,
-            Tool::ShareGroups(arguments) => share_groups::run(arguments, out).await,
-            Tool::StreamsGroups(arguments) => streams_groups::run(arguments, out).await,
+            Tool::ShareGroups(arguments) => share_groups::run(arguments, None, out).await,
+            Tool::StreamsGroups(arguments) => streams_groups::run(arguments, None, out).await,
             Tool::ConsoleShareConsumer(arguments) => {
                 console_consumer::share::run(arguments, out.0).await
             }

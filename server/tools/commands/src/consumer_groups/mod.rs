@@ -11,7 +11,7 @@ use std::io::Write;
 
 use anyhow::Result;
 pub(crate) use arguments::ConsumerGroupsArguments;
-use highwater_cluster_client::admin::Cluster;
+use highwater_cluster_client::admin::{ClientProperties, Cluster};
 use highwater_wire::re2;
 
 use self::arguments::Action;
@@ -25,7 +25,12 @@ use crate::printable::cell;
 /// What messages call these groups.
 const KIND: &str = "consumer";
 
-pub(super) async fn run(arguments: ConsumerGroupsArguments, out: &mut dyn Write) -> Result<()> {
+/// Runs the tool. `loaded` holds the properties of `--command-config` if the caller has already read that file.
+pub(super) async fn run(
+    arguments: ConsumerGroupsArguments,
+    loaded: Option<&ClientProperties>,
+    out: &mut dyn Write,
+) -> Result<()> {
     let action = arguments.checked()?;
     if let Action::ValidateRegex(regex) = action {
         // Whether a broker takes it as a subscription (KIP-848).
@@ -39,7 +44,7 @@ pub(super) async fn run(arguments: ConsumerGroupsArguments, out: &mut dyn Write)
         )?);
     }
     let options = &arguments.common;
-    let cluster = options.cluster()?;
+    let cluster = options.cluster(loaded)?;
     let result = match action {
         Action::List => list(&arguments, &cluster, out).await,
         Action::Describe => describe(options, &cluster, out).await,

@@ -207,8 +207,12 @@ impl GroupOptions {
         named
     }
 
-    pub(crate) fn cluster(&self) -> Result<Cluster> {
-        let mut properties = ClientProperties::load(self.command_config.as_deref())?;
+    /// Creates the admin client. Reads `--command-config` unless its properties are already `loaded`.
+    pub(crate) fn cluster(&self, loaded: Option<&ClientProperties>) -> Result<Cluster> {
+        let mut properties = match loaded {
+            Some(properties) => properties.clone(),
+            None => ClientProperties::load(self.command_config.as_deref())?,
+        };
         properties.set("default.api.timeout.ms", &self.timeout.to_string());
         let servers = self.bootstrap_server.as_deref().unwrap_or_default();
         Ok(Cluster::new(servers, &properties, CLIENT_ID)?)

@@ -23,18 +23,16 @@ const META_PROPERTIES: &str = "meta.properties";
 /// Makes the controller whose properties these are a voter.
 pub(super) async fn add(
     cluster: &Cluster,
-    properties: Option<&Path>,
+    properties: Option<&ClientProperties>,
     dry_run: bool,
     out: &mut dyn Write,
 ) -> Result<()> {
-    ensure!(
-        properties.is_some(),
-        "You must supply the configuration file of the controller you are adding when using add-controller."
-    );
-    let properties = ClientProperties::load(properties)?;
-    let id = controller_id(&properties)?;
-    let directory_id = directory_id(metadata_directory(&properties)?)?;
-    let endpoints = endpoints(&properties)?;
+    let properties = properties.context(
+        "You must supply the configuration file of the controller you are adding when using add-controller.",
+    )?;
+    let id = controller_id(properties)?;
+    let directory_id = directory_id(metadata_directory(properties)?)?;
+    let endpoints = endpoints(properties)?;
     if !dry_run {
         let listeners = endpoints.iter().map(|(name, host, port)| {
             Listener::default()

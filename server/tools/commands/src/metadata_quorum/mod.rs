@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
-use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_host::clock::now_ms;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -81,7 +81,8 @@ pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write)
         let file = file.display();
         bail!("Properties file {file} does not exists!");
     }
-    let cluster = arguments.bootstrap.cluster(command_config)?;
+    let properties = ClientProperties::load(command_config)?;
+    let cluster = arguments.bootstrap.cluster_with(&properties)?;
     match arguments.command {
         QuorumCommand::Describe {
             status,
@@ -109,7 +110,8 @@ pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write)
             }
         },
         QuorumCommand::AddController { dry_run } => {
-            change::add(&cluster, command_config, dry_run, out).await
+            let given = command_config.is_some().then_some(&properties);
+            change::add(&cluster, given, dry_run, out).await
         }
         QuorumCommand::RemoveController {
             controller_id,

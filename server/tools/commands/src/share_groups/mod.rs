@@ -9,7 +9,7 @@ use std::io::Write;
 
 use anyhow::{Result, bail};
 pub(crate) use arguments::ShareGroupsArguments;
-use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use kafka_protocol::ResponseError;
 
 use crate::error::warn;
@@ -25,10 +25,15 @@ use crate::printable::cell;
 const KIND: &str = "share";
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
-pub(super) async fn run(arguments: ShareGroupsArguments, out: &mut dyn Write) -> Result<()> {
+/// Runs the tool. `loaded` holds the properties of `--command-config` if the caller has already read that file.
+pub(super) async fn run(
+    arguments: ShareGroupsArguments,
+    loaded: Option<&ClientProperties>,
+    out: &mut dyn Write,
+) -> Result<()> {
     let action = arguments.checked()?;
     let options = &arguments.options;
-    let cluster = options.cluster()?;
+    let cluster = options.cluster(loaded)?;
     let result = match action {
         Action::List => group_admin::print_list(options, &cluster, KIND, &STATES, bare, out).await,
         Action::Describe => describe(options, &cluster, out).await,

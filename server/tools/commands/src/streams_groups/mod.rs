@@ -13,7 +13,7 @@ use std::io::Write;
 
 use anyhow::{Result, bail};
 pub(crate) use arguments::StreamsGroupsArguments;
-use highwater_cluster_client::admin::{Cluster, EARLIEST, LATEST};
+use highwater_cluster_client::admin::{ClientProperties, Cluster, EARLIEST, LATEST};
 
 use self::group::Group;
 use self::tables::Progress;
@@ -35,10 +35,15 @@ const STATES: [&str; 6] = [
     "Dead",
 ];
 
-pub(super) async fn run(arguments: StreamsGroupsArguments, out: &mut dyn Write) -> Result<()> {
+/// Runs the tool. `loaded` holds the properties of `--command-config` if the caller has already read that file.
+pub(super) async fn run(
+    arguments: StreamsGroupsArguments,
+    loaded: Option<&ClientProperties>,
+    out: &mut dyn Write,
+) -> Result<()> {
     let action = arguments.checked()?;
     let options = &arguments.options;
-    let cluster = options.cluster()?;
+    let cluster = options.cluster(loaded)?;
     let result = match action {
         Action::List => {
             group_admin::print_list(options, &cluster, KIND, &STATES, wrapped, out).await

@@ -4,6 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::process::{Command, Output, Stdio};
 
+use highwater_test_cluster::{EmbeddedCluster, Requests, When};
 use serde_json::{Value, json};
 
 use super::process::{Running, highwater, printed, stderr};
@@ -331,6 +332,47 @@ fn the_command_config_may_be_a_pipe() {
         let output = command.current_dir(dir).stdin(reader).output().unwrap();
         let stdout = String::from_utf8_lossy(&output.stdout);
         assert!(stdout.contains(expected), "{line}: {output:?}");
+    }
+}
+
+/// A cluster of one broker whose topic `t` has `count` records, each printed as 1,000 bytes.
+fn cluster_with_records(count: usize) -> EmbeddedCluster {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    cluster.create_topic("t", Some(1), None, &[]).unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), format!("{}\n", "x".repeat(999)).repeat(count)).unwrap();
+    let (server, path) = (cluster.bootstrap_servers(), file.path().display());
+    printed(&format!("produce t -b {server} -f {path}")).unwrap();
+    cluster
+}
+
+#[test]
+fn consume_reaches_the_end_although_a_broker_briefly_does_not_know_the_topic() {
+    let cluster = cluster_with_records(3000);
+    let fail = |api: &str, count: u32| {
+        let requests = Requests::of(api).count(count);
+        cluster
+            .fail_requests(requests, "UNKNOWN_TOPIC_OR_PARTITION", When::Before)
+            .unwrap();
+    };
+    for options in [&[][..], &["-g", "g", "-X", "auto.commit.interval.ms=1"]] {
+        fail("Metadata", 2);
+        let mut command = highwater(&["consume", "t", "-e", "-b", &cluster.bootstrap_servers()]);
+        let mut child = command
+            .args(options)
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        // The full pipe blocks the consumer within the records of its first fetch.
+        fail("Fetch", 1);
+        fail("Metadata", 2);
+        let output = child.wait_with_output().unwrap();
+        assert_eq!(
+            (output.status.code(), output.stdout.len()),
+            (Some(0), 2_999_999)
+        );
+        cluster.wait_for_request_faults().unwrap();
     }
 }
 

@@ -1,11 +1,18 @@
 //! Reading between offsets that the caller has chosen.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use kafka_protocol::ResponseError;
+use tokio::time::{Instant, sleep};
 
 use super::client::Consumer;
 use super::subscription::Subscription;
-use crate::admin::{KafkaError, TopicPartition};
+use crate::admin::{KafkaError, TopicPartition, by_topic};
 use crate::warnings::warn;
+
+/// How long brokers must report a topic as unknown before it counts as missing. A broker's metadata may lag behind.
+const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -17,29 +24,7 @@ impl Consumer {
     /// # Errors
     /// When a topic or partition does not exist, or a leader does not answer.
     pub async fn offsets_at(&self, timestamp: i64) -> Result<Offsets, KafkaError> {
-        let (topics, only) = match &self.subscription {
-            Subscription::Topics(topics) => (topics.as_slice(), None),
-            Subscription::Partition(it, _) => (std::slice::from_ref(&it.topic), Some(it)),
-            Subscription::Pattern(_) => (&[][..], None),
-        };
-        let mut partitions = Vec::new();
-        for topic in topics {
-            let found = self.cluster.partitions_of(&[topic]).await;
-            partitions.extend(found.map_err(|error| error.about_topic(topic))?);
-        }
-        if let Some(only) = only {
-            if !partitions.contains(only) {
-                let message = format!("The partition {only} does not exist.");
-                return Err(KafkaError::of_client(
-                    "UnknownTopicOrPartitionException",
-                    message,
-                ));
-            }
-            partitions = vec![only.clone()];
-        } else if topics.is_empty() {
-            partitions = self.partitions().await?;
-        }
-        let partitions = BTreeSet::from_iter(partitions);
+        let partitions = Box::pin(self.subscribed_partitions()).await?;
         for partition in self.cluster.without_leader(&partitions).await? {
             warn(&format!(
                 "The partition {partition} has no leader; waiting for one."
@@ -49,6 +34,67 @@ impl Consumer {
         let listed = self.cluster.list_offsets(partitions, timestamp, level);
         let listed = listed.await?.into_iter();
         listed.map(|(it, offset)| Ok((it, offset?))).collect()
+    }
+
+    /// The partitions of the subscription. Fails if a topic or partition that the subscription names does not exist.
+    async fn subscribed_partitions(&self) -> Result<BTreeSet<TopicPartition>, KafkaError> {
+        let mut partitions = BTreeSet::new();
+        match &self.subscription {
+            Subscription::Topics(topics) => {
+                for topic in topics {
+                    partitions.extend(self.existing_partitions(topic, &[]).await?);
+                }
+            }
+            Subscription::Partition(only, _) => {
+                self.existing_partitions(&only.topic, &[only.partition])
+                    .await?;
+                partitions.insert(only.clone());
+            }
+            Subscription::Pattern(_) => partitions.extend(self.partitions().await?),
+        }
+        Ok(partitions)
+    }
+
+    /// The partitions of `topic`. Fails if the topic or one of the `required` partitions stays unknown for
+    /// [`UNKNOWN_TOPIC_TIMEOUT`].
+    async fn existing_partitions(
+        &self,
+        topic: &str,
+        required: &[i32],
+    ) -> Result<BTreeSet<TopicPartition>, KafkaError> {
+        let deadline = Instant::now() + UNKNOWN_TOPIC_TIMEOUT;
+        loop {
+            let error = match self.cluster.partitions_of(&[topic]).await {
+                Ok(found) => {
+                    let mut required = required.iter().map(|it| TopicPartition::new(topic, *it));
+                    let Some(missing) = required.find(|it| !found.contains(it)) else {
+                        return Ok(found);
+                    };
+                    let message = format!("The partition {missing} does not exist.");
+                    KafkaError::of_client("UnknownTopicOrPartitionException", message)
+                }
+                Err(error) if error.is(ResponseError::UnknownTopicOrPartition) => error,
+                Err(error) => return Err(error.about_topic(topic)),
+            };
+            if Instant::now() >= deadline {
+                return Err(error);
+            }
+            sleep(self.config.retry_backoff).await;
+        }
+    }
+
+    /// Fails if a partition with an [end offset](Self::stop_at) has been deleted, because that end can never be reached.
+    /// Without end offsets this does nothing, and the consumer waits for the topic to be created again.
+    pub(super) async fn check_not_deleted(&self) -> Result<(), KafkaError> {
+        for (topic, indexes) in by_topic(self.bounded_partitions()) {
+            Box::pin(self.existing_partitions(topic, &indexes)).await?;
+        }
+        Ok(())
+    }
+
+    /// The partitions that have an [end offset](Self::stop_at).
+    pub(super) fn bounded_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+        self.ends.iter().flat_map(BTreeMap::keys)
     }
 
     /// Goes on from these offsets. For a consumer without a group.

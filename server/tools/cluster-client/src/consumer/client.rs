@@ -204,12 +204,15 @@ impl Consumer {
 
     /// The partitions of the topics that are subscribed to and are there.
     pub(super) async fn partitions(&self) -> Result<Vec<TopicPartition>, KafkaError> {
+        if self.ends.is_some() {
+            // The partitions are already known, and the request below would create a deleted topic again.
+            return Ok(self.bounded_partitions().cloned().collect());
+        }
         let topics = match &self.subscription {
             Subscription::Topics(topics) => Some(Vec::from_iter(topics.iter().map(String::as_str))),
             Subscription::Pattern(_) | Subscription::Partition(..) => None,
         };
-        let request = requests::metadata(topics.as_deref())
-            .with_allow_auto_topic_creation(self.ends.is_none());
+        let request = requests::metadata(topics.as_deref()).with_allow_auto_topic_creation(true);
         let cluster = &self.cluster;
         let metadata = cluster.retry("metadata", async || cluster.try_metadata(&request).await);
         let mut partitions = Vec::new();
@@ -268,13 +271,8 @@ impl Consumer {
             offsets.keys().map(|it| it.topic.as_str()),
         ));
         let about_topics = |error: KafkaError| error.about_topic(&topics.join(", "));
-        if self.ends.is_some() {
-            // The commit would wait for a deleted topic to come back.
-            self.cluster
-                .partitions_of(&topics)
-                .await
-                .map_err(about_topics)?;
-        }
+        // A commit for a deleted topic would be retried until it times out.
+        self.check_not_deleted().await?;
         match self.cluster.commit(&membership.committer(), &offsets).await {
             Err(error) if error.is(ResponseError::RebalanceInProgress) => Ok(()),
             Err(error) if error.is(ResponseError::StaleMemberEpoch) => Ok(()),

@@ -377,6 +377,30 @@ fn consume_reaches_the_end_although_a_broker_briefly_does_not_know_the_topic() {
 }
 
 #[test]
+fn consume_exits_if_its_group_has_no_partition_for_it() {
+    let broker = Broker::start("--topic t");
+    broker.run_with("produce t", b"a\n");
+    let server = broker.running.address("://");
+    for protocol in ["classic", "consumer"] {
+        let line = format!(
+            "consume t -b {server} -g {protocol} -X group.protocol={protocol} --timeout-ms 60000"
+        );
+        // The range assignor favours the lowest member id, which begins with the client id.
+        let mut command = highwater(&Vec::from_iter(line.split(' ')));
+        command.args(["-X", "client.id=a"]).stdout(Stdio::piped());
+        let mut owner = command.spawn().unwrap();
+        owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        let output = broker.try_with(&format!("{line} -e -X client.id=z"), b"");
+        owner.kill().unwrap();
+        owner.wait().unwrap();
+        assert!(
+            output.status.success() && stderr(&output).contains("assigned no partition"),
+            "{protocol}: {output:?}"
+        );
+    }
+}
+
+#[test]
 fn the_commands_of_the_ready_message_work_as_they_stand() {
     for options in ["", "--tls --sasl a:secret"] {
         let mut broker = Broker::start(options);

@@ -124,7 +124,7 @@ impl Consumer {
                 .fetch
                 .is_some_and(|offset| self.is_beyond_end(it, offset))
         });
-        is_read && (ends.is_empty() || !self.positions.is_empty())
+        is_read && (ends.is_empty() || self.is_unassigned || !self.positions.is_empty())
     }
 
     pub(super) fn is_beyond_end(&self, partition: &TopicPartition, offset: i64) -> bool {

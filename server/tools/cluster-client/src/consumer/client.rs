@@ -43,6 +43,8 @@ pub struct Consumer {
     pub(super) subscription: Subscription,
     pub(super) membership: Option<Protocol>,
     pub(super) has_joined: bool,
+    /// Whether a consumer with end offsets has nothing to read, because its group assigns it no partition.
+    pub(super) is_unassigned: bool,
     /// Since when a member in the consumer protocol waits for its first partitions.
     pub(super) joining_since: Option<Instant>,
     pub(super) positions: BTreeMap<TopicPartition, Position>,
@@ -98,6 +100,7 @@ impl Consumer {
             subscription,
             membership,
             has_joined: false,
+            is_unassigned: false,
             joining_since: None,
             positions: BTreeMap::new(),
             ends: None,

@@ -85,15 +85,17 @@ impl Membership {
     }
 
     /// Joins the group with a subscription to these topics; returns the partitions that are assigned.
+    /// If this member becomes the group leader, it assigns the `known` partitions even if lagging metadata omits them.
     ///
     /// # Errors
     /// When the coordinator refuses for good.
     pub(super) async fn join(
         &mut self,
         topics: &[String],
+        known: &[TopicPartition],
     ) -> Result<Vec<TopicPartition>, KafkaError> {
         loop {
-            match self.join_once(topics).await {
+            match self.join_once(topics, known).await {
                 Ok(partitions) => {
                     self.next_heartbeat = Instant::now() + self.heartbeat_interval;
                     return Ok(partitions);
@@ -110,7 +112,11 @@ impl Membership {
         }
     }
 
-    async fn join_once(&mut self, topics: &[String]) -> Result<Vec<TopicPartition>, KafkaError> {
+    async fn join_once(
+        &mut self,
+        topics: &[String],
+        known: &[TopicPartition],
+    ) -> Result<Vec<TopicPartition>, KafkaError> {
         let group = &self.group;
         let cluster = &self.cluster;
         let coordinator = cluster.retry("findCoordinator", async || {
@@ -135,7 +141,7 @@ impl Membership {
         self.member_id = joined.member_id.clone();
         self.generation = joined.generation_id;
         let assignments = if joined.leader == joined.member_id {
-            self.assign(&joined).await?
+            self.assign(&joined, known).await?
         } else {
             Vec::new()
         };
@@ -155,6 +161,7 @@ impl Membership {
     async fn assign(
         &self,
         joined: &JoinGroupResponse,
+        known: &[TopicPartition],
     ) -> Result<Vec<SyncGroupRequestAssignment>, KafkaError> {
         let mut subscriptions = BTreeMap::new();
         for member in &joined.members {
@@ -169,12 +176,16 @@ impl Membership {
         let topics: Vec<_> = topics.into_iter().collect();
         let metadata = self.cluster.metadata(Some(&topics)).await?;
         let found = metadata.topics.iter().filter(|topic| topic.error_code == 0);
-        let partitions = found
+        let mut partitions: BTreeMap<String, i32> = found
             .filter_map(|topic| {
                 let count = i32::try_from(topic.partitions.len()).ok()?;
                 Some((topic.name.as_ref()?.0.to_string(), count))
             })
             .collect();
+        for partition in known {
+            let count = partitions.entry(partition.topic.clone()).or_default();
+            *count = (*count).max(partition.partition + 1);
+        }
         assignor::range(&subscriptions, &partitions)
             .into_iter()
             .map(|(member, partitions)| {

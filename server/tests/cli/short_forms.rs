@@ -401,6 +401,19 @@ fn consume_exits_if_its_group_has_no_partition_for_it() {
 }
 
 #[test]
+fn consume_finds_start_and_end_offsets_with_one_lookup_of_the_leaders() {
+    let cluster = cluster_with_records(1);
+    let server = cluster.bootstrap_servers();
+    for options in ["--last 1", "--since 1h -e"] {
+        cluster.clear_requests();
+        let output = printed(&format!("consume t -b {server} {options}")).unwrap();
+        assert_eq!(output.len(), 1000);
+        let apis = Vec::from_iter(cluster.requests().iter().map(|it| it.api)).join(" ");
+        assert!(apis.contains("ListOffsets ListOffsets"), "{apis}");
+    }
+}
+
+#[test]
 fn the_commands_of_the_ready_message_work_as_they_stand() {
     for options in ["", "--tls --sasl a:secret"] {
         let mut broker = Broker::start(options);

@@ -1,6 +1,7 @@
 //! Reading between offsets that the caller has chosen.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use kafka_protocol::ResponseError;
@@ -8,22 +9,30 @@ use tokio::time::{Instant, sleep};
 
 use super::client::Consumer;
 use super::subscription::Subscription;
-use crate::admin::{KafkaError, TopicPartition, by_topic};
+use crate::admin::{KafkaError, LATEST, TopicPartition, by_topic, offsets_of};
 use crate::warnings::warn;
 
 /// How long brokers must report a topic as unknown before it counts as missing. A broker's metadata may lag behind.
 const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
 
-type Offsets = BTreeMap<TopicPartition, i64>;
+/// One offset for each partition.
+pub type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// The range of offsets to read in each partition. The end offsets are exclusive.
+#[derive(Debug, Default)]
+pub struct Bounds {
+    pub starts: Offsets,
+    pub ends: Offsets,
+}
 
 #[doc(hidden)]
 impl Consumer {
-    /// The offset at a timestamp of each partition of the subscription, at this consumer's isolation level; -1 where
-    /// no record is so late. No topic is created.
+    /// Looks up the end offset of each subscribed partition, at this consumer's isolation level, and its offset at the
+    /// timestamp `since`. Without `since`, or if all records are older, the start equals the end. No topic is created.
     ///
     /// # Errors
     /// When a topic or partition does not exist, or a leader does not answer.
-    pub async fn offsets_at(&self, timestamp: i64) -> Result<Offsets, KafkaError> {
+    pub async fn bounds(&self, since: Option<i64>) -> Result<Bounds, KafkaError> {
         let partitions = Box::pin(self.subscribed_partitions()).await?;
         for partition in self.cluster.without_leader(&partitions).await? {
             warn(&format!(
@@ -31,9 +40,33 @@ impl Consumer {
             ));
         }
         let level = i8::from(self.config.is_read_committed);
-        let listed = self.cluster.list_offsets(partitions, timestamp, level);
-        let listed = listed.await?.into_iter();
-        listed.map(|(it, offset)| Ok((it, offset?))).collect()
+        let cluster = &self.cluster;
+        let listed =
+            cluster.ask_leaders::<Range<i64>>("listOffsets", partitions, async |leader, led| {
+                let client = cluster.client(leader).await?;
+                let ends = offsets_of(&client, led, LATEST, level).await?;
+                let mut starts = match since {
+                    Some(timestamp) => offsets_of(&client, led, timestamp, level).await?,
+                    None => BTreeMap::new(),
+                };
+                let mut ranges = BTreeMap::new();
+                for (partition, end) in ends {
+                    let range = match (starts.remove(&partition), end) {
+                        (_, Err(error)) | (Some(Err(error)), _) => Err(error),
+                        (Some(Ok(start @ 0..)), Ok(end)) => Ok(start..end),
+                        (_, Ok(end)) => Ok(end..end),
+                    };
+                    ranges.insert(partition, range);
+                }
+                Ok(ranges)
+            });
+        let mut bounds = Bounds::default();
+        for (partition, range) in listed.await? {
+            let range = range?;
+            bounds.starts.insert(partition.clone(), range.start);
+            bounds.ends.insert(partition, range.end);
+        }
+        Ok(bounds)
     }
 
     /// The partitions of the subscription. Fails if a topic or partition that the subscription names does not exist.

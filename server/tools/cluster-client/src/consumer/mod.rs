@@ -17,6 +17,8 @@ mod subscription;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use bounds::{Bounds, Offsets};
 pub use client::Consumer;
 pub use config::{ConsumerConfig, Reset};
 pub use group::decode_assignment;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use clap::Args;
-use highwater_cluster_client::admin::{EARLIEST, KafkaError, LATEST, TopicPartition};
-use highwater_cluster_client::consumer::{Consumer, Received};
+use highwater_cluster_client::admin::{EARLIEST, KafkaError, TopicPartition};
+use highwater_cluster_client::consumer::{Bounds, Consumer, Offsets, Received};
 use highwater_host::clock::now_ms;
 use highwater_record_formats::search::{Place, Search, Searcher};
 use highwater_storage::record_batch::FieldKind;
@@ -32,8 +32,6 @@ const FORMATS: [&str; 6] = [
 /// By this factor `--last` looks further back in a partition that had too few records.
 const WIDENING: i64 = 8;
 const TIMED_OUT: &str = "The brokers have not answered within --timeout-ms.";
-
-type Offsets = BTreeMap<TopicPartition, i64>;
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArguments {
@@ -88,12 +86,9 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
         last: None,
     };
     if arguments.exit || is_placed {
-        let ends = selection.offsets_at(LATEST).await?;
+        let timestamp = is_placed.then_some(since.unwrap_or(EARLIEST));
+        let Bounds { starts, ends } = selection.bounds(timestamp).await?;
         if is_placed {
-            let mut starts = selection.offsets_at(since.unwrap_or(EARLIEST)).await?;
-            for (partition, start) in starts.iter_mut().filter(|(_, start)| **start < 0) {
-                *start = ends.get(partition).copied().unwrap_or(0);
-            }
             match last {
                 Some(count) => selection.read_last(*count, &starts, &ends).await?,
                 None => selection.consumer.seek(&starts),
@@ -126,12 +121,12 @@ struct Selection<'a> {
 }
 
 impl Selection<'_> {
-    async fn offsets_at(&self, timestamp: i64) -> Result<Offsets> {
-        let offsets = timeout(
+    async fn bounds(&self, since: Option<i64>) -> Result<Bounds> {
+        let bounds = timeout(
             self.timeout.unwrap_or(Duration::MAX),
-            self.consumer.offsets_at(timestamp),
+            self.consumer.bounds(since),
         );
-        Ok(offsets.await.ok().context(TIMED_OUT)??)
+        Ok(bounds.await.ok().context(TIMED_OUT)??)
     }
 
     fn matches(&mut self, received: &Received) -> bool {

@@ -185,9 +185,10 @@ impl ShortForm {
                 "partitions" if self.name == "topics alter" => {
                     option.help("New number of partitions")
                 }
-                "partitions" => option.help("Number of partitions"),
-                "state" => option.help("The state of the group"),
-                _ => without_condition(option),
+                id => match short_help(id) {
+                    Some(help) => option.help(help),
+                    None => option,
+                },
             }
         });
         if let Some((option, is_required)) = self.operand {
@@ -337,21 +338,20 @@ impl ShortForm {
     }
 }
 
-/// Removes the "With --create: " from an option's help, since the short form has chosen that action.
-fn without_condition(option: Arg) -> Arg {
-    let help = option
-        .get_help()
-        .map(ToString::to_string)
-        .unwrap_or_default();
-    match help.split_once(": ") {
-        Some((condition, rest))
-            if condition.starts_with("With --") && condition != "With --partition" =>
-        {
-            let (first, rest) = rest.split_at_checked(1).unwrap_or((rest, ""));
-            option.help(first.to_uppercase() + rest)
-        }
-        _ => option,
-    }
+/// Replacement help for the options whose own help names an action such as `--create`, which a short form implies.
+fn short_help(id: &str) -> Option<&'static str> {
+    Some(match id {
+        "if_exists" => "Do not fail if the topic does not exist",
+        "if_not_exists" => "Do not fail if the topic already exists",
+        "members" => "Show the members of the group",
+        "partitions" => "Number of partitions",
+        "replication_factor" => "Number of replicas of each partition",
+        "state" => "Show the state of the group",
+        "unavailable_partitions" => "Show only partitions without a live leader",
+        "under_replicated_partitions" => "Show only partitions with a replica that is out of sync",
+        "verbose" => "Print additional columns",
+        _ => return None,
+    })
 }
 
 /// The tools that describe the groups which are asked for: Kafka has one for each type of group.

@@ -145,6 +145,11 @@ impl Consumer {
         self.ends = Some(ends);
     }
 
+    /// Whether end offsets were set with [`stop_at`](Self::stop_at).
+    pub fn has_ends(&self) -> bool {
+        self.ends.is_some()
+    }
+
     /// Whether all records before those ends have been handed out, of the partitions that are assigned. The last offsets
     /// may be those of markers, so the records alone do not show that.
     pub fn is_at_end(&self) -> bool {

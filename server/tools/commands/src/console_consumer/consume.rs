@@ -82,7 +82,6 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
         consumer: connect(console, &plan)?,
         searcher: search.as_ref().map(Searcher::new),
         timeout: console.common.timeout(),
-        exits: arguments.exit,
         last: None,
     };
     if arguments.exit || is_placed {
@@ -114,8 +113,6 @@ struct Selection<'a> {
     searcher: Option<Searcher<'a>>,
     /// `--timeout-ms`, which also limits each wait before the first record is printed.
     timeout: Option<Duration>,
-    /// Whether it has to reach the end of the topic.
-    exits: bool,
     /// With `--last`, all that is left to print.
     last: Option<VecDeque<Received>>,
 }
@@ -250,7 +247,7 @@ impl Source for Selection<'_> {
             Some(last) => last.pop_front(),
             None => self.consumer.next(deadline).await?,
         };
-        if received.is_none() && self.exits && !self.is_at_its_end() {
+        if received.is_none() && self.consumer.has_ends() && !self.is_at_its_end() {
             return Err(KafkaError::of_client("TimeoutException", TIMED_OUT));
         }
         Ok(received.map(|received| (received, None)))

@@ -47,13 +47,16 @@ pub(crate) struct Group {
     sources: TopicPartitions,
     /// The committed offsets, or the start offsets of a share group.
     pub(crate) committed: BTreeMap<Partition, i64>,
-    /// The high watermarks that are known of what is committed or assigned.
-    ends: BTreeMap<Partition, i64>,
+    /// The high watermarks that the call has asked for. All groups on a page share this map.
+    ends: Arc<Offsets>,
     /// For each partition in which the group has an offset, or may have one.
     lags: BTreeMap<Partition, Option<i64>>,
-    /// The partitions of its topics in which it has no offset, with their records if those are known. The group has yet to
-    /// read all of them or none, depending on where its consumers start.
-    without_offset: BTreeMap<Partition, Option<i64>>,
+    /// The partition count of each topic that the group reads. The partitions are not listed, because one committed
+    /// offset in a large topic would then cost memory for the whole topic, once for each group.
+    partition_counts: BTreeMap<Arc<str>, usize>,
+    /// The number of records in the partitions of those topics where the group has no offset, or `None` if it is unknown
+    /// for any of them. The group has yet to read all of these records or none, depending on where its consumers start.
+    records_without_offset: Option<i64>,
     /// Why its offsets are not known.
     pub(super) problem: Option<String>,
 }
@@ -103,6 +106,30 @@ fn flatten<'a>(topics: impl Iterator<Item = (&'a str, &'a Vec<i32>)>) -> TopicPa
             .map(move |number| (Arc::clone(&name), *number))
     };
     topics.flat_map(of_topic).collect()
+}
+
+/// Yields every partition of the given topics, from their names and partition counts.
+fn all_partitions<'a>(
+    counts: impl IntoIterator<Item = (&'a Arc<str>, &'a usize)>,
+) -> impl Iterator<Item = Partition> {
+    counts.into_iter().flat_map(|(topic, count)| {
+        (0..)
+            .take(*count)
+            .map(move |number| (Arc::clone(topic), number))
+    })
+}
+
+/// Chooses at most `limit` partitions whose log start and end are requested. The groups' own partitions come first, and
+/// then the other partitions of their topics.
+pub(super) fn partitions_to_query(groups: &[Group], limit: usize) -> TopicPartitions {
+    let own: BTreeSet<&Partition> = groups.iter().flat_map(Group::partitions).collect();
+    let counts = BTreeMap::from_iter(groups.iter().flat_map(|group| &group.partition_counts));
+    let others = all_partitions(counts).filter(|it| !own.contains(it));
+    own.iter()
+        .map(|it| (*it).clone())
+        .chain(others)
+        .take(limit)
+        .collect()
 }
 
 impl Group {
@@ -259,33 +286,27 @@ impl Group {
             .collect()
     }
 
-    /// Adds the other partitions of the topics that it reads.
+    /// Records the partition count of each topic that the group reads.
     pub(super) fn add_whole_topics(&mut self, partitions_of: impl Fn(&str) -> usize) {
         let topics = BTreeSet::from_iter(
             self.partitions()
                 .into_iter()
                 .map(|(topic, _)| topic.clone()),
         );
-        let all = topics.iter().flat_map(|topic| {
-            let numbers = (0..).take(partitions_of(topic));
-            numbers.map(|number| (Arc::clone(topic), number))
-        });
-        let others = all.filter(|it| !self.lags.contains_key(it));
-        self.without_offset = others.map(|it| (it, None)).collect();
+        for topic in topics {
+            let count = partitions_of(&topic);
+            self.partition_counts.insert(topic, count);
+        }
     }
 
     /// Its [partitions](Self::partitions), and [the others](Self::add_whole_topics) of their topics.
-    pub(super) fn shown_partitions(&self) -> BTreeSet<&Partition> {
-        let mut partitions = self.partitions();
-        partitions.extend(self.without_offset.keys());
-        partitions
+    pub(super) fn shown_partitions(&self) -> BTreeSet<Partition> {
+        let own = self.partitions().into_iter().cloned();
+        own.chain(all_partitions(&self.partition_counts)).collect()
     }
 
-    pub(super) fn set_ends(&mut self, ends: &Offsets) {
-        let partitions = self.shown_partitions().into_iter();
-        self.ends = partitions
-            .filter_map(|partition| Some((partition.clone(), offsets::known(ends, partition)?)))
-            .collect();
+    pub(super) fn set_ends(&mut self, ends: &Arc<Offsets>) {
+        self.ends = Arc::clone(ends);
         if !self.is_share_group() {
             let lags = self.committed.iter().map(|(partition, offset)| {
                 let end = offsets::known(ends, partition);
@@ -295,19 +316,22 @@ impl Group {
         }
     }
 
-    /// Lets each lag count from the log start at the earliest.
+    /// Lets each lag count from the log start at the earliest, and counts the records of the partitions without an offset.
     pub(super) fn leave_out_expired(&mut self, starts: &Offsets) {
+        let ends: &Offsets = &self.ends;
+        let log_of = |partition: &Partition| {
+            offsets::known(starts, partition).zip(offsets::known(ends, partition))
+        };
         for (partition, lag) in &mut self.lags {
-            if let (Some(start), Some(&end)) =
-                (offsets::known(starts, partition), self.ends.get(partition))
-            {
+            if let Some((start, end)) = log_of(partition) {
                 *lag = lag.map(|lag| lag::readable(lag, &(start..end)));
             }
         }
-        for (partition, records) in &mut self.without_offset {
-            let log = offsets::known(starts, partition).zip(self.ends.get(partition));
-            *records = log.map(|(start, end)| lag::between(start, *end));
-        }
+        // The sum stops at the first unknown partition, so the limit on the requests also bounds this work.
+        let records = all_partitions(&self.partition_counts)
+            .filter(|it| !self.lags.contains_key(it))
+            .map(|it| log_of(&it).map(|(start, end)| lag::between(start, end)));
+        self.records_without_offset = lag::sum(records);
     }
 
     fn lag(&self, partition: &Partition) -> Option<i64> {
@@ -319,7 +343,7 @@ impl Group {
             "topic": &*partition.0,
             "partition": partition.1,
             "committed": self.committed.get(partition),
-            "end": self.ends.get(partition),
+            "end": offsets::known(&self.ends, partition),
             "lag": self.lag(partition),
         })
     }
@@ -337,7 +361,7 @@ impl Group {
             "protocol": self.protocol,
             "members": self.members.len(),
             "lag": lag,
-            "records_without_offset": lag::sum(self.without_offset.values().copied()),
+            "records_without_offset": self.records_without_offset,
             "partition_count": partitions.len(),
             "partitions": Vec::from_iter(worst.map(|partition| self.partition_row(partition))),
         })
@@ -352,10 +376,11 @@ mod tests {
         ("orders".into(), partition)
     }
 
-    fn ends(ends: impl IntoIterator<Item = (i32, i64)>) -> Offsets {
-        ends.into_iter()
-            .map(|(partition, end)| (key(partition), Ok(end)))
-            .collect()
+    fn ends(ends: impl IntoIterator<Item = (i32, i64)>) -> Arc<Offsets> {
+        let ends = ends
+            .into_iter()
+            .map(|(partition, end)| (key(partition), Ok(end)));
+        Arc::new(ends.collect())
     }
 
     #[test]
@@ -396,6 +421,31 @@ mod tests {
             (group.partitions().len(), group.shown_partitions().len()),
             (1, 3)
         );
+    }
+
+    #[test]
+    fn a_page_of_groups_in_a_huge_topic_is_bounded_and_the_rest_of_their_lag_is_unknown() {
+        let mut groups = [1, 900].map(|partition| Group {
+            committed: [(key(partition), 7)].into(),
+            lags: [(key(partition), None)].into(),
+            ..Group::default()
+        });
+        for group in &mut groups {
+            group.add_whole_topics(|_| 1_000_000);
+            assert_eq!(group.partition_counts.len(), 1);
+        }
+        let queried = partitions_to_query(&groups, 4);
+        assert_eq!(queried, [1, 900, 0, 2].map(key));
+        // Every log that was queried is empty, so taking the others for empty would show a lag of zero.
+        let answers = ends(queried.iter().map(|(_, partition)| (*partition, 7)));
+        for group in &mut groups {
+            group.set_ends(&answers);
+            group.leave_out_expired(&answers);
+            assert!(Arc::ptr_eq(&group.ends, &answers), "no copy for each group");
+            let row = group.to_row();
+            assert_eq!(row["lag"], 0);
+            assert_eq!(row["records_without_offset"], Value::Null);
+        }
     }
 
     #[test]

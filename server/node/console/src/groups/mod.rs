@@ -5,6 +5,7 @@ mod readers;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
@@ -27,7 +28,7 @@ use kafka_protocol::protocol::Request as _;
 use serde_json::{Value, json};
 
 pub(crate) use self::group::Group;
-use self::group::{CLASSIC, CONSUMER, SHARE, STREAMS};
+use self::group::{CLASSIC, CONSUMER, SHARE, STREAMS, partitions_to_query};
 pub(crate) use self::readers::{LastReaders, readers};
 use crate::caller::Caller;
 use crate::calls::Named;
@@ -69,7 +70,7 @@ pub(crate) async fn group(caller: &Caller<'_>, asked: Named) -> Result {
     row["topics"] = json!(BTreeSet::from_iter(
         partitions.iter().map(|(topic, _)| &**topic)
     ));
-    row["page"] = paged(partitions, asked.skip, |partition| {
+    row["page"] = paged(&partitions, asked.skip, |partition| {
         group.partition_row(partition)
     });
     row["problems"] = json!(group.problem.as_slice());
@@ -292,14 +293,12 @@ async fn add_ends(caller: &Caller<'_>, groups: &mut [Group]) {
     for group in &mut *groups {
         group.add_whole_topics(|name| caller.image.topic(name).map_or(0, |it| it.partitions.len()));
     }
-    let own = BTreeSet::from_iter(groups.iter().flat_map(Group::partitions));
-    let shown = BTreeSet::from_iter(groups.iter().flat_map(Group::shown_partitions));
-    let partitions = own.iter().chain(shown.difference(&own)).take(MAX_ENDS);
-    let partitions = Vec::from_iter(partitions.map(|it| (*it).clone()));
+    let partitions = partitions_to_query(groups, MAX_ENDS);
     let (starts, ends) = tokio::join!(
         offsets::at(caller, &partitions, EARLIEST),
         offsets::at(caller, &partitions, LATEST)
     );
+    let ends = Arc::new(ends);
     for group in groups {
         group.set_ends(&ends);
         group.leave_out_expired(&starts);

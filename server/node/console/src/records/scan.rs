@@ -3,13 +3,13 @@
 //! A fetch reads only forwards. To go backwards, a scan guesses how many offsets fit into one fetch and asks for that
 //! window before the end of what is left. If the answer does not reach that end, the window is made narrower.
 
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 
 use highwater_record_formats::search::Search;
 use highwater_storage::record_batch::Keep;
 use serde_json::Value;
 
-use super::batches::{Chunk, Entry};
+use super::batches::{Batch, Chunk, Entry};
 
 /// The size of the first fetch. Each further one is twice as large, up to the maximum.
 const FIRST_FETCH_BYTES: i32 = 32 << 10;
@@ -119,54 +119,64 @@ impl Scan {
             self.window = (fitting as i64)
                 .clamp(1, offsets.saturating_mul(GAP_GROWTH).max(self.limit as i64));
         }
-        let is_filter = reading.0.is_some_and(Search::is_filter);
-        let gives_up = || is_filter && is_late();
         for batch in &batches {
-            let all = batch.header.base_offset..batch.header.next_offset();
-            loop {
-                let Range { start, end } =
-                    all.start.max(self.rest.start)..all.end.min(self.rest.end);
-                let width = if is_filter { self.slice } else { i64::MAX }.min(end - start);
-                if width <= 0 {
-                    break;
-                }
-                let mut slice = match self.direction {
-                    Direction::Forward => start..start + width,
-                    Direction::Backward => end - width..end,
-                };
-                let wanted = self.limit - self.found.len();
-                let Some(mut entries) =
-                    batch.entries_unless(&slice, reading, self.direction, wanted, &gives_up)
-                else {
-                    self.slice = 1;
-                    return;
-                };
-                // A damaged batch is one row, and not one for each slice.
-                if slice != (start..end) && entries.iter().any(|entry| entry.record.is_err()) {
-                    slice = start..end;
-                    entries = batch.entries(&slice, reading, self.direction, wanted);
-                }
-                for entry in entries {
-                    let (offset, timestamp) = (entry.offset, entry.timestamp);
-                    self.found.push(Found {
-                        offset,
-                        timestamp,
-                        row: row(&entry),
-                    });
-                    self.pass(offset..offset + 1);
-                }
-                if self.found.len() >= self.limit {
-                    return;
-                }
-                self.pass(slice);
-                self.slice = self.slice.saturating_mul(SLICE_GROWTH);
-            }
-            self.pass(all);
-            if is_late() {
+            if self.take_batch(batch, reading, row, is_late).is_break() || is_late() {
                 return;
             }
         }
         self.pass(first..reached);
+    }
+
+    /// Reads one batch, slice by slice. Breaks when the scan has found enough records, or a filter has run out of time.
+    fn take_batch(
+        &mut self,
+        batch: &Batch,
+        reading: (Option<&Search>, Keep),
+        row: &dyn Fn(&Entry) -> Value,
+        is_late: &dyn Fn() -> bool,
+    ) -> ControlFlow<()> {
+        let is_filter = reading.0.is_some_and(Search::is_filter);
+        let gives_up = || is_filter && is_late();
+        let all = batch.header.base_offset..batch.header.next_offset();
+        loop {
+            let Range { start, end } = all.start.max(self.rest.start)..all.end.min(self.rest.end);
+            let width = if is_filter { self.slice } else { i64::MAX }.min(end - start);
+            if width <= 0 {
+                break;
+            }
+            let mut slice = match self.direction {
+                Direction::Forward => start..start + width,
+                Direction::Backward => end - width..end,
+            };
+            let wanted = self.limit - self.found.len();
+            let Some(mut entries) =
+                batch.entries_unless(&slice, reading, self.direction, wanted, &gives_up)
+            else {
+                self.slice = 1;
+                return ControlFlow::Break(());
+            };
+            // A damaged batch is one row, and not one for each slice.
+            if slice != (start..end) && entries.iter().any(|entry| entry.record.is_err()) {
+                slice = start..end;
+                entries = batch.entries(&slice, reading, self.direction, wanted);
+            }
+            for entry in entries {
+                let (offset, timestamp) = (entry.offset, entry.timestamp);
+                self.found.push(Found {
+                    offset,
+                    timestamp,
+                    row: row(&entry),
+                });
+                self.pass(offset..offset + 1);
+            }
+            if self.found.len() >= self.limit {
+                return ControlFlow::Break(());
+            }
+            self.pass(slice);
+            self.slice = self.slice.saturating_mul(SLICE_GROWTH);
+        }
+        self.pass(all);
+        ControlFlow::Continue(())
     }
 
     /// Everything up to the far side of `range` has been looked at.

@@ -7,8 +7,8 @@ fn main() {
     let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
     if is_release && env::var_os("CARGO_FEATURE_TESTING").is_some() {
         println!(
-            "cargo::warning=this build includes what tests need, such as tokio's clock that can be paused. \
-             A broker without that is built with `-p highwater`."
+            "cargo::warning=this build includes test-only features, such as tokio's pausable clock. To build a broker \
+             without them, pass `-p highwater`."
         );
     }
 }

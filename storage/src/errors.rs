@@ -48,10 +48,10 @@ pub enum StorageError {
         found: TopicId,
     },
     /// No log of that partition is in any log directory.
-    #[error("no log of {0}")]
+    #[error("no log exists for {0}")]
     UnknownPartition(TopicPartition),
     /// An operation was given an offset outside the range that it accepts.
-    #[error("offset {offset} is outside {lowest} to {highest} of {topic_partition}")]
+    #[error("offset {offset} is outside the range {lowest} to {highest} of {topic_partition}")]
     OffsetOutOfRange {
         topic_partition: TopicPartition,
         /// The offset asked for.
@@ -215,7 +215,9 @@ pub enum AppendError {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ReadError {
     /// OFFSET_OUT_OF_RANGE.
-    #[error("offset {fetch_offset} is outside {log_start_offset} to {log_end_offset}")]
+    #[error(
+        "offset {fetch_offset} is outside the log's range {log_start_offset} to {log_end_offset}"
+    )]
     OffsetOutOfRange {
         /// The offset asked for.
         fetch_offset: i64,

@@ -78,7 +78,7 @@ impl LeaderEpochCache {
                 }
             }
             Err(error @ StorageError::Corrupt { .. }) => {
-                tracing::warn!(%error, "going on without a leader epoch checkpoint");
+                tracing::warn!(%error, "cannot use the leader epoch checkpoint file; continuing without it");
                 cache.file_is_stale = true;
             }
             Err(error) => return Err(error),

@@ -191,7 +191,7 @@ impl LogDir {
     /// that name is created here again.
     pub(crate) fn forget_or_warn(&self, partitions: &[TopicPartition]) {
         if let Err(error) = self.forget(partitions) {
-            tracing::warn!(%error, "cannot take partitions out of the checkpoints");
+            tracing::warn!(%error, "cannot remove partitions from the checkpoint files");
             self.note_error(&error);
         }
     }
@@ -303,7 +303,10 @@ impl LogDir {
             };
             match result {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    tracing::error!(path = %item.path.display(), %error, "cannot remove what was deleted");
+                    tracing::error!(
+                        path = %item.path.display(), %error,
+                        "cannot remove files that are marked for deletion"
+                    );
                 }
                 _ => tracing::debug!(path = %item.path.display(), "removed"),
             }
@@ -315,7 +318,7 @@ impl LogDir {
         match fs::space(&self.path) {
             Ok(space) => (space.total_bytes, space.usable_bytes),
             Err(error) => {
-                tracing::warn!(log_dir = %self.path.display(), %error, "cannot tell the space on the disk");
+                tracing::warn!(log_dir = %self.path.display(), %error, "cannot determine the free disk space");
                 (0, 0)
             }
         }

@@ -140,7 +140,7 @@ fn decide_proposal(
     if leader != NO_LEADER_CHANGE && leader != sender.0 {
         // The change has completed a reassignment that removes the sender.
         return Err(ClusterError::NewLeaderElected(format!(
-            "the change of {}-{} took the leadership from broker {sender}",
+            "the ISR change of {}-{} moved the leadership away from broker {sender}",
             topic.name, proposal.partition
         )));
     }
@@ -161,8 +161,8 @@ fn validate(
     let (leader_epoch, partition_epoch) = (partition.leader_epoch, partition.partition_epoch);
     if proposal.leader_epoch > leader_epoch || proposal.partition_epoch > partition_epoch {
         return Err(ClusterError::NotController(format!(
-            "broker {sender} knows {name} at leader epoch {} and partition epoch {}, this controller at {leader_epoch} \
-             and {partition_epoch}",
+            "broker {sender} has {name} at leader epoch {} and partition epoch {}, but this controller has it at \
+             leader epoch {leader_epoch} and partition epoch {partition_epoch}",
             proposal.leader_epoch, proposal.partition_epoch
         )));
     }
@@ -183,7 +183,7 @@ fn validate(
     let mut seen = BTreeSet::new();
     let is_valid = |id: &BrokerId| partition.replicas.contains(id) && seen.insert(*id);
     if !members.iter().all(is_valid) {
-        return invalid(format!("{members:?} cannot be the ISR of {name}"));
+        return invalid(format!("{members:?} is not a valid ISR for {name}"));
     }
     if !members.contains(&sender) {
         return invalid(format!(
@@ -192,7 +192,7 @@ fn validate(
     }
     if proposal.recovering && members.len() > 1 {
         return invalid(format!(
-            "the leader of {name} still recovers, nobody else can be in sync"
+            "the leader of {name} is still recovering, so no other replica can be in sync"
         ));
     }
     if proposal.recovering && !partition.recovering {

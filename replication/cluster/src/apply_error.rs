@@ -26,7 +26,7 @@ pub enum ApplyError {
         partition_count: usize,
     },
     /// A topic record for a name or an id that is in use.
-    #[error("topic record for {name}, which exists")]
+    #[error("topic record for {name}, but that topic already exists")]
     TopicExists { name: String },
     /// The record names a broker that is not registered, or is registered with another epoch.
     #[error("{record} for broker {broker_id} with epoch {broker_epoch}, which is not registered")]

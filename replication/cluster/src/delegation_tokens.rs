@@ -16,16 +16,16 @@ pub struct TokenTimes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     /// DELEGATION_TOKEN_NOT_FOUND.
-    #[error("there is no such token")]
+    #[error("the delegation token does not exist")]
     NotFound,
     /// DELEGATION_TOKEN_OWNER_MISMATCH.
-    #[error("only the owner and the renewers may change a token")]
+    #[error("only the owner and the renewers may renew or expire a delegation token")]
     OwnerMismatch,
     /// DELEGATION_TOKEN_EXPIRED.
     #[error("the token has expired")]
     Expired,
     /// INVALID_PRINCIPAL_TYPE.
-    #[error("a renewer is not of type User")]
+    #[error("a token renewer's principal is not of type User")]
     InvalidPrincipalType,
     /// INVALID_REQUEST.
     #[error("a principal is too long for a metadata record")]

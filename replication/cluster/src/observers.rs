@@ -36,7 +36,8 @@ pub(super) fn check_first_replica(
     match replicas.first() {
         Some(first) if observers.contains(first) => {
             Err(ClusterError::InvalidReplicaAssignment(format!(
-                "The first replica, on broker {first}, would lead, but it is an observer by {OBSERVER_REPLICAS}."
+                "The first replica, on broker {first}, would be the leader, but {OBSERVER_REPLICAS} makes it an \
+                 observer."
             )))
         }
         _ => Ok(()),

@@ -83,7 +83,8 @@ pub(super) fn place(
         .filter(|electable| *electable > 0)
     else {
         return refuse(format!(
-            "The replication factor of {replication_factor} leaves no replica that can lead beside {} observer(s).",
+            "The replication factor of {replication_factor} leaves no replica that can lead in addition to the {} \
+             observer(s).",
             observers.len()
         ));
     };

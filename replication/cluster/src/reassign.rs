@@ -57,7 +57,7 @@ pub fn alter_partition_reassignments(
             let key = (reassignment.topic.as_str(), reassignment.partition);
             if !changed.insert(key) {
                 return Err(ClusterError::InvalidRequest(format!(
-                    "The partition {}-{} is there more than once.",
+                    "The partition {}-{} appears more than once in the request.",
                     reassignment.topic, reassignment.partition
                 )));
             }

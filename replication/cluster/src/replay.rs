@@ -6,10 +6,10 @@ use super::records::MetadataRecord;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
     /// A transaction begins inside another.
-    #[error("a metadata transaction begins inside another")]
+    #[error("a metadata transaction begins inside another transaction")]
     NestedTransaction,
     /// A transaction ends that did not begin.
-    #[error("a metadata transaction ends that did not begin")]
+    #[error("the end of a metadata transaction was found, but no transaction is open")]
     NoTransaction,
 }
 

@@ -28,12 +28,15 @@ impl Risk {
     pub fn text(self) -> &'static str {
         match self {
             Self::NotInSync => "the winner had crashed or was out of sync",
-            Self::BeginsAnew => "no replica has a usable log, the partition begins anew",
+            Self::BeginsAnew => {
+                "no replica has a usable log, so the partition starts again with an empty log"
+            }
             Self::LoneBrokerCrashed => {
                 "the only broker did not stop cleanly; if its machine went down, unsynced records are gone"
             }
             Self::StopUnknown => {
-                "the last in-sync replica is back, and without eligible leader replicas a crash goes unnoticed"
+                "the last in-sync replica was re-elected, and without eligible leader replicas the controller cannot \
+                 tell whether it had crashed"
             }
         }
     }

@@ -151,7 +151,7 @@ impl AlterPartitionQueue {
                     tracing::info!(
                         changed = answers.len() - refused,
                         refused,
-                        "the controller answered changes of in-sync replicas"
+                        "the controller responded to this broker's ISR changes (AlterPartition)"
                     );
                     if self.on_answers(batch, answers) {
                         tokio::time::sleep(RETRY_BACKOFF).await;
@@ -159,7 +159,10 @@ impl AlterPartitionQueue {
                 }
                 Err(error) => {
                     let level = outage.on_failure(clock::now());
-                    log_at!(level, %error, partitions = batch.len(), "the controller does not answer a change of in-sync replicas, trying again");
+                    log_at!(
+                        level, %error, partitions = batch.len(),
+                        "the controller did not respond to an ISR change (AlterPartition); retrying"
+                    );
                     self.put_back(batch.into_values());
                     tokio::time::sleep(RETRY_BACKOFF).await;
                 }

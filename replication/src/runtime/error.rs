@@ -12,7 +12,7 @@ pub enum PartitionError {
     #[error("this broker does not host the partition")]
     NotHosted,
     /// The topic exists under another id than the request's.
-    #[error("the topic id is not that of the partition")]
+    #[error("the topic id does not match the partition's topic id")]
     InconsistentTopicId,
     /// Another broker leads it, or none, or this broker's session has expired.
     #[error("not the leader; the leader is {} in epoch {leader_epoch}", leader.map_or(-1, |id| id.0))]
@@ -38,7 +38,7 @@ pub enum PartitionError {
     #[error(transparent)]
     StaleBrokerEpoch(#[from] StaleBrokerEpoch),
     /// `acks=all` with too few in-sync replicas; nothing was written.
-    #[error("{isr} in-sync replicas, {min_isr} are needed")]
+    #[error("the partition has {isr} in-sync replicas, but min.insync.replicas requires {min_isr}")]
     NotEnoughReplicas {
         /// Size of the in-sync replicas.
         isr: usize,
@@ -46,7 +46,7 @@ pub enum PartitionError {
         min_isr: usize,
     },
     /// `acks=all`: written, but to too few in-sync replicas.
-    #[error("appended, but replicated to too few in-sync replicas")]
+    #[error("the records were appended, but replicated to too few in-sync replicas")]
     NotEnoughReplicasAfterAppend,
     /// The offset lies outside of the log.
     #[error("offset {offset} is out of range [{log_start_offset}, {end_offset}]")]
@@ -61,7 +61,8 @@ pub enum PartitionError {
     /// A new leader does not know yet how much its predecessor committed. Its high watermark could
     /// make the latest offset seem to go back (KIP-207).
     #[error(
-        "the high watermark {high_watermark} has not reached the start {epoch_start_offset} of the leader epoch yet"
+        "the high watermark {high_watermark} has not yet reached offset {epoch_start_offset}, the start of the \
+         current leader epoch"
     )]
     OffsetNotAvailable {
         high_watermark: i64,
@@ -72,7 +73,7 @@ pub enum PartitionError {
     #[error("the partition is offline: {0}")]
     Offline(String),
     /// Records of a topic that is only compacted cannot be deleted.
-    #[error("cleanup.policy does not allow to delete records")]
+    #[error("the topic's cleanup.policy does not allow deleting records")]
     DeletionNotAllowed,
     #[error(transparent)]
     Append(#[from] AppendError),

@@ -71,8 +71,9 @@ fn collect(
     for character in characters {
         text.push(character.unwrap_or(char::REPLACEMENT_CHARACTER));
         if character.is_none() {
-            let reason =
-                format!("the file begins as {encoding}, but this line is not: save it as UTF-8");
+            let reason = format!(
+                "the file begins as {encoding}, but this line is not valid in that encoding: save it as UTF-8"
+            );
             return Err((numbered_lines(&text).count(), reason));
         }
     }

@@ -65,7 +65,7 @@ pub(crate) fn read_text(path: &Path) -> Result<Option<String>, StorageError> {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-            Err(StorageError::corrupt(path, "not a text"))
+            Err(StorageError::corrupt(path, "the file is not valid text"))
         }
         Err(error) => Err(StorageError::io("read", path, error)),
     }
@@ -83,10 +83,12 @@ pub(super) fn counted_lines<'a>(path: &Path, text: &'a str) -> Result<Vec<&'a st
     let count: usize = lines
         .next()
         .and_then(|line| line.trim().parse().ok())
-        .ok_or_else(|| corrupt("no count of entries"))?;
+        .ok_or_else(|| corrupt("the entry count is missing or invalid"))?;
     let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
     if lines.len() != count {
-        return Err(corrupt("the count of entries is not the number of lines"));
+        return Err(corrupt(
+            "the entry count does not match the number of lines",
+        ));
     }
     Ok(lines)
 }

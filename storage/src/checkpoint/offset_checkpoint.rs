@@ -112,7 +112,7 @@ impl OffsetCheckpoint {
     pub(crate) fn open(dir: &Path, name: &'static str) -> Result<Self, StorageError> {
         let offsets = match read(&dir.join(name)) {
             Err(error @ StorageError::Corrupt { .. }) => {
-                tracing::warn!(%error, "going on without an offset checkpoint");
+                tracing::warn!(%error, "going on without an offset checkpoint, because the checkpoint file is corrupt");
                 None
             }
             read => read?,

@@ -23,7 +23,10 @@ pub(crate) fn read_partition_metadata(
         })
     };
     let (Some("0"), Some(id)) = (field("version"), field("topic_id")) else {
-        return Err(StorageError::corrupt(path, "no version 0 and topic_id"));
+        return Err(StorageError::corrupt(
+            path,
+            "the file does not contain version 0 and a topic_id",
+        ));
     };
     match id.parse::<TopicId>() {
         Ok(id) if !id.is_zero() => Ok(Some(id)),

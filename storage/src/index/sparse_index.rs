@@ -153,7 +153,9 @@ impl<E: Entry> SparseIndex<E> {
         {
             return Ok(());
         }
-        let reason = format!("{entry:?} cannot be between {earlier:?} and {later:?}");
+        let reason = format!(
+            "index entry {entry:?} is invalid or out of order between {earlier:?} and {later:?}"
+        );
         Err(io::Error::new(io::ErrorKind::InvalidData, reason))
     }
 
@@ -349,7 +351,10 @@ impl<E: Entry> SparseIndex<E> {
             .replace(new_path.as_ref(), &bytes, keep_readers_out);
         let entries_in_file = match written.map(|()| bytes.len() / E::BYTES) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
-                tracing::warn!(index = %path.display(), %error, "going on without the index");
+                tracing::warn!(
+                    index = %path.display(), %error,
+                    "cannot write the index because the disk is full; continuing without it"
+                );
                 for path in [Path::new(&new_path), &path] {
                     if_found(fs::remove_file(path))?;
                 }

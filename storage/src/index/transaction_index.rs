@@ -48,7 +48,7 @@ impl AbortedTxn {
         };
         let version = i16::from_be_bytes([bytes[0], bytes[1]]);
         if version != VERSION {
-            return Err(invalid(format!("version {version}")));
+            return Err(invalid(format!("unsupported version {version}")));
         }
         let entry = Self {
             producer_id: field(0),
@@ -70,7 +70,10 @@ impl AbortedTxn {
 pub fn read_transaction_index(bytes: &[u8]) -> io::Result<Vec<AbortedTxn>> {
     let (chunks, rest) = bytes.as_chunks::<ENTRY_BYTES>();
     if !rest.is_empty() {
-        return Err(invalid(format!("{} bytes too many", rest.len())));
+        return Err(invalid(format!(
+            "{} bytes are left over after the last complete entry",
+            rest.len()
+        )));
     }
     chunks.iter().map(AbortedTxn::decode).collect()
 }
@@ -155,7 +158,9 @@ impl TransactionIndex {
                 .first()
                 .is_some_and(|first| first.last_offset < self.base_offset)
         {
-            return Err(invalid("the markers' offsets do not ascend".to_owned()));
+            return Err(invalid(
+                "the offsets of the transaction markers are not in ascending order".to_owned(),
+            ));
         }
         Ok(entries)
     }
@@ -185,7 +190,10 @@ impl TransactionIndex {
         }
         state.unwritten += 1;
         if let Err(error) = self.write(&mut state) {
-            tracing::warn!(index = %self.path().display(), %error, "cannot write an aborted transaction, trying again later");
+            tracing::warn!(
+                index = %self.path().display(), %error,
+                "cannot write an aborted transaction to the transaction index, trying again later"
+            );
         }
         Ok(())
     }
@@ -265,7 +273,10 @@ impl TransactionIndex {
     pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         if let Err(error) = self.write(&mut state) {
-            tracing::warn!(index = %self.path().display(), %error, "cannot write aborted transactions");
+            tracing::warn!(
+                index = %self.path().display(), %error,
+                "cannot write aborted transactions to the transaction index"
+            );
             return;
         }
         self.file.close();

@@ -185,7 +185,8 @@ impl Log {
         let end_offset = map.latest_offset() + 1;
         if end_offset <= dirty.first_dirty_offset && map.is_empty() {
             return Err(CompactionError::Damaged(
-                "not even one batch fits the map of keys".to_owned(),
+                "the keys of a single batch do not fit into the log cleaner's offset map"
+                    .to_owned(),
             ));
         }
         let rules = CompactionRules::new(
@@ -391,7 +392,10 @@ impl Pass<'_> {
         if let Some(last) = group.last()
             && let Err(error) = new.copy_modified_time(last)
         {
-            tracing::debug!(segment = %new.path().display(), %error, "cannot keep the time of a compacted segment");
+            tracing::debug!(
+                segment = %new.path().display(), %error,
+                "cannot preserve the modification time of a compacted segment"
+            );
         }
         // After an error the new files go, and the old ones are as they were.
         self.log
@@ -458,7 +462,7 @@ impl<'a> Output<'a> {
         let header = BatchHeader::parse(batch).map_err(|error| error.to_string())?;
         let position = self.segment.size() as usize + self.buffer.len();
         if position + batch.len() > i32::MAX as usize {
-            return Err("the compacted segment becomes too large".to_owned());
+            return Err("the compacted segment would be too large".to_owned());
         }
         let due = self
             .index_builder

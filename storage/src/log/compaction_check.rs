@@ -51,7 +51,10 @@ impl CompactionCheck {
     ) -> Result<(), String> {
         let (offset, producer_id) = (header.base_offset, header.producer_id);
         if offset < self.next_offset {
-            return Err(format!("offset {offset} follows {}", self.next_offset - 1));
+            return Err(format!(
+                "offset {offset} is out of order after offset {}",
+                self.next_offset - 1
+            ));
         }
         if offset > self.next_offset {
             self.contiguous_from = offset;
@@ -81,7 +84,7 @@ impl CompactionCheck {
             return Ok(());
         }
         Err(format!(
-            "the transaction index contradicts the marker at offset {offset}; to have it built again, stop the broker \
+            "the transaction index contradicts the marker at offset {offset}; to rebuild the index, stop the broker \
              and remove this partition's .index and .txnindex files"
         ))
     }

@@ -23,10 +23,10 @@ pub(crate) enum CompactionError {
     #[error("{0}")]
     Damaged(String),
     /// The segments changed meanwhile; another pass may succeed.
-    #[error("the segments have changed during the pass")]
+    #[error("the segments changed while they were being compacted")]
     Outdated,
     /// The broker stops.
-    #[error("the broker stops")]
+    #[error("the broker is shutting down")]
     Stopped,
     /// A file could not be read or written; another pass may succeed.
     #[error(transparent)]

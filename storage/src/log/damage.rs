@@ -82,7 +82,8 @@ impl Damage {
     ) -> Result<(), StorageError> {
         tracing::warn!(
             segment = %segment.path().display(), position = self.position, size = segment.size(),
-            offset = self.offset, damage = %self.reason, "truncating a torn tail"
+            offset = self.offset, damage = %self.reason,
+            "truncating a torn tail: the last write to the segment was incomplete"
         );
         // No sync is needed if the batches before the cut are unflushed: their flush will make the cut durable too.
         let is_unflushed = self.position > 0 && self.offset > recovery_point;
@@ -139,7 +140,10 @@ pub(super) fn keep_file(path: &Path, reason: &str) -> Result<(), StorageError> {
     } else {
         let kept = unused_name(path)?;
         fs::rename(path, &kept).map_err(failed)?;
-        tracing::error!(file = %path.display(), reason, kept_in = %kept.display(), "a file cannot be used; it is kept");
+        tracing::error!(
+            file = %path.display(), reason, kept_in = %kept.display(),
+            "a file in the partition's directory cannot be used; it is set aside and not deleted"
+        );
     }
     path.parent().map_or(Ok(()), fs::sync_dir).map_err(failed)
 }

@@ -201,7 +201,10 @@ impl Log {
             }
             Err(SyncError::Failed(error)) => {
                 let error = failed(error);
-                tracing::error!(topic_partition = %self.topic_partition, %error, "flush failed, what was written may be lost");
+                tracing::error!(
+                    topic_partition = %self.topic_partition, %error,
+                    "flush failed; records that were not yet on disk may be lost"
+                );
                 self.set_failed(error.clone());
                 error
             }
@@ -328,7 +331,7 @@ impl Log {
                 // Closed at once, since there may be more segments to repair than descriptors.
                 self.on_writeback(segment.finish_and_close())?;
             }
-            tracing::info!(segment = %segment.path().display(), "built the indexes again");
+            tracing::info!(segment = %segment.path().display(), "rebuilt the segment's indexes");
         }
         Ok(())
     }

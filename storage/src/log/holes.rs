@@ -108,7 +108,7 @@ pub(super) fn extents(segments: &[Segment], end_offset: i64) -> Vec<Range<i64>> 
     let pairs = segments.iter().zip(segments.iter().skip(1));
     let rolled = pairs.map(|(segment, next)| {
         let end = segment.next_offset().unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot tell where a segment ends");
+            tracing::debug!(%error, "cannot determine where a segment ends");
             match error {
                 // A read error is reported to whoever reads the records.
                 ReadError::Storage(_) => next.base_offset(),
@@ -171,10 +171,10 @@ pub(crate) fn check_complete(
             missing.end - 1
         )
     } else if listing.has_holes {
-        "it still has a hole".to_owned()
+        "the log still has a hole (missing offsets)".to_owned()
     } else if has_changed(&listing, recovery_point, end_offset) || first_overlap(&extents).is_some()
     {
-        "it has files of different times".to_owned()
+        "the log's files date from different points in time".to_owned()
     } else {
         return Ok(());
     };
@@ -195,8 +195,8 @@ fn read_holes(dir: &Path) -> Result<Vec<Range<i64>>, StorageError> {
     let path = dir.join(HOLES);
     let text = read_text(&path)?.unwrap_or_default();
     let holes: Option<Vec<_>> = text.lines().map(parse_range).collect();
-    let reason = "it does not tell which records this replica has lost. Move the partition's folder away to have it \
-                  copied from the leader, or remove this file to go on with the records that are here";
+    let reason = "the file does not say which records this replica has lost. Move the partition's folder away to have \
+                  it copied from the leader, or remove this file to continue with the records that are here";
     (holes.filter(|holes| !holes.is_empty())).ok_or_else(|| StorageError::corrupt(path, reason))
 }
 
@@ -218,7 +218,8 @@ pub(super) fn remember_holes(
     for hole in &found {
         tracing::warn!(
             %topic_partition, first_missing_offset = hole.start, next_offset = hole.end,
-            "a hole in the log: a follower copies these records if its leader has them, otherwise readers go on behind it"
+            "a hole in the log: some offsets are missing. A follower copies the missing records if its leader has \
+             them; otherwise consumers skip them"
         );
     }
     let text = format_ranges(&found);
@@ -228,7 +229,10 @@ pub(super) fn remember_holes(
         }
     } else if let Err(error) = write_atomically(dir, HOLES, text.as_bytes(), Durability::Synced) {
         // A failed write must not keep the log from being read, as on a full disk.
-        tracing::warn!(%error, "the next start may not know of the hole");
+        tracing::warn!(
+            %error,
+            "cannot record the log's hole (missing offsets) on disk; the next startup may not detect it"
+        );
     }
     Ok(found)
 }
@@ -281,7 +285,11 @@ impl Log {
             && let Err(error) =
                 remove(&dir.join(HOLES)).and_then(|()| fs::sync_dir(dir).map_err(failed))
         {
-            tracing::warn!(%error, "the next start may take the log for one with a hole");
+            tracing::warn!(
+                %error,
+                "cannot remove the file that lists the log's holes; the next startup may wrongly treat offsets as \
+                 missing"
+            );
         }
     }
 }

@@ -169,7 +169,7 @@ fn start_position(segment: &Segment, target_ms: i64, size: u32) -> Result<u32, R
     match segment.find(entry.offset, size)? {
         Some(found) if found.matches(&entry) => Ok(found.position),
         _ => {
-            segment.note_damage("a time index entry does not name its batch");
+            segment.note_damage("a time index entry does not match its batch");
             Ok(0)
         }
     }

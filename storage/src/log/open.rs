@@ -139,7 +139,7 @@ impl OpenLog {
         {
             tracing::warn!(
                 topic_partition = %self.topic_partition, log_start_offset, log_end_offset = tail.next_offset,
-                "the log ends before its start offset, beginning anew there"
+                "the log end offset is below the log start offset; starting an empty log at the log start offset"
             );
             listing
                 .truncated
@@ -184,7 +184,7 @@ impl OpenLog {
         match read_partition_metadata(&self.dir) {
             // A crash can tear the file, since a new log writes it unsynced. The cluster metadata still has the id.
             Err(error @ StorageError::Corrupt { .. }) => {
-                tracing::warn!(%error, "going on without the topic id");
+                tracing::warn!(%error, "partition.metadata is corrupt; opening the log without its topic id");
                 keep_file(&self.dir.join(PARTITION_METADATA), "it holds no topic id")?;
                 Ok(None)
             }
@@ -249,7 +249,7 @@ impl OpenLog {
                 && segment.offset_index.looks_whole()
                 && segment.time_index.looks_whole();
             if !has_indexes {
-                tracing::warn!(segment = %segment.path().display(), "an index is missing or cut, building it again");
+                tracing::warn!(segment = %segment.path().display(), "an index is missing or truncated; rebuilding it");
                 segment.rebuild_indexes(interval, false)?;
                 segment.finish_and_close()?;
             }

@@ -61,7 +61,11 @@ impl OpenLog {
             let empty = match marked.and_then(create) {
                 // On a full disk the log opens without the placeholder, so that it can at least be read.
                 Err(error) if error.is_storage_full() => {
-                    tracing::warn!(%error, "the log starts behind its hole");
+                    tracing::warn!(
+                        %error,
+                        "the log's first offsets are missing, and the disk is too full for a placeholder segment; the \
+                         log now starts after the missing offsets"
+                    );
                     return Ok(());
                 }
                 created => created?,
@@ -108,7 +112,7 @@ impl OpenLog {
         if is_refuted && !self.is_metadata() {
             tracing::warn!(
                 %topic_partition, log_end_offset, recovery_point,
-                "the log is not as the clean shutdown left it, checking it as after a crash"
+                "the log's files have changed since the clean shutdown; running crash recovery on the log"
             );
             self.log_dir.note_lost_records(topic_partition);
         }

@@ -89,7 +89,10 @@ pub(super) fn recover_producers(
         let entries = segment.txn_index.entries();
         let fits = !is_empty_file && entries.is_ok_and(|entries| *entries == txns);
         if !fits {
-            tracing::warn!(segment = %segment.path().display(), entries = txns.len(), "building the transaction index again");
+            tracing::warn!(
+                segment = %segment.path().display(), entries = txns.len(),
+                "rebuilding the transaction index"
+            );
             segment
                 .txn_index
                 .replace(&txns)

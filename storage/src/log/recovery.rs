@@ -171,7 +171,10 @@ pub(super) fn recover_segment(
         Some(tail) => Ok(tail),
         // No valid batch follows the index entry, so only a walk from the segment's start can find its end.
         None => from(segment, Start::of_segment())?.ok_or_else(|| {
-            StorageError::corrupt(segment.path(), "a walk from the start found no end")
+            StorageError::corrupt(
+                segment.path(),
+                "scanning the segment from its beginning found no valid end",
+            )
         }),
     }
 }
@@ -245,7 +248,7 @@ fn recover_from(
 fn check(header: &BatchHeader, bytes: &[u8], next_offset: i64, trust: Trust) -> Result<(), String> {
     if header.base_offset < next_offset || header.last_offset_delta < 0 {
         return Err(format!(
-            "offsets {} to {} after {next_offset}",
+            "a batch has the invalid offsets {} to {}, where offset {next_offset} or later was expected",
             header.base_offset,
             header.last_offset()
         ));

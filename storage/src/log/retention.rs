@@ -115,7 +115,7 @@ impl Log {
             self.publish_unstable_offset(&writer.producers, high_watermark);
             self.epochs.write().truncate_from_start(offset);
             self.on_shortened.call();
-            tracing::info!(topic_partition = %self.topic_partition, offset, "moved the log start");
+            tracing::info!(topic_partition = %self.topic_partition, offset, "advanced the log start offset");
         }
         Ok(())
     }
@@ -296,7 +296,7 @@ fn is_expired(segment: &Segment, now_ms: i64, retention_ms: i64) -> bool {
         }
         Ok(_) => segment.modified_ms(),
         Err(error) => {
-            tracing::warn!(segment = %segment.path().display(), %error, "cannot tell the age of a segment");
+            tracing::warn!(segment = %segment.path().display(), %error, "cannot determine the age of a segment");
             None
         }
     };

@@ -148,7 +148,10 @@ impl Log {
                 Ok(point) => point,
                 Err(ReadError::Storage(error)) => return Err(error),
                 Err(error) if cut.is_some() => {
-                    tracing::warn!(%error, "cannot tell where the segment before a truncation ends");
+                    tracing::warn!(
+                        %error,
+                        "cannot determine the end offset of the segment before the truncation point"
+                    );
                     break;
                 }
                 Err(error) => return Err(StorageError::corrupt(segment.path(), error.to_string())),
@@ -257,7 +260,10 @@ impl Log {
         let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
-        tracing::info!(topic_partition = %self.topic_partition, offset, "dropping all segments");
+        tracing::info!(
+            topic_partition = %self.topic_partition, offset,
+            "truncating the whole log: dropping all segments"
+        );
         check_spare_descriptors(&self.location().dir)?;
         rewrites.truncations += 1;
         self.forget_mark(&mut rewrites, &mut writer);

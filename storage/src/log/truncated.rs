@@ -59,7 +59,10 @@ impl Log {
         if !error.is_storage_full() {
             return Err(error);
         }
-        tracing::error!(topic_partition = %self.topic_partition, offset, %error, "truncating without a copy");
+        tracing::error!(
+            topic_partition = %self.topic_partition, offset, %error,
+            "the disk is full, so the log is truncated without keeping a copy of the removed records"
+        );
         Ok(())
     }
 
@@ -110,7 +113,7 @@ impl Log {
         tracing::warn!(
             topic_partition = %self.topic_partition, first_offset = file.offset, bytes = file.bytes,
             kept_in = %self.location().dir.join(file.name()).display(),
-            "records that are cut off are set aside"
+            "records that are cut off are set aside: a copy of the truncated records is kept in a file"
         );
         self.truncated.lock().push(file);
         self.note_use();
@@ -125,10 +128,12 @@ impl Log {
         let path = self.location().dir.join(file.name());
         match self.check_open().and_then(|()| remove(&path)) {
             Ok(()) => {
-                tracing::info!(file = %path.display(), "removed records that were set aside");
+                tracing::info!(file = %path.display(), "removed the saved copy of truncated records");
                 self.truncated.lock().retain(|other| *other != file);
             }
-            Err(error) => tracing::debug!(%error, "cannot remove records that were set aside"),
+            Err(error) => {
+                tracing::debug!(%error, "cannot remove the saved copy of truncated records")
+            }
         }
     }
 }

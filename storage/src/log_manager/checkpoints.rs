@@ -93,7 +93,7 @@ impl LogManager {
                 && let Err(error) =
                     self.write_checkpoint(log_dir, checkpoint, &logs, RECOVERY_POINT)
             {
-                tracing::warn!(%error, "cannot write the first recovery points");
+                tracing::warn!(%error, "cannot create the recovery point checkpoint file");
                 log_dir.note_error(&error);
             }
         }

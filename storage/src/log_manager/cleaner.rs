@@ -110,7 +110,7 @@ impl LogManager {
         let before = std::mem::replace(&mut self.passes.running.lock().threads, threads);
         if threads == 0 && before != 0 {
             tracing::warn!(
-                "log.cleaner.threads=0: no log is compacted, so __consumer_offsets grows without a bound"
+                "log.cleaner.threads=0: no log is compacted, so __consumer_offsets grows without limit"
             );
         }
         self.passes.ended.notify_all();
@@ -186,7 +186,7 @@ impl LogManager {
                     });
                     let thread = std::thread::Builder::new().name("cleaner".to_owned());
                     if let Err(error) = thread.spawn_scoped(scope, work) {
-                        tracing::warn!(%error, "no thread for compaction, trying again later");
+                        tracing::warn!(%error, "cannot start a log cleaner thread for compaction, trying again later");
                         break;
                     }
                 }
@@ -225,7 +225,7 @@ impl LogManager {
             return None;
         }
         log.dirty_range(now_ms).unwrap_or_else(|error| {
-            tracing::error!(%topic_partition, %error, "cannot tell whether compaction is due");
+            tracing::error!(%topic_partition, %error, "cannot determine whether compaction is due");
             None
         })
     }
@@ -248,7 +248,10 @@ impl LogManager {
             Ok(()) => true,
             Err(CompactionError::Stopped) => false,
             Err(CompactionError::Damaged(reason)) => {
-                tracing::error!(topic_partition = %log.topic_partition(), reason, "compaction failed, not trying again until the next start");
+                tracing::error!(
+                    topic_partition = %log.topic_partition(), reason,
+                    "compaction failed, not trying again until the broker restarts"
+                );
                 self.uncleanable
                     .lock()
                     .insert(log.topic_partition().clone());

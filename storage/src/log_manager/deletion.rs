@@ -99,7 +99,10 @@ impl LogManager {
                         continue;
                     }
                     let keeps_files = matches!(removal, Removal::Stray);
-                    tracing::info!(%topic_partition, now_ms, keeps_files, "took the log away");
+                    tracing::info!(
+                        %topic_partition, now_ms, keeps_files,
+                        "removed the partition's log from this broker"
+                    );
                 }
                 gone.push(topic_partition.clone());
             }

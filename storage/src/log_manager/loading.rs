@@ -57,8 +57,10 @@ impl LogManager {
                 let config = config_of(&topic_partition.topic);
                 let open = || self.open_log(log_dir, topic_partition, dir, config, now_ms);
                 // Whatever is wrong with one log, the others come up.
-                let result = std::panic::catch_unwind(AssertUnwindSafe(open))
-                    .unwrap_or_else(|_| Err(StorageError::corrupt(dir, "opening it panicked")));
+                let result =
+                    std::panic::catch_unwind(AssertUnwindSafe(open)).unwrap_or_else(|_| {
+                        Err(StorageError::corrupt(dir, "opening the log panicked"))
+                    });
                 match result {
                     Ok(log) => opened.push((topic_partition.clone(), Arc::new(log))),
                     Err(error) => self.put_offline(topic_partition, error),
@@ -125,7 +127,7 @@ impl LogManager {
             let dir = log_dir.path().join(&name);
             let log = self.open_log(log_dir, topic_partition, &dir, config.clone(), now_ms)?;
             if log.topic_id().is_none() && log.log_end_offset() > 0 {
-                return Err(offline("its records have no topic id".to_owned()));
+                return Err(offline("the log has records but no topic id".to_owned()));
             }
             Ok(Arc::new(log))
         };
@@ -172,7 +174,10 @@ impl LogManager {
                 Some(DirName::Deleted) => log_dir.unlink_later(vec![entry.path()], 0),
                 Some(DirName::Future(_) | DirName::Moved(_)) => {}
                 Some(DirName::Other) | None => {
-                    tracing::warn!(dir = %entry.path().display(), "not a partition's directory, ignoring it");
+                    tracing::warn!(
+                        dir = %entry.path().display(),
+                        "ignoring an entry of the log directory that is not a partition directory"
+                    );
                 }
             }
         }

@@ -365,7 +365,10 @@ impl LogManager {
             match self.create_in(log_dir, topic_partition, config.clone(), now_ms) {
                 Ok(log) => return Ok(log),
                 Err(failed) => {
-                    tracing::error!(%topic_partition, log_dir = %log_dir.path().display(), error = %failed, "a log cannot be made there");
+                    tracing::error!(
+                        %topic_partition, log_dir = %log_dir.path().display(), error = %failed,
+                        "cannot create the partition's log in this log directory"
+                    );
                     error = failed;
                 }
             }

@@ -33,7 +33,7 @@ impl LogManager {
             let is_complete =
                 *is_future && dirs.any(|dir| is_present(&folder.moved_from(dir).path));
             if is_complete && !self.lies_here(topic_partition) {
-                tracing::info!(%topic_partition, "finishing the move of the log");
+                tracing::info!(%topic_partition, "finishing an interrupted move of the log to another log directory");
                 fs::rename(path, log_dir.path().join(topic_partition.to_string()))
                     .map_err(|error| StorageError::io("rename", path, error))?;
                 log_dir.sync_names()?;
@@ -60,7 +60,7 @@ impl LogManager {
                 _ => Ok(()),
             };
             if let Err(error) = started.and(self.discard_move_folder(&folder, 0)) {
-                tracing::error!(%topic_partition, %error, "cannot resume the move of the log");
+                tracing::error!(%topic_partition, %error, "cannot resume the move of the log to another log directory");
             }
         }
     }
@@ -127,7 +127,7 @@ impl LogManager {
             let log = self.find(&folder.topic_partition);
             let delay_ms = log.map_or(0, |log| log.config().file_delete_delay_ms);
             if let Err(error) = self.discard_move_folder(&folder, delay_ms) {
-                tracing::error!(%error, "cannot remove what the move of a log has left");
+                tracing::error!(%error, "cannot remove the files left over from moving a log between log directories");
             }
         }
     }

@@ -168,7 +168,7 @@ impl LogManager {
                 return Ok(());
             }
             self.cancel_move(&running)?;
-            tracing::info!(%topic_partition, "cancelled the move of the log");
+            tracing::info!(%topic_partition, "cancelled the move of the log to another log directory");
         }
         if log.log_dir() == target.path() {
             return Ok(());
@@ -199,7 +199,7 @@ impl LogManager {
         let path = target.path().join(name);
         fs::create_dir(&path).map_err(|error| StorageError::io("create", &path, error))?;
         target.note_change();
-        tracing::info!(%topic_partition, to = %target.path().display(), "moving the log");
+        tracing::info!(%topic_partition, to = %target.path().display(), "moving the log to another log directory");
         let folder = MoveFolder {
             topic_partition: topic_partition.clone(),
             log_dir: Arc::clone(target),
@@ -321,7 +321,10 @@ impl LogManager {
         moved
             .log_dir
             .forget_or_warn(std::slice::from_ref(topic_partition));
-        tracing::info!(%topic_partition, to = %folder.log_dir.path().display(), "moved the log");
+        tracing::info!(
+            %topic_partition, to = %folder.log_dir.path().display(),
+            "moved the log to another log directory"
+        );
         Ok((copied, MoveStep::Moved))
     }
 
@@ -343,14 +346,23 @@ impl LogManager {
         let topic_partition = running.log.topic_partition();
         if running.log.check_open().is_err() {
             // The switch may have got halfway, so the copy stays for the next start to judge.
-            tracing::warn!(%topic_partition, %error, "the move of the log continues after a restart");
+            tracing::warn!(
+                %topic_partition, %error,
+                "the move of the log to another log directory will continue after a restart"
+            );
             self.moves.running.lock().remove(topic_partition);
             return;
         }
-        tracing::error!(%topic_partition, %error, "cannot move the log, it stays where it is");
+        tracing::error!(
+            %topic_partition, %error,
+            "cannot move the log to another log directory; it stays in its current directory"
+        );
         running.folder.log_dir.note_error(error);
         if let Err(error) = self.cancel_move(running) {
-            tracing::error!(%topic_partition, %error, "cannot remove the copy of the log");
+            tracing::error!(
+                %topic_partition, %error,
+                "cannot remove the copy (future replica) that was made to move the log"
+            );
         }
     }
 

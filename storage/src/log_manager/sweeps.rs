@@ -27,7 +27,10 @@ impl LogManager {
                 Ok(true) => moved.push(log.topic_partition().clone()),
                 Ok(false) | Err(StorageError::Closed(_) | StorageError::Offline { .. }) => {}
                 Err(error) => {
-                    tracing::error!(topic_partition = %log.topic_partition(), %error, "retention failed");
+                    tracing::error!(
+                        topic_partition = %log.topic_partition(), %error,
+                        "failed to apply retention to the log"
+                    );
                 }
             }
             log.note_use();
@@ -142,7 +145,7 @@ fn on_flushing_threads(
         for _ in 1..threads {
             let work = highwater_host::inherit(work);
             if let Err(error) = std::thread::Builder::new().spawn_scoped(scope, work) {
-                tracing::warn!(%error, "flushing the logs with fewer threads");
+                tracing::warn!(%error, "cannot start another thread; flushing the logs with fewer threads");
                 break;
             }
         }

@@ -49,13 +49,13 @@ pub enum MoveError {
     #[error("the topic's name is too long")]
     NameTooLong,
     /// The target is not a log directory.
-    #[error("it is not one of log.dirs")]
+    #[error("the directory is not one of log.dirs")]
     UnknownLogDir,
     /// The broker runs without this directory, which need not be the target.
-    #[error("{} could not be used at start", .0.display())]
+    #[error("{} could not be used at startup", .0.display())]
     UnusableLogDir(PathBuf),
     /// There is no open log. If one is created, it is created in the target.
-    #[error("the partition has no log here")]
+    #[error("the partition has no log on this broker")]
     NoLog,
     /// The log is offline, or the target cannot be written.
     #[error(transparent)]

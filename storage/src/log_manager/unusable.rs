@@ -47,7 +47,7 @@ impl LogManager {
         (!self.lies_here(topic_partition)).then(|| StorageError::Offline {
             topic_partition: topic_partition.clone(),
             reason: format!(
-                "{} could not be used at start: {}",
+                "{} could not be used at startup: {}",
                 unusable.path.display(),
                 unusable.reason
             ),
@@ -87,7 +87,7 @@ mod tests {
         let error = logs.may_be_unusable(&elsewhere).expect("it may be there");
         assert_eq!(
             error.to_string(),
-            "the log of elsewhere-0 is offline: /gone could not be used at start: input/output error"
+            "the log of elsewhere-0 is offline: /gone could not be used at startup: input/output error"
         );
     }
 }

@@ -66,7 +66,10 @@ impl MappedFile {
             match end().and_then(|end| self.map(end, end)) {
                 Ok(map) => _ = self.retirement.kept_map.set(Counted::new(map, &KEPT_MAPS)),
                 Err(error) => {
-                    tracing::debug!(file = %self.path().display(), %error, "cannot map a file for its last readers");
+                    tracing::debug!(
+                        file = %self.path().display(), %error,
+                        "cannot memory-map a deleted or replaced file for its remaining readers"
+                    );
                 }
             }
         }

@@ -172,7 +172,10 @@ impl MappedFile {
             file => file?,
         };
         if let Err(error) = fs::finish_writeback(&file) {
-            tracing::warn!(file = %self.path().display(), %error, "the disk has failed to take a write of the last run");
+            tracing::warn!(
+                file = %self.path().display(), %error,
+                "a write made before the last restart did not reach the disk"
+            );
         }
         fs::drop_cache(&file, from)
     }

@@ -145,7 +145,7 @@ impl ProducerStateManager {
         }
         if entry.current_txn_first_offset.is_some() && !header.is_transactional() {
             return Err(AppendError::InvalidTxnState(format!(
-                "producer {} has an open transaction in {}, its batch at offset {} is not part of it",
+                "producer {} has an open transaction in {}, but its batch at offset {} is not part of it",
                 header.producer_id, self.topic_partition, header.base_offset
             )));
         }
@@ -300,7 +300,7 @@ impl ProducerStateManager {
                         topic_partition = %self.topic_partition,
                         offset = header.base_offset,
                         %error,
-                        "control batch cannot be read, it ends no transaction"
+                        "a control batch cannot be read, so it is not treated as the end of a transaction"
                     );
                     None
                 }

@@ -29,7 +29,7 @@ pub enum SnapshotError {
         computed: u32,
     },
     /// The size does not fit the count of entries.
-    #[error("the size does not fit the count of entries")]
+    #[error("the file size does not match the entry count")]
     InvalidSize,
 }
 

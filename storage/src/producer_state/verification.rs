@@ -143,7 +143,7 @@ impl Verifications {
         let is_known = entry.is_some_and(ProducerStateEntry::knows_next_sequence);
         if !is_known && header.base_sequence > first_sequence {
             return Err(AppendError::OutOfOrderSequence(format!(
-                "producer {producer_id} begins with sequence {}, not {first_sequence}",
+                "producer {producer_id} begins with sequence {}, but {first_sequence} was expected",
                 header.base_sequence
             )));
         }
@@ -216,7 +216,7 @@ fn check_bumped_marker(
     let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
     if open_epoch(entry) == Some(epoch) && epoch != i16::MAX {
         return Err(AppendError::InvalidProducerEpoch(format!(
-            "the marker of producer {producer_id} in epoch {epoch} is of an earlier transaction"
+            "the marker of producer {producer_id} in epoch {epoch} belongs to an earlier transaction"
         )));
     }
     Ok(())

@@ -41,12 +41,12 @@ impl Segment {
             Ok(Some(entry)) if !self.is_entry_of_batch(&entry, size)? => {
                 if self.is_batch_corrupt(entry.offset, size)? {
                     let (segment, offset) = (self.path(), entry.offset);
-                    tracing::warn!(segment = %segment.display(), offset, "a batch fails its checksum");
+                    tracing::warn!(segment = %segment.display(), offset, "a record batch failed its CRC checksum");
                     // The index stays: built again from the headers, it would lose the only true timestamp.
                     self.has_damage.store(true, Ordering::Relaxed);
                     return Ok(Some(entry));
                 }
-                self.note_damage("the last time index entry is not of a batch");
+                self.note_damage("the last time index entry does not match any batch");
                 self.scan_max_timestamp(size)?
             }
             Ok(Some(entry)) if self.has_larger_timestamp(&entry, size)? => {

@@ -185,7 +185,10 @@ impl Segment {
             .ok()
             .filter(|size| i32::try_from(*size).is_ok())
             .ok_or_else(|| {
-                StorageError::corrupt(segment.path(), format!("{len} bytes are too many"))
+                StorageError::corrupt(
+                    segment.path(),
+                    format!("a size of {len} bytes is too large for a segment"),
+                )
             })?;
         Ok(Self {
             size: AtomicU32::new(size),
@@ -330,7 +333,10 @@ impl Segment {
     /// Records that an index does not match the batches, so that the next sweep rebuilds the sparse indexes.
     pub(crate) fn note_damage(&self, reason: &str) {
         if !self.needs_repair.swap(true, Ordering::Relaxed) {
-            tracing::warn!(segment = %self.path().display(), reason, "index does not fit its log, it will be built again");
+            tracing::warn!(
+                segment = %self.path().display(), reason,
+                "index does not fit its log, so the index will be rebuilt"
+            );
         }
     }
 

@@ -73,7 +73,7 @@ impl Segment {
         match self.header_at(map, entry.position, end) {
             Some(header) if header.base_offset <= offset => entry.position,
             _ => {
-                self.note_damage("an entry does not point at its batch");
+                self.note_damage("an index entry does not point at its batch");
                 0
             }
         }
@@ -116,7 +116,10 @@ impl Segment {
             match batches.next() {
                 // A damaged length looks like the end of a file that was cut short, except that batches follow.
                 None if position < end && self.batch_position_before(end, 1)? > position => {
-                    return Err(self.corrupt_at(position, "a batch reaches over those behind it"));
+                    return Err(self.corrupt_at(
+                        position,
+                        "the length of a batch overlaps the batches that follow it",
+                    ));
                 }
                 None => {
                     self.check_readable()?;

@@ -25,7 +25,7 @@ impl Segment {
         (new.offset_index.keep_while(|entry| entry.position < size))
             .and_then(|()| new.time_index.keep_while(|entry| entry.offset < end_offset))
             .and_then(|()| new.txn_index.keep_below(end_offset))
-            .map_err(|error| StorageError::io("cut the indexes of", self.path(), error))?;
+            .map_err(|error| StorageError::io("truncate the indexes of", self.path(), error))?;
         Ok(new)
     }
 

@@ -53,7 +53,10 @@ impl Segment {
                 self.reserved_until.store(end, Ordering::Relaxed);
             }
             Err(error) => {
-                tracing::warn!(segment = %self.path().display(), %error, "cannot look for reserved space")
+                tracing::warn!(
+                    segment = %self.path().display(), %error,
+                    "cannot check a segment for preallocated disk space"
+                )
             }
         }
     }
@@ -67,12 +70,16 @@ impl Segment {
             // The modification time is restored, since retention uses it where records have no usable timestamp.
             let modified = fs::modified(self.path());
             if let Err(error) = self.truncate_unpublished() {
-                tracing::warn!(%error, "cannot give back reserved space");
+                tracing::warn!(%error, "cannot release a segment's preallocated disk space");
                 return;
             }
             self.reserved_until.store(0, Ordering::Relaxed);
-            if let Err(error) = modified.and_then(|time| fs::set_modified(&*self.log.file()?, time)) {
-                tracing::debug!(segment = %self.path().display(), %error, "cannot keep the time of a segment");
+            if let Err(error) = modified.and_then(|time| fs::set_modified(&*self.log.file()?, time))
+            {
+                tracing::debug!(
+                    segment = %self.path().display(), %error,
+                    "cannot preserve the modification time of a segment"
+                );
             }
         });
     }

@@ -60,7 +60,10 @@ impl Segment {
                 && let Err(error) = own.note_written(Arc::clone(file))
             {
                 // The file keeps the error, and the next sweep or flush takes the log offline.
-                tracing::error!(file = %own.path().display(), %error, "the disk has failed to take a write");
+                tracing::error!(
+                    file = %own.path().display(), %error,
+                    "writing a segment's data back to the disk failed"
+                );
             }
         }
     }

@@ -186,12 +186,18 @@ impl Fetcher {
                 self.go_on_at_log_end(answered);
             }
             FollowError::Corrupt(reason) => {
-                tracing::error!(%topic_partition, %leader, fetch_offset = answered.sent.fetch_offset, reason, "dropping what the leader sent, and fetching it again");
+                tracing::error!(
+                    %topic_partition, %leader, fetch_offset = answered.sent.fetch_offset, reason,
+                    "discarding the records fetched from the leader, and fetching them again"
+                );
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);
             }
             FollowError::Storage(error) if error.is_shortage() => {
-                tracing::error!(%topic_partition, %error, "cannot follow for now, trying again");
+                tracing::error!(
+                    %topic_partition, %error,
+                    "cannot replicate the partition from its leader for now; retrying"
+                );
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);
             }
@@ -206,7 +212,10 @@ impl Fetcher {
     pub(super) fn fence(&self, answered: &Answered) {
         let topic_partition = answered.followed.partition.topic_partition();
         let leader_epoch = answered.sent.leader_epoch;
-        tracing::debug!(%topic_partition, leader = %self.leader, %leader_epoch, "the leader knows a newer leader epoch, waiting for the metadata");
+        tracing::debug!(
+            %topic_partition, leader = %self.leader, %leader_epoch,
+            "the leader has a newer leader epoch; waiting for this broker's metadata to catch up"
+        );
         self.update(answered, FollowerState::on_failed);
     }
 
@@ -229,9 +238,15 @@ impl Fetcher {
         let (leader, leader_epoch) = (self.leader, answered.sent.leader_epoch);
         // The endpoint logs a missing authorization itself, once for all partitions.
         if matches!(error, LeaderError::Other(code) if code != TOPIC_AUTHORIZATION_FAILED) {
-            tracing::warn!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");
+            tracing::warn!(
+                %topic_partition, %leader, %leader_epoch, %error,
+                "the leader returned an error for this follower's fetch"
+            );
         } else {
-            tracing::debug!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");
+            tracing::debug!(
+                %topic_partition, %leader, %leader_epoch, %error,
+                "the leader returned an error for this follower's fetch"
+            );
         }
     }
 

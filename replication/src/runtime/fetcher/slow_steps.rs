@@ -123,7 +123,10 @@ impl Fetcher {
         let topic_partition = partition.topic_partition();
         let step = answered.state.on_leader_log_end_offset(leader_end, &log);
         let truncates = matches!(step, LogEndStep::TruncateTo(_));
-        tracing::warn!(%topic_partition, %leader_epoch, fetch_offset = answered.sent.fetch_offset, leader_end, truncates, "the leader does not have the offset");
+        tracing::warn!(
+            %topic_partition, %leader_epoch, fetch_offset = answered.sent.fetch_offset, leader_end, truncates,
+            "this follower's fetch offset is out of range on the leader"
+        );
         if let LogEndStep::TruncateTo(offset) = step {
             self.truncate(answered, offset).await;
             return Ok(());
@@ -181,7 +184,7 @@ impl Fetcher {
     /// fenced, and otherwise backs off.
     fn on_look_up_error(&self, answered: &Answered, error: &LookUpError) {
         let topic_partition = answered.followed.partition.topic_partition();
-        tracing::warn!(%topic_partition, %error, "the leader does not tell its offsets");
+        tracing::warn!(%topic_partition, %error, "cannot get the partition's offsets from the leader");
         match error {
             LookUpError::Leader(error) if answered.state.on_error(*error) == FollowerStep::Fail => {
                 self.fence(answered);

@@ -61,7 +61,7 @@ impl Fetcher {
         followed: Arc<FollowedPartitions>,
         on_storage_error: StorageErrorHandler,
     ) {
-        tracing::debug!(%leader, "fetcher starts");
+        tracing::debug!(%leader, "replica fetcher started");
         followed.begin_anew(context.now_ms());
         let (beside, mut begun) = mpsc::unbounded_channel();
         let fetcher = Arc::new(Self {
@@ -80,7 +80,7 @@ impl Fetcher {
             () = fetcher.keep_fetching() => {}
             () = begun.for_each_concurrent(None, std::convert::identity) => {}
         }
-        tracing::debug!(%leader, "fetcher ends");
+        tracing::debug!(%leader, "replica fetcher stopped");
     }
 
     /// Runs `work` concurrently with the fetch loop, until it or the fetcher ends.
@@ -234,7 +234,10 @@ impl Fetcher {
         match &error {
             LeaderEndpointError::Session(reason) => {
                 session.on_session_error();
-                tracing::info!(leader = %self.leader, reason, "fetching without the session");
+                tracing::info!(
+                    leader = %self.leader, reason,
+                    "the fetch session with the leader cannot be used; falling back to a full fetch"
+                );
                 if failures.count == 1 {
                     return;
                 }
@@ -242,7 +245,10 @@ impl Fetcher {
             error => {
                 session.on_no_response();
                 let level = failures.outage.on_failure(clock::now());
-                log_at!(level, leader = %self.leader, %error, failures = failures.count, "a fetch has no answer");
+                log_at!(
+                    level, leader = %self.leader, %error, failures = failures.count,
+                    "a replica fetch got no answer from the leader"
+                );
             }
         }
         let longest = self.context.settings().replica_fetch_backoff_ms.max(0);
@@ -278,7 +284,7 @@ impl Fetcher {
         let topic_partition = followed.partition.topic_partition();
         match error {
             FollowError::Storage(error) => {
-                tracing::error!(%topic_partition, %error, "the log of a follower failed");
+                tracing::error!(%topic_partition, %error, "the local log of a follower replica failed");
                 let handler = Arc::clone(&self.on_storage_error);
                 let partition = Arc::clone(&followed.partition);
                 // The handler may block, and the fetcher need not wait for it.
@@ -287,7 +293,10 @@ impl Fetcher {
                 }));
             }
             error => {
-                tracing::error!(%topic_partition, %error, leader = %self.leader, "following no more in this leader epoch");
+                tracing::error!(
+                    %topic_partition, %error, leader = %self.leader,
+                    "stopped replicating the partition until its leader epoch changes"
+                );
             }
         }
         self.followed.update(followed, FollowerState::on_failed);
@@ -299,7 +308,7 @@ impl Fetcher {
 fn catch_panic<T>(work: impl FnOnce() -> Result<T, FollowError>) -> Result<T, FollowError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
         Err(FollowError::Corrupt(
-            "the work on the log panicked".to_owned(),
+            "an operation on the log panicked".to_owned(),
         ))
     })
 }

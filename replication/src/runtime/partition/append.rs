@@ -184,7 +184,11 @@ impl Partition {
         match aside::run(|| self.append_behind_hole(view.leader_epoch)) {
             Ok(()) => self.may_end_in_hole.store(false, Ordering::Relaxed),
             Err(error) => {
-                tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot take followers past a hole at the end of the log yet");
+                tracing::warn!(
+                    topic_partition = %self.topic_partition, %error,
+                    "cannot yet append the empty batch that lets followers skip a hole (missing offsets) at the end \
+                     of the log"
+                );
             }
         }
     }
@@ -313,7 +317,10 @@ impl Partition {
             && !self.is_out_of_space.swap(true, Ordering::Relaxed)
         {
             let topic_partition = &self.topic_partition;
-            tracing::warn!(%topic_partition, %error, "no space to lead: another in-sync replica shall, if there is one");
+            tracing::warn!(
+                %topic_partition, %error,
+                "no space on the leader's disk: another in-sync replica will take over as leader, if there is one"
+            );
             self.context.may_lack_space.store(true, Ordering::Release);
             self.context.on_places_changed();
         }

@@ -48,7 +48,10 @@ impl Partition {
         let has_ended = matches!(error, StorageError::Closed(_)) || self.log.failure().is_some();
         let is_first = self.flushing.lock().error.replace(error.clone()).is_none();
         if is_first && !has_ended {
-            tracing::error!(topic_partition = %self.topic_partition, %error, "cannot flush: nothing is committed until a later try succeeds");
+            tracing::error!(
+                topic_partition = %self.topic_partition, %error,
+                "cannot flush the log to disk: nothing is committed until a retry succeeds"
+            );
         }
         self.on_storage_error(&error);
         self.wake_all();

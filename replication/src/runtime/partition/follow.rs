@@ -31,13 +31,13 @@ use crate::state::truncation::FollowerLog;
 pub enum FollowError {
     /// The replica no longer follows in that leader epoch, or its log does not end at the offset
     /// that was fetched.
-    #[error("the answer is not for this replica any more")]
+    #[error("the fetch response no longer applies to this replica")]
     Stale,
     /// The fetched records are damaged, and have to be fetched again.
-    #[error("what the leader sent is damaged: {0}")]
+    #[error("the data fetched from the leader is damaged: {0}")]
     Corrupt(String),
     /// The fetched records do not continue the log.
-    #[error("what the leader sent does not fit: {0}")]
+    #[error("the data fetched from the leader does not fit this replica's log: {0}")]
     Unexpected(AppendError),
     /// The disk failed.
     #[error(transparent)]
@@ -113,7 +113,10 @@ impl Partition {
             HoleStep::FetchAgain => {}
             HoleStep::Accept => self.accept_hole(hole),
             HoleStep::Cut => {
-                tracing::warn!(%topic_partition, offset = hole.start, "copying the log from the leader again, from its hole on");
+                tracing::warn!(
+                    %topic_partition, offset = hole.start,
+                    "the log has a hole (missing offsets); fetching it from the leader again, starting at the hole"
+                );
                 self.context.metrics().truncations.add(1);
                 // A log that has lost its first segments does not know for certain where it began.
                 let is_head = hole.start <= self.log.log_start_offset();
@@ -133,7 +136,11 @@ impl Partition {
     /// too. Logs a warning, and lets the replica fetch from behind the hole.
     fn accept_hole(&self, hole: &Range<i64>) {
         let topic_partition = &self.topic_partition;
-        tracing::warn!(%topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "the leader does not have the records of the hole either");
+        tracing::warn!(
+            %topic_partition, first_missing_offset = hole.start, next_offset = hole.end,
+            "the leader does not have the records of the hole either, so this replica cannot restore the offsets that \
+             are missing from its log"
+        );
         self.log.accept_holes_below(hole.end);
     }
 

@@ -251,18 +251,24 @@ impl Partition {
                     tracing::debug!(%topic_partition, %partition_epoch, ?isr, "in-sync replicas changed");
                 }
                 (ProposalOutcome::Ignored, _) => {
-                    tracing::debug!(%topic_partition, ?proposal, ?error, "ignoring a late answer about in-sync replicas");
+                    tracing::debug!(%topic_partition, ?proposal, ?error, "ignoring a late response to an ISR change");
                 }
                 (outcome, Some(error)) if error.is_overtaken() => {
                     metrics.failed_isr_updates.add(1);
-                    tracing::debug!(%topic_partition, %error, ?outcome, ?proposal, "a change of in-sync replicas was overtaken by another change");
+                    tracing::debug!(
+                        %topic_partition, %error, ?outcome, ?proposal,
+                        "an ISR change was superseded by another change of the partition"
+                    );
                 }
                 (_, Some(error)) => {
                     metrics.failed_isr_updates.add(1);
                     tracing::warn!(%topic_partition, %error, leader_epoch = %proposal.leader_epoch, partition_epoch = %proposal.partition_epoch, ?isr, "the controller refuses a change of in-sync replicas");
                 }
                 (outcome, None) => {
-                    tracing::debug!(%topic_partition, ?proposal, ?outcome, "the controller changed in-sync replicas; its metadata is waited for");
+                    tracing::debug!(
+                        %topic_partition, ?proposal, ?outcome,
+                        "the controller accepted the ISR change; waiting for the metadata update"
+                    );
                 }
             }
             again = effects.proposal.take();

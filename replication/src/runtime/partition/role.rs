@@ -262,7 +262,11 @@ impl Partition {
                     tracing::debug!(%topic_partition, %leader_epoch, log_end_offset, high_watermark = offsets.high_watermark, ?isr, was_leader, "leading");
                 }
                 if let Some(hole) = self.log.first_hole() {
-                    tracing::warn!(topic_partition = %self.topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "leading with a hole: readers go on behind it");
+                    tracing::warn!(
+                        topic_partition = %self.topic_partition, first_missing_offset = hole.start, next_offset = hole.end,
+                        "leading with a hole: some offsets are missing from this leader's log, and consumers will \
+                         skip them"
+                    );
                     // A leader's log is in sync by definition. If it follows later, it must not
                     // truncate at these holes.
                     self.log.accept_holes_below(i64::MAX);
@@ -296,7 +300,10 @@ impl Partition {
                             tracing::debug!(%topic_partition, %leader_epoch, %leader, log_end_offset, high_watermark, was_leader, "following");
                         }
                         None => {
-                            tracing::debug!(%topic_partition, %leader_epoch, isr = ?next.isr, log_end_offset, high_watermark, was_leader, "nobody leads: waiting for a replica that has all committed records");
+                            tracing::debug!(
+                                %topic_partition, %leader_epoch, isr = ?next.isr, log_end_offset, high_watermark, was_leader,
+                                "nobody leads the partition: waiting for a replica that has all committed records"
+                            );
                         }
                     }
                 }

@@ -161,28 +161,33 @@ impl ReplicaManager {
                 let has_moved = self.moved_away.lock().contains(&key);
                 let unusable = self.logs.may_be_unusable(topic_partition);
                 return Err(unusable.filter(|_| !has_moved).unwrap_or_else(|| {
-                    offline("it has moved to a log directory that is not there")
+                    offline("the log was moved to a log directory that is not available")
                 }));
             }
             Verdict::WaitForLeader => {
                 return Err(offline(
-                    "it is missing, and no other replica has all records for certain so far; it will be copied once one leads",
+                    "the log is missing, and so far no other replica has all records for certain; it will be copied \
+                     once another replica is the leader",
                 ));
             }
             Verdict::WaitForOperator => {
                 let reason = match known {
-                    _ if cause == Cause::Removed => "its directory was removed".to_owned(),
-                    LOST_DIRECTORY => "it was lost or in a log directory that failed".to_owned(),
+                    _ if cause == Cause::Removed => {
+                        "the partition's directory was removed".to_owned()
+                    }
+                    LOST_DIRECTORY => {
+                        "the log was lost, or was in a log directory that failed".to_owned()
+                    }
                     id => format!(
-                        "it was in the log directory with the id {}, which is not there",
+                        "the log was in the log directory with the id {}, which is not available",
                         TopicId(id)
                     ),
                 };
                 let TopicPartition { topic, partition } = topic_partition;
                 return Err(offline(&format!(
-                    "{reason}, and no other replica has all records for certain. Put it back and restart, or go on \
-                     without it: highwater leader-election --bootstrap-server HOST:PORT --election-type unclean \
-                     --topic {topic} --partition {partition}"
+                    "{reason}, and no other replica has all records for certain. Restore the log and restart the \
+                     broker, or continue without it by an unclean election: highwater leader-election \
+                     --bootstrap-server HOST:PORT --election-type unclean --topic {topic} --partition {partition}"
                 )));
             }
         }
@@ -274,7 +279,7 @@ impl ReplicaManager {
         for partition in waiting {
             if has_space.get(&partition.log().log_dir()) == Some(&true) {
                 let topic_partition = partition.topic_partition();
-                tracing::info!(%topic_partition, "there is space on the disk again");
+                tracing::info!(%topic_partition, "disk space is available again");
                 partition.on_space();
             }
         }
@@ -291,9 +296,13 @@ impl ReplicaManager {
         for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {
             let log_dir = log_dir.display();
             if hangs {
-                tracing::error!(%log_dir, "a log directory hangs: other in-sync replicas take over, if there are any");
+                tracing::error!(
+                    %log_dir,
+                    "a log directory hangs: its disk is not responding, so other in-sync replicas take over as \
+                     leaders, if there are any"
+                );
             } else {
-                tracing::info!(%log_dir, "a log directory answers again");
+                tracing::info!(%log_dir, "a log directory answers again: its disk no longer hangs");
             }
         }
     }
@@ -324,7 +333,7 @@ impl ReplicaManager {
                 let done =
                     task::spawn_blocking(move || replicas.take_offline_if_failed(&topic_partition));
                 if let Err(error) = done.await {
-                    tracing::error!(%error, "cannot retire a replica whose log has failed");
+                    tracing::error!(%error, "cannot take a replica offline after its log failed");
                 }
             }
         }

@@ -48,17 +48,23 @@ impl ReplicaManager {
                 if !(lacks_id && may_be_of_earlier_topic(stored, image, topic_partition, broker)) {
                     continue;
                 }
-                tracing::error!(%topic_partition, "the records have no topic id and may be those of a deleted topic, setting its log aside");
+                tracing::error!(
+                    %topic_partition,
+                    "the partition on disk has no topic id and may belong to a deleted topic, setting its log aside"
+                );
             } else if !lacks_id && self.belongs_here(stored, &log) {
                 deleted.push(topic_partition.clone());
                 continue;
             } else {
-                tracing::error!(%topic_partition, "the metadata assigns no such partition to this broker, setting its log aside");
+                tracing::error!(
+                    %topic_partition,
+                    "the cluster metadata does not assign this partition to this broker, setting its log aside"
+                );
             }
             strays.push(topic_partition.clone());
         }
         for (topic_partition, error) in self.logs.set_aside_all(&strays, now_ms) {
-            tracing::error!(%topic_partition, %error, "cannot set the log aside");
+            tracing::error!(%topic_partition, %error, "cannot move a stray partition's directory aside");
         }
         self.delete_logs(&deleted, now_ms, None);
         self.logs.resume_moves();
@@ -104,9 +110,12 @@ impl ReplicaManager {
         let in_use = self.logs.get(topic_partition);
         let second_counts = in_use.as_ref().is_none_or(|log| claim(second) > claim(log));
         let dirs = [in_use.map(|log| log.dir()), Some(second.dir())];
-        tracing::error!(%topic_partition, ?dirs, second_counts, "found two directories of a partition, setting one aside");
+        tracing::error!(
+            %topic_partition, ?dirs, second_counts,
+            "found two directories for the same partition, setting one aside"
+        );
         if let Err(error) = self.logs.settle(second, second_counts) {
-            tracing::error!(%topic_partition, %error, "cannot set a log aside");
+            tracing::error!(%topic_partition, %error, "cannot move a partition's duplicate directory aside");
         }
     }
 }

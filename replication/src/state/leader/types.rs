@@ -43,7 +43,7 @@ pub struct LeaderEffects {
 pub enum FollowerFetchRefusal {
     /// The leader epoch has changed since the fetch was checked for divergence, so its offset
     /// proves nothing.
-    #[error("the fetch was checked in leader epoch {checked}, now it is {current}")]
+    #[error("the fetch was checked in leader epoch {checked}, but the current epoch is {current}")]
     AnotherLeaderEpoch {
         /// The epoch in which it was checked.
         checked: LeaderEpoch,

@@ -57,7 +57,8 @@ impl Audit {
             Noted::Overflow { unlogged } => tracing::warn!(
                 target: TARGET,
                 unlogged,
-                "more than {CAPACITY} different denials in a minute; one of those left out: {}",
+                "more than {CAPACITY} different authorization denials in a minute, so not all are logged; one \
+                 example: {}",
                 text(asked, rule)
             ),
             Noted::Quiet => {}

@@ -320,7 +320,7 @@ fn listed<T>(ctx: &RequestContext, found: Option<T>) -> Option<T> {
     if found.is_none() {
         tracing::error!(
             api_key = ctx.api_key,
-            "denied, because the table of rights lacks what is asked for"
+            "request denied, because the broker's table of API permissions has no entry for this check"
         );
     }
     found

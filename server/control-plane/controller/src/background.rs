@@ -210,7 +210,9 @@ impl Work {
                     tracing::warn!(broker_id, "fenced a broker that is silent");
                 }
                 Ok(Ok(None)) => return,
-                Ok(Err(error)) => return tracing::error!(%error, "a broker cannot be fenced"),
+                Ok(Err(error)) => {
+                    return tracing::error!(%error, "the controller failed to fence a broker");
+                }
                 Err(error) => return log_failure("fencing", &error),
             }
         }
@@ -246,7 +248,8 @@ impl Work {
             Ok(partitions) => tracing::warn!(
                 ?brokers,
                 partitions,
-                "brokers send heartbeats but apply no metadata, others lead in their place: check their disks"
+                "brokers send heartbeats but apply no metadata, so their partitions were given other leaders: check \
+                 their disks"
             ),
             Err(error) => log_failure("replacing stalled leaders", &error),
         }
@@ -311,17 +314,21 @@ impl Work {
             tracing::info!(
                 partitions,
                 timeout_ms,
-                "elections wait for replicas that may have more records"
+                "leader elections wait for replicas that may have more records"
             );
         }
         election_log::warn_of_overdue(&overdue);
         if elected > 0 {
-            tracing::info!(elected, "elected the most complete replicas");
+            tracing::info!(
+                elected,
+                "elected the replicas with the most complete logs as leaders"
+            );
         }
         if let partitions @ 1.. = pass.timed_out {
             tracing::warn!(
                 partitions,
-                "unclean.recovery.timeout.ms is over: records that only absent replicas have are lost"
+                "unclean.recovery.timeout.ms is over: leaders were elected without the unavailable replicas, and \
+                 records that only those replicas have are lost"
             );
         }
         pass.due_ms
@@ -390,7 +397,7 @@ impl Work {
             match elected.await {
                 Ok((0, _)) => return,
                 Ok((elected, may_be_more)) => {
-                    tracing::info!(kind, elected, "elected leaders");
+                    tracing::info!(kind, elected, "elected partition leaders");
                     if !may_be_more {
                         return;
                     }

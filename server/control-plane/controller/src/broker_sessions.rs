@@ -98,7 +98,7 @@ impl BrokerSessions {
         if let Some((_, liveness)) = &mut *self.sessions.lock() {
             tracing::debug!(
                 broker_id = id.0,
-                "the connection of a broker's heartbeats ended"
+                "a broker's heartbeat connection was closed"
             );
             liveness.on_disconnected(id, epoch, now_ms);
             self.disconnected.notify_one();

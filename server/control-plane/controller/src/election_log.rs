@@ -90,8 +90,9 @@ pub(super) fn warn_of_overdue(overdue: &Overdue) {
                 broker_id = broker.0,
                 partitions = %names(partitions),
                 "elections wait without a limit for a running broker whose logs may have more records and are not \
-                 usable yet. To give those records up: highwater leader-election --bootstrap-server HOST:PORT \
-                 --election-type unclean --topic TOPIC --partition PARTITION"
+                 usable yet. To elect a leader now and accept the loss of those records, run: highwater \
+                 leader-election --bootstrap-server HOST:PORT --election-type unclean --topic TOPIC --partition \
+                 PARTITION"
             );
         }
     }

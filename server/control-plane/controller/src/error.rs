@@ -29,7 +29,9 @@ pub enum ControllerError {
     #[error("the controller is stopping")]
     Stopping,
     /// The closure of the request panicked; nothing of it took effect.
-    #[error("the request could not be judged")]
+    #[error(
+        "the controller hit an internal error (a panic) while processing the request; nothing was changed"
+    )]
     Panicked,
 }
 
@@ -63,8 +65,11 @@ impl ErrorCode for ControllerError {
 pub(crate) fn log_failure(what: &str, error: &ControllerError) {
     match error {
         ControllerError::NotController { .. } | ControllerError::Stopping => {
-            tracing::debug!(what, %error, "work of the controller ends");
+            tracing::debug!(
+                what, %error,
+                "a background operation was abandoned because this controller is not active or is shutting down"
+            );
         }
-        error => tracing::error!(what, %error, "work of the controller failed"),
+        error => tracing::error!(what, %error, "a background operation of the controller failed"),
     }
 }

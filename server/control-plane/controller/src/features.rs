@@ -95,7 +95,7 @@ pub(super) fn feature_records(
                 level,
                 min,
                 max,
-                "feature level is not supported by this release, changing it"
+                "a finalized feature level is not supported by this release; changing the level"
             );
             records.push(record(name, max));
         }

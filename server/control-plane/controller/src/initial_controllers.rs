@@ -34,7 +34,7 @@ impl InitialControllers {
                 .rsplit_once(':')
                 .and_then(|(voter, id)| Some((voter, id.parse::<TopicId>().ok()?)))
                 .ok_or_else(|| {
-                    format!("id@host:port:directory-id is expected in place of '{entry}'")
+                    format!("expected id@host:port:directory-id, but found '{entry}'")
                 })?;
             voters.push(voter.to_owned());
             directories.push(directory);

@@ -77,7 +77,7 @@ impl InitialCredentials {
         let record = |line: &str| MetadataRecord::decode(&STANDARD.decode(line).ok()?).ok();
         let parse = |line: &str| match record(line) {
             Some(MetadataRecord::UserScramCredential(record)) => Ok(record),
-            _ => Err("a line is no SCRAM credential".to_owned()),
+            _ => Err("a line is not a valid SCRAM credential".to_owned()),
         };
         let records = read_text(&dir.join(FILE_NAME), |text| {
             text.lines().map(parse).collect()

@@ -37,7 +37,7 @@ impl InitialFeatures {
         let parse = |line: &str| {
             line.split_once('=')
                 .and_then(|(name, level)| Some((name.to_owned(), level.parse().ok()?)))
-                .ok_or_else(|| format!("feature=level is expected in place of '{line}'"))
+                .ok_or_else(|| format!("expected feature=level, but found '{line}'"))
         };
         let levels = read_text(&dir.join(FILE_NAME), |text| {
             text.lines().map(parse).collect()

@@ -19,7 +19,7 @@ pub(super) fn read_leader_epoch(dir: &Path) -> Result<Option<i32>, MetadataError
         let epoch = state["leaderEpoch"]
             .as_i64()
             .and_then(|epoch| epoch.try_into().ok());
-        epoch.ok_or_else(|| "leaderEpoch is missing or no number".to_owned())
+        epoch.ok_or_else(|| "leaderEpoch is missing or is not a number".to_owned())
     })
 }
 

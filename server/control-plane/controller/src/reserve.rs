@@ -76,7 +76,7 @@ impl Reserve {
         }
         match written {
             Err(error) if self.is_held && error.is_storage_full() => {
-                tracing::warn!(%error, "the disk is full, using the reserve of the metadata log");
+                tracing::warn!(%error, "the disk is full, using the space reserved for the metadata log");
                 self.release()?;
                 write()
             }
@@ -120,7 +120,7 @@ impl Reserve {
         match written {
             Ok(()) => self.is_held = true,
             Err(error) => {
-                tracing::debug!(%error, "no reserve for the metadata log");
+                tracing::debug!(%error, "cannot reserve spare disk space for the metadata log");
                 // A partial file would use up the last space without counting as a reserve.
                 let _ = fs::remove_file(&self.path);
             }

@@ -223,7 +223,10 @@ impl Writer {
                     reserve_due = clock::now() + RESERVE_PAUSE;
                 }
                 () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
-                    tracing::info!("stopping without the agreement of the other controllers");
+                    tracing::info!(
+                        "timed out waiting for the other controllers to commit pending metadata changes; shutting \
+                         down anyway"
+                    );
                     self.fail_in_flight(None);
                 }
             }
@@ -284,7 +287,7 @@ impl Writer {
         let Role { epoch, leader, .. } = self.state.role;
         let dir = self.view.metadata_log().dir();
         if let Err(error) = quorum_state::write(dir, epoch, leader, &self.view.voter_ids()) {
-            tracing::debug!(%error, "no quorum-state");
+            tracing::debug!(%error, "cannot write the quorum-state file");
         }
     }
 
@@ -309,7 +312,10 @@ impl Writer {
                 Ok(())
             }
             Ok(Applied::Stale) => {
-                tracing::warn!(number, "an entry was agreed on that no longer fits the log");
+                tracing::warn!(
+                    number,
+                    "skipped a committed Raft entry that is stale: it no longer continues the metadata log"
+                );
                 Err(ControllerError::NotController { leader: None })
             }
             Err(error) => Err(error),
@@ -323,7 +329,7 @@ impl Writer {
     fn on_failed(&mut self, reason: &str) {
         tracing::error!(
             reason,
-            "the controller has failed, it takes no part in the quorum before a restart"
+            "the controller has failed, and takes no part in the quorum until it is restarted"
         );
         let reason: Arc<str> = reason.into();
         self.state.failed = Some(Arc::clone(&reason));
@@ -434,7 +440,10 @@ impl Writer {
             Ok(()) => self.propose(group, Some(epoch)),
             // A sole voter fails instead, so that its start reports the full disk at once.
             Err(error) if error.is_storage_full() && self.view.voters().len() > 1 => {
-                tracing::error!(%error, epoch, "no space to begin to act as the active controller, waiting for some");
+                tracing::error!(
+                    %error, epoch,
+                    "no space on the disk to take over as the active controller; waiting for free space"
+                );
                 self.state.begin_due = Some(clock::now() + FULL_DISK_BACKOFF);
             }
             // Leave the quorum, so that a controller without this problem can lead.

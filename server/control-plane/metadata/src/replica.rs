@@ -54,7 +54,10 @@ impl MetadataReplica {
     /// When a file cannot be read, or holds what cannot be metadata.
     pub fn open(log: Arc<Log>, cluster_id: &str) -> Result<Self, MetadataError> {
         if let Err(error) = make_private(&log.dir()) {
-            tracing::warn!(dir = %log.dir().display(), %error, "others may be able to read the metadata, with its credentials");
+            tracing::warn!(
+                dir = %log.dir().display(), %error,
+                "other users of this machine may be able to read the metadata log, which contains credentials"
+            );
         }
         let mut replica = Self {
             image: Arc::new(ClusterImage::empty(cluster_id)),
@@ -103,7 +106,8 @@ impl MetadataReplica {
                 tracing::warn!(
                     start_offset,
                     end_offset,
-                    "the metadata is older than its checkpoint, fetching the rest again"
+                    "the local copy of the metadata is older than its checkpointed log start offset; fetching the \
+                     missing metadata again"
                 );
                 log.truncate_fully_and_start_at(end_offset)?;
             }
@@ -274,7 +278,7 @@ impl MetadataReplica {
             let batches = split_batches(&read.records, next_offset)?;
             if batches.is_empty() {
                 return Err(corrupt(format!(
-                    "no batch can be read at offset {next_offset} of {end_offset}"
+                    "no batch can be read at offset {next_offset}, although the log ends at offset {end_offset}"
                 )));
             }
             let step = self.replay(batches, next_offset)?;

@@ -88,8 +88,8 @@ impl Account {
         let cause = match limit.filter(|_| !self.is_within_bound(bytes, growth)) {
             Some(limit) => format!("{used} of {key}={limit} are in use"),
             None => format!(
-                "the node is short of memory: of its {all} bytes, {taken} are in use and {reserve} are reserved. The state \
-                 that {key} covers takes about {used}"
+                "the node is short of memory: of its {all} bytes, {taken} are in use and {reserve} are reserved. The \
+                 state that {key} covers takes about {used} bytes"
             ),
         };
         Err(format!("{what} needs {bytes} bytes, but {cause}."))

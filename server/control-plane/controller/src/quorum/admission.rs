@@ -48,7 +48,9 @@ pub(super) async fn until_admitted(
         round.has_silent_server &= !has_nobody_to_ask(&roster.settings);
         match decide(&own, &round) {
             Admission::Join => {
-                tracing::info!("the other controllers have taken this one in as an observer");
+                tracing::info!(
+                    "the other controllers have taken this one in as an observer of the metadata quorum"
+                );
                 break (own.id, None, 0);
             }
             Admission::Vote { .. } if !has_listened => {}
@@ -60,7 +62,8 @@ pub(super) async fn until_admitted(
                 if let Some(last) = min_log_id {
                     tracing::info!(
                         entries = last.index,
-                        "this controller takes its place as a voter again, and votes only for the most complete log"
+                        "this controller is rejoining the quorum as a voter, and votes only for a candidate with the \
+                         most complete log"
                     );
                 }
                 break (id, min_log_id, term);
@@ -99,12 +102,12 @@ fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
     });
     match awaited {
         Awaited::Leader => tracing::warn!(
-            "this controller does not vote: waiting for an active controller to take it in"
+            "this controller does not vote: waiting for an active controller to add it to the quorum"
         ),
         Awaited::Founders(missing) => tracing::warn!(
             ?missing,
-            "waiting for all voters, with the same controller.quorum.voters: this node is empty, and cannot know that \
-             the cluster is new while one of them may have data"
+            "waiting for all voters to run with the same controller.quorum.voters: this node has no metadata, and \
+             cannot start a new cluster while another voter may have data"
         ),
         Awaited::Voters(missing) => tracing::warn!(
             ?missing,
@@ -117,7 +120,7 @@ fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
         ),
         Awaited::Recovery => tracing::warn!(
             "this controller has no metadata, but the cluster is not new: waiting for an active controller. If a \
-             majority of the voters have lost their metadata there will be none; {RECOVERY_HINT}"
+             majority of the voters have lost their metadata, no controller can be elected; {RECOVERY_HINT}"
         ),
         Awaited::Cluster => tracing::warn!(
             "no active controller found through controller.quorum.bootstrap.servers. A new cluster needs \
@@ -211,8 +214,8 @@ fn explain_silence(roster: &Roster) {
         tracing::warn!(
             ?voters,
             ?listed,
-            "no active controller: a majority of the present voters has to run, whatever controller.quorum.voters \
-             says. If they are gone for good, {RECOVERY_HINT}"
+            "no active controller: a majority of the current voters must be running, even if controller.quorum.voters \
+             lists other nodes. If they are gone for good, {RECOVERY_HINT}"
         );
     }
 }

@@ -89,7 +89,10 @@ impl CopyDetector {
         if self.markers.iter().all(|marker| marker.index < index)
             && let Err(error) = self.replace(index)
         {
-            tracing::debug!(dir = %self.dir.display(), %error, "the marker of the quorum's log is not written");
+            tracing::debug!(
+                dir = %self.dir.display(), %error,
+                "cannot write the marker file that detects copies of the quorum log"
+            );
         }
     }
 

@@ -73,7 +73,7 @@ pub(super) async fn stand_for_elections(raft: Raft, node: Arc<Node>) {
             && lease_end(&raft, &node) <= clock::now()
             && let Err(error) = raft.trigger().elect().await
         {
-            return tracing::debug!(%error, "no election, the consensus has ended");
+            return tracing::debug!(%error, "cannot start an election because Raft has shut down");
         }
         sleep(lease / 4 + random_up_to(lease - lease / 4)).await;
     }

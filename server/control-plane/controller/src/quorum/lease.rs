@@ -80,7 +80,7 @@ impl Lease {
             drop(acks);
             tracing::warn!(
                 controller = node_id(other),
-                "a controller has lost metadata that it had acknowledged, as after a restore from a backup"
+                "a controller has lost metadata that it had acknowledged, for example after a restore from a backup"
             );
         }
         has_lost

@@ -76,7 +76,10 @@ impl LogFile {
         }
         // After a failed fsync the page cache shows bytes that the disk lacks, and the next fsync succeeds.
         if let Err(error) = fs::finish_writeback(&log.file) {
-            tracing::warn!(path = %path.display(), %error, "a write of the last run did not reach the disk");
+            tracing::warn!(
+                path = %path.display(), %error,
+                "a write to the quorum log before the last restart did not reach the disk"
+            );
         }
         fs::drop_cache(&log.file, 0).map_err(failed)?;
         log.check_header()?;
@@ -160,7 +163,9 @@ impl LogFile {
     pub(super) fn read(&self, extent: Extent) -> Result<Vec<u8>, MetadataError> {
         let limit = extent.position + extent.size_bytes();
         let content = self.read_frame(extent.position, limit)?;
-        content.ok_or_else(|| self.corrupt(format!("the record at {} is damaged", extent.position)))
+        content.ok_or_else(|| {
+            self.corrupt(format!("the record at byte {} is damaged", extent.position))
+        })
     }
 
     /// Reserves space for `bytes` more, and a step beyond, so that appends of so much do not fail on a full disk. A
@@ -220,7 +225,10 @@ impl LogFile {
         if &header == HEADER {
             Ok(())
         } else {
-            Err(self.corrupt("it is no quorum's log, or of another release".to_owned()))
+            Err(self.corrupt(
+                "the file is not a quorum log, or was written by an incompatible release"
+                    .to_owned(),
+            ))
         }
     }
 
@@ -254,12 +262,15 @@ impl LogFile {
                 && crc == checksum(durable, content)
             {
                 return Err(self.corrupt(format!(
-                    "the record at {} is damaged, and was whole when later ones were written",
+                    "the record at byte {} is damaged, although it was complete when later records were written",
                     self.end
                 )));
             }
         }
-        tracing::warn!(path = %self.path.display(), position = self.end, bytes = rest.len(), "cutting off a record that was not written whole");
+        tracing::warn!(
+            path = %self.path.display(), position = self.end, bytes = rest.len(),
+            "truncating a partially written record at the end of the quorum log"
+        );
         fs::set_len(&self.file, self.end).map_err(self.failed("truncate"))?;
         self.reserved = self.end;
         Ok(())

@@ -94,7 +94,10 @@ impl Contents {
         if let (Record::Entry(entry), Some(last)) = (&record, self.last_log_id())
             && last.index + 1 != entry.log_id.index
         {
-            return Err(corrupt(format!("entry {} follows {last}", entry.log_id)));
+            return Err(corrupt(format!(
+                "entry {} is out of sequence after entry {last}",
+                entry.log_id
+            )));
         }
         self.take(record, extent);
         Ok(())
@@ -169,5 +172,5 @@ pub(super) fn decode(content: &[u8]) -> Result<Record, MetadataError> {
         }
         Ok(record)
     });
-    decoded.map_err(|error| corrupt(format!("a record does not parse: {error}")))
+    decoded.map_err(|error| corrupt(format!("a record cannot be parsed: {error}")))
 }

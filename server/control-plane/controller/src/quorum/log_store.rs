@@ -280,7 +280,9 @@ impl Inner {
     fn entry(&self, slot: &Slot) -> Result<Entry, MetadataError> {
         match decode(&self.file.read(slot.extent)?)? {
             Record::Entry(entry) if entry.log_id == slot.log_id => Ok(entry),
-            other => Err(corrupt(format!("{other:?} is in place of {slot:?}"))),
+            other => Err(corrupt(format!(
+                "found {other:?} where {slot:?} was expected"
+            ))),
         }
     }
 

@@ -27,8 +27,9 @@ pub(super) fn refuse_missing_records(
             replica.dir(),
             format!(
                 "the metadata records from offset {end_offset} to {} are lost or damaged, and with them maybe topics, \
-                 settings and ACLs. Restore this folder from a backup. To go on without them and all later changes, \
-                 run `highwater recover-metadata` and start with log.retention.ms=-1 until the topics' settings are checked",
+                 settings and ACLs. Restore this folder from a backup. To continue without them and all later \
+                 changes, run `highwater recover-metadata` and start with log.retention.ms=-1 until the topics' \
+                 settings are checked",
                 needed - 1
             ),
         )),
@@ -46,7 +47,7 @@ pub(super) fn refuse_damaged_log(replica: &MetadataReplica) -> Result<(), Metada
         if name.contains(".log.") && name.ends_with(".damaged") {
             let reason = format!(
                 "this part of the metadata log cannot be read, so topics, settings and ACLs from offset {} on may be \
-                 missing. Restore the folder from a backup. To go on without them, move this file away and start \
+                 missing. Restore the folder from a backup. To continue without them, move this file away and start \
                  with log.retention.ms=-1 until the topics' settings are checked",
                 replica.image().offset() + 1
             );

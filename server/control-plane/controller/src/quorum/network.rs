@@ -78,7 +78,9 @@ impl QuorumClient {
             }
             // openraft cannot lower a follower's matched index, so it must not see this conflict.
             AppendEntriesResponse::Conflict if lease.on_conflict(self.target, term, previous) => {
-                return Err(io::Error::other("it has lost entries"));
+                return Err(io::Error::other(
+                    "the other controller has lost log entries that it had acknowledged",
+                ));
             }
             _ => lease.on_ack(self.target, term, sent),
         }
@@ -160,7 +162,8 @@ impl QuorumClient {
     async fn connect(&self) -> io::Result<(Connection, Address)> {
         let Node { roster, dialer, .. } = &*self.node;
         let address = (self.address.clone()).or_else(|| roster.address_to_dial(self.target));
-        let address = address.ok_or_else(|| io::Error::other("its address is not known"))?;
+        let address = address
+            .ok_or_else(|| io::Error::other("the other controller's address is not known"))?;
         let connection = timeout(self.node.lease.limit(), dialer.dial(address.clone())).await??;
         Ok((connection, address))
     }
@@ -181,7 +184,9 @@ impl QuorumClient {
 
 /// The error for an answer that does not match the kind of its request.
 pub(super) fn unexpected(answer: &Answer) -> io::Error {
-    io::Error::other(format!("the answer is of another kind: {answer:?}"))
+    io::Error::other(format!(
+        "the response type does not match the request: {answer:?}"
+    ))
 }
 
 /// Writes a request frame, and returns the body of the response without its length and correlation id.
@@ -189,7 +194,7 @@ async fn exchange(stream: &mut Stream, frame: &Bytes) -> io::Result<Vec<u8>> {
     stream.write_all(frame).await?;
     let len = usize::try_from(stream.read_i32().await?).unwrap_or(usize::MAX);
     if !(4..=MAX_ANSWER_BYTES).contains(&len) {
-        return Err(io::Error::other("no answer has this length"));
+        return Err(io::Error::other("the response has an invalid length"));
     }
     let _correlation_id = stream.read_i32().await?;
     let mut body = vec![0; len - 4];

@@ -43,7 +43,7 @@ pub(super) fn prepare(
         && let Some((host, port)) = foreign_bootstrap_server(settings)
     {
         tracing::warn!(
-            "this node is a cluster of its own. To join one at {host}:{port}, format empty directories with \
+            "this node is a cluster of its own. To join the cluster at {host}:{port}, format empty directories with \
              --no-initial-controllers"
         );
     }
@@ -204,7 +204,7 @@ fn begin(
     let (id, dir) = (raft_id(settings.node_id), replica.dir().display());
     if first.get_node(&id).is_none() && is_rebuilt(replica)? {
         return Err(ControllerError::Incompatible(format!(
-            "{dir} was rebuilt: for this start, controller.quorum.voters has to name the voters of the new quorum"
+            "{dir} was rebuilt: for this startup, controller.quorum.voters must list the voters of the new quorum"
         )));
     }
     let (is_rebuilt, image) = (adopt_rebuilt(replica, first)?, replica.image());
@@ -227,8 +227,9 @@ fn begin(
     let was_broker = in_state.is_none() && has_other_nodes;
     if is_admitted && !is_rebuilt && was_broker {
         return Err(ControllerError::Incompatible(format!(
-            "{dir} is a broker's copy of the metadata, and as the only voter this node would begin a second history: \
-             name the cluster's controllers in controller.quorum.voters. If they are gone for good, {RECOVERY_HINT}"
+            "{dir} is a broker's copy of the metadata, and as the only voter this node would begin a second history \
+             that diverges from the cluster's metadata: name the cluster's controllers in controller.quorum.voters. \
+             If they are gone for good, {RECOVERY_HINT}"
         )));
     }
     // Each voter of Apache Kafka's dynamic quorum may name just one other as its bootstrap server.
@@ -264,7 +265,8 @@ fn check_settings(
     let listed = node_ids(&listed(settings));
     if settings.own.port == 0 && voters != [settings.node_id].into() {
         return Err(ControllerError::Incompatible(format!(
-            "this node is not the only controller of its cluster (voters: {voters:?}): listeners needs a controller listener"
+            "this node is not the only controller of its cluster (voters: {voters:?}): add a controller listener to \
+             the listeners setting"
         )));
     }
     if listed.is_empty() || listed == voters {
@@ -274,13 +276,15 @@ fn check_settings(
         tracing::warn!(
             ?voters,
             ?listed,
-            "controller.quorum.voters does not change the voters since add-controller or remove-controller was used"
+            "controller.quorum.voters no longer changes the voters, because add-controller or remove-controller has \
+             been used on this cluster"
         )
     } else {
         tracing::info!(
             ?voters,
             ?listed,
-            "the voters change once all listed controllers run with this controller.quorum.voters"
+            "the quorum's voters will change once all controllers listed in controller.quorum.voters run with this \
+             same list"
         )
     }
     Ok(())

@@ -192,7 +192,7 @@ impl Situation {
         };
         if let Some(id) = self.membership.voter_ids().find(is_outdated) {
             return Some(Verdict::Refuse(VoterChangeError::Unsupported(format!(
-                "Controller {} has to run a release that can change the voters.",
+                "Controller {} must be upgraded to a release that supports changing the voters.",
                 node_id(id)
             ))));
         }

@@ -54,13 +54,13 @@ impl Reachable {
                 && is_refused
                 && hints.iter().any(|hint| error.to_string().contains(hint))
             {
-                tracing::warn!(%controller, %error, "controller refuses this node");
+                tracing::warn!(%controller, %error, "another controller refuses this node's quorum requests");
             } else {
-                log_at!(level, %controller, %error, "controller does not answer");
+                log_at!(level, %controller, %error, "another controller does not answer this node's quorum requests");
             }
         } else if outage.end() || is_new {
             drop(outages);
-            tracing::info!(%controller, "controller answers");
+            tracing::info!(%controller, "another controller answers this node's quorum requests");
         }
     }
 }

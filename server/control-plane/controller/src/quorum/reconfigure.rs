@@ -126,7 +126,7 @@ impl Reconfigurer {
                 let lease = self.node.lease.limit();
                 // A step that times out here goes on in openraft; the next one waits until it is committed.
                 if let Ok(Err(error)) = timeout(lease, self.take_step(step, &now)).await {
-                    tracing::warn!(%error, "the members of the quorum were not changed");
+                    tracing::warn!(%error, "failed to change the membership of the controller quorum");
                     sleep(lease).await;
                 }
                 metrics.mark_changed();
@@ -203,7 +203,8 @@ impl Reconfigurer {
                 self.pending = Some(Pending {
                     request,
                     deadline,
-                    reason: "The quorum did not agree in time.".to_owned(),
+                    reason: "The quorum did not commit the voter change before the timeout."
+                        .to_owned(),
                     proposed: None,
                 });
             }
@@ -223,7 +224,7 @@ impl Reconfigurer {
         match change {
             VoterChange::Add { voter, .. } if !self.node.view.is_voter(voter.id) => {
                 if self.node.roster.settings.own.port == 0 {
-                    let text = "The active controller needs a controller listener first.";
+                    let text = "The active controller needs a controller listener before another controller can be added.";
                     return Err(VoterChangeError::Invalid(text.to_owned()));
                 }
                 let address = (voter.host.clone(), voter.port);

@@ -309,7 +309,7 @@ impl QuorumServer {
             let reserved = self.on_disk(move |node| node.disk_space.reserve(bytes, true));
             if let Err(error) = reserved.await? {
                 let level = self.no_space.lock().on_failure(clock::now());
-                log_at!(level, %error, "no space for what the active controller writes");
+                log_at!(level, %error, "no space on the disk for the metadata replicated from the active controller");
                 return Err(Refusal::NoSpace(error.into()));
             }
             self.no_space.lock().end();

@@ -97,7 +97,7 @@ impl Quorum {
     pub(crate) fn stop(mut self) {
         self.abandon();
         if self.thread.join().is_err() {
-            tracing::error!("the thread of the quorum panicked");
+            tracing::error!("the quorum thread panicked");
         }
     }
 }

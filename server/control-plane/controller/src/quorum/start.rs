@@ -100,7 +100,7 @@ impl Quorum {
         let started_alone = node.is_alone();
 
         let runtime = task::build_runtime(&mut tokio::runtime::Builder::new_current_thread())
-            .map_err(|error| StorageError::io("make a runtime for", &dir, error))?;
+            .map_err(|error| StorageError::io("create a runtime for", &dir, error))?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         let (machine, threads) = (state_machine.clone(), NetworkThreads::current());
@@ -171,10 +171,10 @@ async fn run(
     let _ = stopped.await;
     tasks.abort_all();
     if let Err(error) = raft.shutdown().await {
-        tracing::error!(%error, "the consensus did not end in order");
+        tracing::error!(%error, "Raft did not shut down cleanly");
     }
     if let Err(error) = machine.close().and_then(|()| store.sync()) {
-        tracing::error!(%error, "the quorum's log cannot be closed, the next start reads more of it");
+        tracing::error!(%error, "cannot close the quorum log cleanly; the next startup will read more of it");
     }
 }
 

@@ -117,7 +117,7 @@ impl StateMachine {
         loop {
             match work(&mut self.state.lock()) {
                 Err(error) if error.is_storage_full() && !has_logged => {
-                    tracing::error!(%error, "no space for metadata, waiting for some");
+                    tracing::error!(%error, "no space on the disk for the metadata log; waiting for free space");
                     has_logged = true;
                 }
                 Err(error) if error.is_storage_full() => {}
@@ -158,8 +158,9 @@ impl State {
                 return Ok(Applied::Appended);
             }
             // A crash left the log in the middle of the entry.
-            batches_from(&entry.batches, next_offset)?
-                .ok_or_else(|| self.corrupt("the log ends inside a batch of an entry"))?
+            batches_from(&entry.batches, next_offset)?.ok_or_else(|| {
+                self.corrupt("the metadata log ends inside a batch of a Raft entry")
+            })?
         } else {
             return Ok(Applied::Stale);
         };
@@ -182,7 +183,11 @@ impl State {
         let (end_offset, epoch) = match self.replica.write_snapshot(now_ms())? {
             Some(id) => (id.end_offset, id.epoch),
             None if self.replica.image().offset() < 0 => (0, 0),
-            None => return Err(self.corrupt("a snapshot is asked for inside a transaction")),
+            None => {
+                return Err(
+                    self.corrupt("a snapshot was requested while a metadata transaction is open")
+                );
+            }
         };
         let meta = SnapshotMetaFile {
             end_offset,
@@ -193,7 +198,7 @@ impl State {
         meta.write(self.replica.dir())?;
         self.snapshot = Some(meta);
         let snapshot = self.current_snapshot()?;
-        snapshot.ok_or_else(|| self.corrupt("the snapshot that was just written is not there"))
+        snapshot.ok_or_else(|| self.corrupt("the snapshot that was just written is missing"))
     }
 
     /// Reads the newest snapshot into memory for openraft; `None` if there is none.

@@ -84,7 +84,7 @@ impl Link {
         let result = tokio::select! {
             biased;
             result = timeout(limit, send(&mut self.client)) => result,
-            () = send_heartbeats(beside, vote), if bytes > 0 => Ok(Err(io::Error::other("this node leads no more"))),
+            () = send_heartbeats(beside, vote), if bytes > 0 => Ok(Err(io::Error::other("this node is no longer the quorum leader"))),
         };
         // Neither a heartbeat nor an error, such as a refused connection, says anything about the speed.
         if bytes > 0 && !matches!(result, Ok(Err(_))) {

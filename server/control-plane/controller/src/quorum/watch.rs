@@ -59,13 +59,13 @@ pub(super) async fn watch_consensus(
             && snapshot_asked_at.replace(progress) != Some(progress)
             && let Err(error) = raft.trigger().snapshot().await
         {
-            tracing::debug!(%error, "no snapshot, the consensus has ended");
+            tracing::debug!(%error, "cannot take a snapshot because Raft has shut down");
         }
         // Wake up when the lease ends, so that the leader stops deciding at once. A sole voter's lease never ends.
         let lease = node.lease_left();
         tokio::select! {
             biased;
-            changed = metrics.changed() => if changed.is_err() { break "the consensus has ended".to_owned() },
+            changed = metrics.changed() => if changed.is_err() { break "Raft has shut down".to_owned() },
             () = sleep(lease), if role.is_ready && lease <= node.lease.limit() => {}
         }
     };
@@ -83,7 +83,11 @@ fn on_membership(node: &Node, stored: &StoredMembership) {
     };
     if nodes(membership) != nodes(&roster.membership()) {
         let (voters, observers) = nodes(membership);
-        tracing::info!(?voters, ?observers, "the controllers have changed");
+        tracing::info!(
+            ?voters,
+            ?observers,
+            "the membership of the controller quorum has changed"
+        );
     }
     roster.set_membership(membership.clone());
     if roster.settings.voters.is_empty()
@@ -91,7 +95,7 @@ fn on_membership(node: &Node, stored: &StoredMembership) {
         && membership.voter_ids().any(|id| id != roster.id())
         && let Err(error) = mark_joined(node.view.metadata_log().dir())
     {
-        tracing::warn!(%error, "cannot note that this node has joined a quorum");
+        tracing::warn!(%error, "cannot record on disk that this node has joined a quorum");
     }
 }
 

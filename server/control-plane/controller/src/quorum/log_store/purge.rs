@@ -88,7 +88,7 @@ impl Inner {
         }
         match self.rewrite(None) {
             Err(error) if error.is_storage_full() => {
-                tracing::warn!(%error, "no space to write the quorum's log anew, it stays as it is");
+                tracing::warn!(%error, "no space on the disk to rewrite the quorum log; keeping the existing file");
                 Ok(())
             }
             result => result,
@@ -102,7 +102,8 @@ impl Inner {
         let backup = self.file.back_up()?;
         tracing::warn!(
             backup = %backup.display(),
-            "the quorum's log was purged for a snapshot that is not on disk; this controller votes again when it has caught up with the active one"
+            "the quorum's log was purged for a snapshot that is not on disk; this controller votes again when it has \
+             caught up with the active controller"
         );
         self.contents = Contents {
             vote: self.contents.vote,

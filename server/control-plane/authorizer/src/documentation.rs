@@ -9,18 +9,20 @@ const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/rights.md
 const REWRITE: &str = "HIGHWATER_REWRITE_DOCS";
 
 const HEAD: &str = "\
-# The rights of each API
+# ACL permissions for each API
 
-What a client needs when `authorizer.class.name` is set, as in Apache Kafka. A right is needed on each resource that the request names.
-Allowing Read, Write, Delete or Alter also allows Describe, and AlterConfigs also allows DescribeConfigs.
+This page lists the ACL permissions that a client needs for each API when `authorizer.class.name` is set. They are the same as in
+Apache Kafka. The client needs the permission on every resource that its request names.
+An ACL that allows Read, Write, Delete or Alter also allows Describe, and one that allows AlterConfigs also allows DescribeConfigs.
 
-A denial is the error for the type of resource, such as TOPIC_AUTHORIZATION_FAILED, whether or not the resource exists. A request
-for all topics, or by a regular expression, leaves out the topics that the client has no right on. The configurations of brokers,
-loggers and client metrics belong to the cluster. QuorumMessage is what Highwater's controllers send each other.
+A denied request gets the authorization error for the resource type, such as TOPIC_AUTHORIZATION_FAILED, whether or not the resource
+exists. If a request asks for all topics, or selects topics by a regular expression, the response omits the topics for which the client
+has no permission. The configurations of brokers, loggers and client metrics are covered by ACLs on the Cluster resource.
+QuorumMessage is the internal API that Highwater's controllers use among themselves.
 
 <!-- Generated from server/control-plane/authorizer/src/table.rs: HIGHWATER_REWRITE_DOCS=1 cargo test -p highwater-authorizer -->
 
-| API | needs |
+| API | required permissions |
 |---|---|
 ";
 
@@ -28,21 +30,21 @@ loggers and client metrics belong to the cluster. QuorumMessage is what Highwate
 fn condition(api: &str, right: &Right) -> Option<String> {
     let text = match (right.purpose, right.resource_type) {
         (Purpose::FromVersion(first), _) => {
-            return Some(format!("from version {first}, in place of the others"));
+            return Some(format!("from version {first}, instead of the other permissions"));
         }
-        (Purpose::OnController, _) => "at a controller's listener",
-        (Purpose::Entry, ResourceType::User) => "for an owner other than the client",
+        (Purpose::OnController, _) => "on a controller listener",
+        (Purpose::Entry, ResourceType::User) => "for a token owner other than the client",
         (Purpose::Entry, ResourceType::Cluster) if right.operation == Operation::ClusterAction => {
             "for the coordinator of a share partition"
         }
         (Purpose::Request | Purpose::Entry, _) => return None,
-        (Purpose::See, _) => "to see it in the response",
+        (Purpose::See, _) => "for the response to include it",
         (Purpose::AutoCreate, _) => "to create a missing topic",
-        (Purpose::AsReplica, _) if api == "Fetch" => "with a replica id, in place of Read",
+        (Purpose::AsReplica, _) if api == "Fetch" => "for a fetch with a replica id, instead of Read",
         (Purpose::AsReplica, _) => {
-            "for log levels at a controller's listener, in place of AlterConfigs"
+            "for log levels on a controller listener, instead of AlterConfigs"
         }
-        (Purpose::AnyTopic, _) => "without a transactional id; any one topic will do",
+        (Purpose::AnyTopic, _) => "without a transactional id; permission for any one topic is enough",
     };
     Some(text.to_owned())
 }

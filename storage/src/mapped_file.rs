@@ -15,6 +15,12 @@
 //! partitions cost neither descriptors nor maps; [`unsynced`] has the exception, and [`open_files`] the
 //! limit. This is the only file of the crate with `unsafe` in it.
 //!
+//! Appends do not go through the map, because copying into a mapped file causes page faults, which contend for the
+//! process's single address-space lock. That costs a third of the throughput, with a p99 latency of tens of
+//! milliseconds. Reads do use the map, because they then need no copy in user space.
+//!
+//! To *publish* written bytes is to make them visible to readers.
+//!
 //! # Example
 //!
 //! An active segment has 4,000 published bytes and a map of 1 GiB. A fetch takes the slice `1000..4000`. An append

@@ -1,4 +1,8 @@
 //! Changes of the finalized feature levels (KIP-584): by UpdateFeatures, and at the end of an upgrade.
+//!
+//! A level that an operator chooses, such as for `transaction.version` or `group.version`, is also
+//! stored as a setting of broker -1 (see `CHOICES`). This distinguishes a disabled feature from one
+//! that was never set, which an upgrade turns on.
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,8 @@
 //! - Each change of a partition raises its partition epoch by one. Leader epochs never go back.
 //!
 //! The maps of topics and configurations are persistent trees: a new image shares every topic that
-//! has not changed with the one before it.
+//! has not changed with the one before it. These maps, from the rpds crate, copy only the path to
+//! the changed entry, so a change is cheap however many partitions there are.
 //!
 //! # Example
 //!

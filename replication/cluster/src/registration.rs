@@ -1,5 +1,7 @@
 //! Registration of brokers and controllers (KIP-631, KIP-919).
 //!
+//! A *run* is one broker process, from startup to exit. It has one broker epoch.
+//!
 //! # Invariants
 //!
 //! - A broker epoch is the offset of its registration record, so each run of a broker has a higher

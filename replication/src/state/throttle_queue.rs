@@ -6,6 +6,10 @@
 //! *pass*: it is not held back until it has got records, even if the throttle has closed again.
 //! Those records count against the rate like any others.
 //!
+//! A replica that has been served goes to the back of the queue, which bounds every replica's wait.
+//! Rotating the starting point, or choosing by need, can fall into a cycle that skips one partition
+//! for ever.
+//!
 //! # Invariants
 //! - An opening gives out at most one pass, and the replicas of one peer hold at most one, so
 //!   passes cannot pile up into a burst.

@@ -3,6 +3,13 @@
 //! A network thread serves many connections, and all of them stand still while it waits. So before a step that may
 //! wait, the thread hands its other tasks to another thread, which becomes the network thread in its place. That takes
 //! some tens of microseconds, so it is for rare steps such as a roll, and not for every append.
+//!
+//! A roll needs the handover because creating files may wait for the disk. A thread also hands over when a partition's
+//! lock stays taken for 1 ms; the other producers of that partition then wait without occupying a thread. This way the
+//! append itself remains one plain call, the same for coordinators and followers as for producers.
+//!
+//! Writes of batches and index entries into the page cache stay on the network thread, since a handover costs more than
+//! they do. The kernel can still delay those writes.
 
 use std::time::Duration;
 

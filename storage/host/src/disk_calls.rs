@@ -4,6 +4,9 @@
 //! A call reads no clock. It joins the current one of two generations, and a watchdog begins the next generation once
 //! all calls of the previous one have ended. Age is thus counted in the watchdog's rounds, its *looks*, which do not go
 //! on while the process is stopped or the machine sleeps.
+//!
+//! Only calls that somebody is waiting for are tracked, because a background fsync of a whole segment may take a minute
+//! on a healthy disk.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

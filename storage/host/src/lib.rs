@@ -3,6 +3,9 @@
 //!
 //! Each function asks the [`Host`] of the current thread, which is the operating system unless whoever starts the node
 //! has called [`enter`]. Threads, runtimes and blocking work that are started through this crate inherit it.
+//!
+//! The host is inherited rather than passed as an argument, so the code that starts a node chooses it once, and it
+//! appears in no library's signatures. The monotonic clock is the tokio runtime's.
 
 #[doc(hidden)]
 pub mod aside;

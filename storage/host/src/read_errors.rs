@@ -4,6 +4,8 @@
 //! by zeros, and the interrupted code goes on. So whoever reads a map looks at the mark *afterwards*, and discards the
 //! result if it is set. Bytes sent to a socket cannot be discarded: [`write_intact`] looks at the mark before, and the
 //! handler waits for writes that are under way. Those get EFAULT from the kernel, never zeros.
+//!
+//! Without the handler, one unreadable page would kill the process. With it, only the affected log goes offline.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,4 +1,15 @@
 //! A connection: TCP, or what a replaced host uses in its place.
+//!
+//! On plaintext connections, large ranges of a file are sent with `sendfile`. Sending old data through the memory map
+//! takes three times the CPU, because each page has to be mapped first. `sendfile` is used only where it does not wait
+//! for pages that are already cached: see `system/sendfile.rs`.
+//!
+//! Responses still hold slices of the map, and this module finds the file by the slice's address. So TLS, other
+//! operating systems and the simulation need no second kind of response. After any error of `sendfile`, the bytes are
+//! written from the map, which reveals the cause.
+//!
+//! If the kernel evicts a page while a slow consumer is receiving its response, the network thread reads that page from
+//! disk again, with `sendfile` as with the map.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;

@@ -1,4 +1,7 @@
 //! Runtimes, tasks, threads and blocking work.
+//!
+//! Tasks are boxed before they are spawned. tokio compiles its task code for each type of future, so sharing one copy
+//! keeps the build short.
 
 use std::pin::Pin;
 use std::{io, thread};

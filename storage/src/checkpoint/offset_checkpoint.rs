@@ -4,6 +4,8 @@
 //! A change is made in memory first, and a write takes along all changes made so far. Whoever needs a change on disk
 //! writes only if no other write has taken it there. So any number of changes that are made before the first of them is
 //! needed share one write, and so do those of threads that wait for each other.
+//!
+//! Sharing writes matters because each write replaces the whole file, which lists every partition of its log directory.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

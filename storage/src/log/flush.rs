@@ -4,6 +4,11 @@
 //! directory entries of new files, and the leader epochs. Only then does the recovery point move. For example, with
 //! segments at 0, 100 and 200 and the recovery point at 150, `flush_below(200)` syncs segment 100 and the directory,
 //! and moves the recovery point to 200. Appends go on meanwhile.
+//!
+//! A directory is synced with the next flush, not when a file is created in it. A file's name must be as durable as its
+//! flushed records, but no append and no topic creation should wait for that.
+//!
+//! The *sweep* is the periodic pass over the logs that flushes them and closes unused files.
 
 use std::path::Path;
 use std::sync::atomic::Ordering;

@@ -12,6 +12,9 @@
 //! For example, the recovery point is 1,000, the mark is at 90,000, and the process is killed with the log end at
 //! 90,500. The next start verifies the last batch before the mark and the 500 offsets after it, and takes the producers
 //! from the mark. After a reboot it verifies everything from offset 1,000.
+//!
+//! Unlike a recovery point, the mark waits only for writeback, and not for a commit of the file system's journal. It
+//! therefore stays closer to the log's end, and recovery at startup has less to check.
 
 use std::fs::File;
 use std::io;

@@ -8,6 +8,8 @@
 //! At every moment exactly one directory counts. After a crash in step 1 it is the source's `TOPIC-N`, and the move
 //! starts over. After a crash between steps 2 and 3, the start finds `-moved` and `-future` with the same id and does
 //! step 3 itself.
+//!
+//! Because the open `Log` switches to the copy, leaders, fetchers and waiting requests need not know about the move.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -4,6 +4,13 @@
 //! that, readers are parted from the file. Each map knows which of its bytes are lent out, and the pages of those that
 //! go are replaced by a copy in memory, at the same addresses. The copy is as large as what readers hold of the cut.
 //! Pages that `sendfile` has handed to a socket [leave the page cache](system::detach_page) unchanged.
+//!
+//! The page at the cut is evicted by a direct write, because the kernel would otherwise zero its tail while `sendfile`
+//! is still sending it.
+//!
+//! The file is shortened in place and before the next append. Copying the remaining records to a new file would cost
+//! the time and space of up to a whole segment during a failover. Shortening the file later would let Apache Kafka see
+//! the truncated records if it opened the directory after a kill.
 #![deny(unsafe_code)]
 
 use std::collections::BTreeMap;

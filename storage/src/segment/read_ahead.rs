@@ -1,4 +1,9 @@
 //! Reading a segment from disk in large pieces. The map that readers share reads only the page that is touched.
+//!
+//! That shared map must not read ahead, since doing so would block a network thread. A long scan therefore gets a
+//! sequential map of its own. Requesting the pages with `MADV_WILLNEED` instead takes several times the CPU.
+//!
+//! Data is *cold* if it is not in the page cache, so that reading it waits for the disk.
 
 use std::ops::Range;
 use std::sync::Arc;

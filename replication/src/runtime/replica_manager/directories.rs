@@ -4,6 +4,10 @@
 //! a replica as lost when it cannot be used, so that the controller elects another leader: its log
 //! has failed or could not be opened, or it leads and has found the disk full. When the replica can
 //! be used again, the broker reports its directory.
+//!
+//! When a log directory hangs, the broker asks to be fenced as a whole. Its network threads, its
+//! fetchers and the thread that applies metadata serve all directories. Each would get stuck in
+//! turn, and the broker would keep leading with stale metadata.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,4 +1,7 @@
 //! The rights that each API needs, as Apache Kafka asks for them. `docs/rights.md` is made from this.
+//!
+//! All permissions are in this one table, and handlers ask for them by purpose. Anything that the table lacks is
+//! denied, so a new API cannot be left unprotected by oversight.
 
 use highwater_cluster::acls::{Operation, ResourceType};
 

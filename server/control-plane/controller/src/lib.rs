@@ -13,6 +13,9 @@
 //!
 //! [`ControllerBackground`] submits what no client asks for, such as the fencing of silent brokers.
 //!
+//! The metadata consists of KRaft's own records, so Kafka's tools can read the log, and the same log and image serve
+//! one node or many. openraft replicates the records, because consensus is better taken from a well-tested library.
+//!
 //! # Invariants
 //! - Only the active controller decides requests: the Raft leader that has committed the first records of its epoch and
 //!   has recently heard from a majority.

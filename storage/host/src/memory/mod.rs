@@ -5,6 +5,10 @@
 //!
 //! A measurement does not show what state will need later, when nothing can be refused any more: the groups of a broker
 //! that stops, or the tombstones of offsets that expire. That is the *reserve*, and it comes from the counts too.
+//!
+//! State is admitted by measurement because estimates err in both directions, and separate budgets refuse state while
+//! most memory is free. The counts also show which kind of state is large, which the measurement cannot. The memory of
+//! a request is still estimated, since a measurement would come only after the allocation.
 
 mod account;
 #[cfg(test)]

@@ -3,6 +3,9 @@
 //! It conflicts with the record lock that Java takes, also over NFS. Unlike that one, it holds within a process too, and
 //! does not end when another descriptor of the file is closed. Systems without it get `flock`, which on the BSDs has the
 //! same properties.
+//!
+//! This one lock therefore keeps both Apache Kafka and a second broker in the same process out of a log directory.
+//! Taking two kinds of lock instead would fail on macOS and NFS, where they conflict with each other.
 
 use std::fs::File;
 use std::io;

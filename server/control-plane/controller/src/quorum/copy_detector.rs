@@ -11,6 +11,9 @@
 //!
 //! A directory without a marker counts as the original. Earlier releases wrote none, and an operator vouches for a copy
 //! by deleting it.
+//!
+//! The directory id cannot reveal a copy or a restored backup, since both have the original's id. The inode's change
+//! time could, but `chown` changes it too, and Kubernetes runs `chown` at every mount.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};

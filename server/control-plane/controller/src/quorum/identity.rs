@@ -9,6 +9,11 @@
 //! There are three ways in: to join as a learner under a new Raft id, to found a new cluster, and, where no leader can
 //! be elected otherwise, to resume as a voter that the log already names.
 //!
+//! A controller on another disk is thus a new member, which replaces the old one by an ordinary change of the voters,
+//! so elections and commits need no special rules. The address is no part of the identity because addresses change in
+//! normal operation, for example at each restart of a pod. A log resumes only the Raft id that it has stored, wherever
+//! it runs.
+//!
 //! # Invariants
 //! - A log never takes the Raft id under which an admitted controller answers.
 //! - A resumed voter votes in no term in which any controller that answered has voted.

@@ -4,6 +4,9 @@
 //! RemoveRaftVoter request; to a voter list on which all the controllers that it names agree; and when a controller is
 //! back on another directory, which makes it a learner with a new [identity](super::identity) beside its old voter.
 //!
+//! A voter list needs that agreement because each node knows only its own list, and the lists differ during a rolling
+//! restart.
+//!
 //! # Invariants
 //! - The log alone says who votes. Each controller has one voter list, so lists that differ during a rolling restart
 //!   cannot move the voters back and forth.

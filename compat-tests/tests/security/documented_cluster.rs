@@ -40,7 +40,7 @@ fn its_topics_get_three_replicas() {
         "users",
         &format!("SCRAM-SHA-256=[name=admin,password={SECRET}]\r\n"),
     );
-    let client = example("A Java client of hers needs")
+    let client = example("a Java client needs")
         .replace("highwater-data", "certs")
         .replace("alice-secret", SECRET)
         .replace("alice", "admin");
@@ -59,7 +59,7 @@ fn its_topics_get_three_replicas() {
             }
             _ => format!("{line}\n"),
         };
-        let mut settings: String = example("## A cluster").lines().map(own).collect();
+        let mut settings: String = example("## Secure a cluster").lines().map(own).collect();
         for (node, ports) in (1..).zip(ports) {
             for (documented, port) in ports {
                 let address = format!("kafka{node}.example.org:{documented}");

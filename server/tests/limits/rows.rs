@@ -52,7 +52,7 @@ metadata.state.max.bytes
 http.max.response.bytes
     both    server/tests/memory/routes.rs::no_route_takes_a_broker_beyond_its_budgets
     both    server/node/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not
-max.connections, also
+max.connections, for
     both    server/tests/network/serving.rs::at_max_connections_a_client_waits_until_another_ends
     both    server/tests/network/limits.rs::a_listener_at_its_own_limit_accepts_again_when_a_connection_ends
     both    server/tests/network/memory.rs::among_many_connections_small_frames_count_too
@@ -60,7 +60,7 @@ max.connections, also
 max.connections.before.login
     refused server/tests/network/limits.rs::connections_that_do_not_log_in_are_few_and_leave_the_others_alone
     served  server/tests/network/limits.rs::a_fleet_that_returns_at_once_logs_in_in_turn
-strangers on any other listener
+connections that have not sent a request
     both    server/tests/limits/connections.rs::strangers_may_have_a_quarter_of_the_descriptors
 max.connections.per.ip
     both    server/tests/network/serving.rs::connections_from_one_address_are_limited_and_counted_again_when_one_ends
@@ -74,24 +74,24 @@ connections.max.login.ms
     served  server/tests/network/limits.rs::the_time_that_the_broker_takes_does_not_count_against_a_login
 connections.max.idle.ms
     both    server/tests/network/serving.rs::an_idle_connection_is_closed_also_when_a_request_is_parked_but_not_while_a_handler_runs
-what one connection has pending
+in-flight requests
     both    server/tests/network/serving.rs::requests_in_flight_are_bounded
     both    server/tests/network/serving.rs::a_client_that_does_not_read_is_not_read_from
-refused batches
+rejected batches
     both    server/node/records/src/api/produce/retries.rs::connections_share_their_room_and_keep_the_newest_refusals
 sasl.server.max.receive.size
     both    server/tests/limits/connections.rs::a_login_may_fill_the_largest_frame_and_no_more
     refused server/protocol/network/src/login/tests.rs::a_stranger_has_no_long_list_decoded
 socket.request.max.bytes
     both    server/tests/network/serving.rs::the_largest_request_is_served_and_one_byte_more_is_not
-weight
+estimated memory cost
     both    server/tests/limits/requests.rs::a_fetch_may_weigh_an_eighth_of_the_memory
     both    server/tests/limits/streams.rs::a_member_may_list_as_many_tasks_as_its_request_may_weigh
-elements in all its arrays
+total number of array elements
     both    server/tests/limits/requests.rs::a_request_may_have_a_million_elements_and_strings_of_32_767_bytes
-how often a response describes
+how often one response describes
     both    server/tests/broker/limits.rs::nothing_is_described_more_than_twice_in_one_response
-responses that describe state
+memory for building list
     refused server/tests/memory/every_api.rs::no_response_about_a_full_broker_takes_it_beyond_its_memory
     served  server/tests/limits/groups.rs::offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again
 invalid records
@@ -102,7 +102,7 @@ max.incremental.fetch.session.cache.slots
     both    server/node/records/src/fetch_session/cache.rs::a_full_cache_answers_without_a_session
 max.request.partition.size.limit
     both    server/tests/limits/requests.rs::partitions_beyond_the_size_of_a_page_come_with_the_next
-partitions that it creates
+partitions that one request creates
     both    replication/cluster/src/tests/create_topics.rs::more_than_10000_partitions_refuse_the_whole_request
     both    replication/cluster/src/tests/security_changes.rs::one_request_creates_or_deletes_a_bounded_number_of_acls
     served  server/tests/limits/streams.rs::changelogs_that_need_more_metadata_records_than_one_request_may_write_are_all_created
@@ -111,9 +111,9 @@ message.max.bytes
     refused storage/src/record_batch/inflating_tests.rs::recompressing_stops_at_the_largest_batch
 max.decompressed.message.bytes
     both    server/tests/limits/batches.rs::each_record_of_any_codec_may_inflate_to_max_decompressed_message_bytes
-a batch, decompressed
+size of a batch after decompression
     both    server/tests/limits/batches.rs::in_the_topics_of_coordinators_a_batch_may_inflate_only_to_max_message_bytes
-how far back
+compression window
     both    storage/src/record_batch/inflating_tests.rs::a_window_may_be_as_large_as_max_message_bytes
     both    storage/src/record_batch/inflating_tests.rs::a_large_window_is_refused_only_if_the_payload_can_fill_it
 decompressed size of a gzip member
@@ -125,7 +125,7 @@ decompression.max.bytes
 threads for produced batches
     refused server/node/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
-threads for searches
+threads for offset lookups
     refused server/node/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
 group.max.size
@@ -139,7 +139,7 @@ size of one offset commit
     both    server/tests/limits/groups.rs::a_commit_may_fill_one_batch
     both    server/tests/limits/groups.rs::a_classic_group_may_fill_one_batch_and_a_join_8_mib
     both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
-subscriptions of a classic group
+total size of all members' subscriptions
     both    server/tests/limits/groups.rs::a_classic_group_may_be_as_large_as_can_be_described
 a subscription's regular expression
     both    server/protocol/wire/src/re2/tests.rs::size_and_depth_are_bounded
@@ -151,13 +151,13 @@ share.partition.max.record.locks
 tasks of a Streams group
     both    server/tests/limits/streams.rs::standbys_that_would_be_too_many_tasks_are_left_out
     both    server/tests/limits/streams.rs::the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them
-what a Streams member sends
+size of the fields in a Streams
     both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
     both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
-markers that are on their way
+commit and abort markers
     both    server/coordinators/transactions/src/actions.rs::markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction
     served  server/tests/limits/transactions.rs::a_transaction_with_more_markers_than_may_be_on_their_way_completes
-requests that wait for the previous request
+requests that are queued
     refused server/coordinators/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
     served  server/coordinators/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
 producer_byte_rate
@@ -181,27 +181,27 @@ files with unsynced writes
     both    storage/src/log/tests/many_segments.rs::busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback
 offsets of a partition
     both    storage/src/log/tests/large_offsets.rs::a_batch_for_which_no_offsets_are_left_is_refused
-connections that are being served
+concurrent HTTP connections
     both    server/node/web/src/server/tests.rs::silent_clients_keep_nobody_waiting_and_the_oldest_gives_way
-size of a request's head
+size of an HTTP request
     both    server/tests/limits/http.rs::a_head_may_have_16_kib_and_the_body_of_a_call_2_mib
     refused server/node/web/src/server/tests.rs::clients_that_send_nothing_are_dropped_and_make_room_for_others
-lifetime of a connection
+lifetime of an HTTP connection
     refused server/tests/limits/http.rs::a_call_whose_body_never_comes_is_closed_at_the_end_of_its_lifetime
     served  server/node/web/src/server/tests.rs::a_stream_of_events_outlasts_other_requests
-committed offsets whose lag
+committed offsets for which
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 kinds of client software
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 open overview pages
     both    server/node/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
-calls that read records
+concurrent console requests
     refused server/tests/limits/http.rs::a_third_call_that_reads_records_waits_and_gives_up
     served  server/tests/limits/http.rs::two_calls_read_records_at_the_same_time
-one such call
+records that one console request reads
     refused server/tests/cli/console.rs::cursors_follow_retention_and_the_tail_never_falls_behind
     served  server/node/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
-partitions in a chart
+partitions that the console includes
     both    server/tests/memory/routes.rs::a_chart_may_have_20_000_partitions
 ";
 

@@ -11,7 +11,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     };
     families.counters(
         "highwater_authorizer_denials",
-        "Rights that requests needed and did not have, by the type of the resource.",
+        "Authorization failures: permissions that a request needed but did not have, by resource type.",
         denials.map(|(resource_type, count)| ([("resource_type", resource_type)], count)),
     )
 }

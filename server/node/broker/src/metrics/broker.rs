@@ -21,7 +21,7 @@ pub(super) fn encode_state(families: &mut Families<'_>, broker: &Broker) -> fmt:
     };
     families.gauge(
         "kafka_server_kafkaserver_brokerstate",
-        "1 while starting, 2 while recovering, 3 while running, 6 while stopping.",
+        "Broker state: 1 during startup, 2 during log recovery, 3 while running, 6 during shutdown.",
         state,
     )
 }
@@ -34,12 +34,12 @@ pub(super) fn encode(
     replicas(families, broker, hosted)?;
     families.gauge(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
-        "Incremental fetch sessions that are remembered.",
+        "Incremental fetch sessions in the cache.",
         number(broker.fetch_sessions.len()),
     )?;
     families.counter(
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictions",
-        "Incremental fetch sessions that had to make room.",
+        "Incremental fetch sessions that were evicted from the cache.",
         broker.fetch_sessions.evictions(),
     )
 }
@@ -69,22 +69,22 @@ fn replicas(
         ("leadercount", "Partitions that this broker leads.", led),
         (
             "offlinereplicacount",
-            "Partitions whose log cannot be used.",
+            "Offline replicas: partitions whose log on this broker cannot be used.",
             broker.replicas.offline_count(),
         ),
         (
             "underreplicatedpartitions",
-            "Led partitions with a replica outside the ISR.",
+            "Partitions led by this broker that have a replica outside the ISR.",
             under_replicated,
         ),
         (
             "underminisrpartitioncount",
-            "Led partitions with too few in-sync replicas.",
+            "Partitions led by this broker whose ISR is smaller than min.insync.replicas.",
             under_min_isr,
         ),
         (
             "atminisrpartitioncount",
-            "Led partitions with as few in-sync replicas as are allowed.",
+            "Partitions led by this broker whose ISR size equals min.insync.replicas.",
             at_min_isr,
         ),
     ] {
@@ -93,7 +93,7 @@ fn replicas(
     replication(families, broker)?;
     families.gauges(
         "kafka_server_delayedoperationpurgatory_purgatorysize",
-        "Requests that wait for records or for their commit, counted once a partition.",
+        "Requests that are waiting for new records or for records to be committed, counted once per partition.",
         [([("delayedoperation", "Fetch")], number(waiting))],
     )
 }
@@ -103,32 +103,32 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     for (name, help, counter) in [
         (
             "kafka_server_replicamanager_isrexpandspersec",
-            "Changes by which a replica joined an ISR of this leader.",
+            "ISR expansions in partitions led by this broker.",
             &metrics.isr_expands,
         ),
         (
             "kafka_server_replicamanager_isrshrinkspersec",
-            "Changes by which replicas left an ISR of this leader.",
+            "ISR shrinks in partitions led by this broker.",
             &metrics.isr_shrinks,
         ),
         (
             "kafka_server_replicamanager_failedisrupdatespersec",
-            "Changes of an ISR that the controller refused.",
+            "ISR changes that the controller rejected.",
             &metrics.failed_isr_updates,
         ),
         (
             "kafka_server_brokertopicmetrics_replicationbytesinpersec",
-            "Bytes of records that were fetched from leaders.",
+            "Bytes of records that this broker fetched from leaders for replication.",
             &metrics.replication_bytes_in,
         ),
         (
             "kafka_server_brokertopicmetrics_replicationbytesoutpersec",
-            "Bytes of records that were read for followers.",
+            "Bytes of records that this broker read for followers' fetches.",
             &metrics.replication_bytes_out,
         ),
         (
             "highwater_replica_truncations",
-            "Times that a follower truncated its log where the leader's diverges.",
+            "Times that a follower on this broker truncated its log because it had diverged from the leader's log.",
             &metrics.truncations,
         ),
     ] {
@@ -139,7 +139,7 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     for (name, help, value) in [
         (
             "fetchercount",
-            "Replica fetchers.",
+            "Number of replica fetchers on this broker.",
             number(summary.fetchers),
         ),
         (
@@ -152,7 +152,7 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     }
     let (name, help) = (
         format!("{prefix}_maxlag"),
-        "Most records that a follower here lacks.",
+        "Maximum lag, in records, of any follower replica on this broker.",
     );
     if families.has_confluent_names {
         families.gauges(&name, help, [([("clientid", "Replica")], summary.max_lag)])
@@ -165,7 +165,7 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
 pub(super) fn encode_for_any_role(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     families.counters(
         "highwater_replication_refused",
-        "What was refused for the sake of replication, by reason.",
+        "Requests that were rejected under a replication rule, by reason.",
         RefusalReason::ALL.map(|reason| {
             let count = broker.refusals.count(reason);
             ([("reason", reason.as_str())], count)
@@ -193,18 +193,18 @@ pub(super) fn encode_for_any_role(families: &mut Families<'_>, broker: &Broker) 
     let cordoned = Vec::from_iter(cordoned);
     families.gauge(
         "kafka_log_logmanager_cordonedlogdirectorycount",
-        "Log directories that get no new partitions.",
+        "Cordoned log directories, which receive no new partitions.",
         cordoned.iter().map(|(_, one)| one).sum::<i64>(),
     )?;
     families.gauges(
         "kafka_log_logmanager_logdirectorycordoned",
-        "1 for a log directory that cordoned.log.dirs names.",
+        "1 if the log directory is listed in cordoned.log.dirs, otherwise 0.",
         cordoned,
     )?;
     dirs.retain(|(_, dir)| dir.total_bytes > 0);
     families.gauges(
         "highwater_log_dir_total_bytes",
-        "Size of the file system of a log directory.",
+        "Total size in bytes of the file system that holds a log directory.",
         dirs.iter()
             .map(|(path, dir)| ([("log_dir", path.as_str())], number(dir.total_bytes))),
     )?;

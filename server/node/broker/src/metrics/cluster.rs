@@ -27,32 +27,32 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         ),
         (
             "offlinepartitionscount",
-            "Partitions without a leader, on the active controller.",
+            "Partitions without a leader. Only the active controller counts them.",
             number(offline),
         ),
         (
             "preferredreplicaimbalancecount",
-            "Partitions that their first replica does not lead, on the active controller.",
+            "Partitions that are not led by their preferred leader. Only the active controller counts them.",
             number(imbalanced),
         ),
         (
             "activebrokercount",
-            "Brokers that may lead.",
+            "Active brokers, which can lead partitions.",
             number(active),
         ),
         (
             "fencedbrokercount",
-            "Brokers that may not lead.",
+            "Registered brokers that are not active, and so cannot be elected as leaders.",
             number(image.brokers().len() - active),
         ),
         (
             "globaltopiccount",
-            "Topics of the cluster.",
+            "Number of topics in the cluster.",
             number(image.topic_count()),
         ),
         (
             "globalpartitioncount",
-            "Partitions of the cluster.",
+            "Number of partitions in the cluster.",
             number(image.partition_count()),
         ),
     ] {
@@ -60,12 +60,12 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     }
     families.gauge(
         "kafka_server_raft_metrics_log_end_offset",
-        "End of the metadata that is in effect.",
+        "Offset up to which this node has applied the metadata log.",
         image.offset() + 1,
     )?;
     families.gauge(
         "kafka_server_raft_metrics_current_epoch",
-        "Epoch of the metadata that is in effect.",
+        "Epoch of the latest metadata that this node has applied.",
         i64::from(image.epoch()),
     )
 }

@@ -9,7 +9,8 @@ use highwater_wire::CloseReason;
 use super::families::{Families, number};
 use super::recent::Recent;
 
-const BY_SOFTWARE: &str = "Connections that are open, by the software that their client has named.";
+const BY_SOFTWARE: &str =
+    "Open connections, by the software name and version that the client reported.";
 
 pub(super) fn encode(
     families: &mut Families<'_>,
@@ -20,7 +21,7 @@ pub(super) fn encode(
     let refused = refused.into_iter().chain(metrics.refused_for_memory());
     families.counters(
         "highwater_network_refused",
-        "Connections that the broker ended, by reason.",
+        "Connections that the broker closed, by reason.",
         refused.map(|(reason, count)| ([("reason", reason)], count)),
     )?;
     families.counter(
@@ -75,8 +76,16 @@ pub(super) fn encode(
         with_labels("client_software_name", "client_software_version"),
     )?;
     for (event, help, is_end) in [
-        ("creation", "Connections accepted a second, lately.", false),
-        ("close", "Connections ended a second, lately.", true),
+        (
+            "creation",
+            "Recent rate of accepted connections per second.",
+            false,
+        ),
+        (
+            "close",
+            "Recent rate of closed connections per second.",
+            true,
+        ),
     ] {
         let name = format!("kafka_server_socketservermetrics_connection_{event}_rate");
         let rates = listeners.iter().map(|(listener, totals)| {

@@ -106,7 +106,7 @@ impl<'a> Families<'a> {
         max: Duration,
         average: Duration,
     ) -> fmt::Result {
-        let help = format!("Milliseconds for loading a partition of {topic}.");
+        let help = format!("Time in milliseconds taken to load a partition of {topic}.");
         for (kind, time) in [("max", max), ("avg", average)] {
             let name = format!("{prefix}_partition_load_time_{kind}");
             self.gauge(&name, &help, time.as_secs_f64() * 1_000.0)?;

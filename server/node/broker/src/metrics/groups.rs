@@ -35,7 +35,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
                 "kafka_coordinator_group_groupmetadatamanager_numgroups{}",
                 state.to_lowercase()
             ),
-            "Groups of the classic protocol in this state.",
+            "Groups that use the classic protocol and are in this state.",
             in_state(GroupType::Classic, state),
         )?;
     }
@@ -52,13 +52,13 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     )?;
     families.gauges(
         &format!("{PREFIX}_consumer_group_count"),
-        "Groups of the consumer protocol, by state.",
+        "Groups that use the consumer protocol, by state.",
         ["empty", "assigning", "reconciling", "stable"]
             .map(|state| ([("state", state)], in_state(GroupType::Consumer, state))),
     )?;
     families.counter(
         &format!("{PREFIX}_consumer_group_rebalance_count"),
-        "New epochs of groups of the consumer protocol.",
+        "Rebalances (new group epochs) of groups that use the consumer protocol.",
         broker.groups.consumer_group_rebalances(),
     )?;
     families.gauges(
@@ -68,7 +68,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     )?;
     families.counter(
         &format!("{PREFIX}_share_group_rebalance_count"),
-        "New epochs of share groups.",
+        "Rebalances (new group epochs) of share groups.",
         broker.groups.share_group_rebalances(),
     )?;
     families.gauges(
@@ -79,7 +79,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     )?;
     families.counter(
         &format!("{PREFIX}_streams_group_rebalance_count"),
-        "New epochs of Streams groups.",
+        "Rebalances (new group epochs) of Streams groups.",
         broker.groups.streams_group_rebalances(),
     )?;
     let times = broker.groups.load_times();

@@ -13,12 +13,13 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     let all = [broker.state_usage(), broker.request_usage()].concat();
     families.gauges(
         "highwater_memory_used_bytes",
-        "Memory in use: by the process, by it after a takeover of other brokers' groups and transactions, and in each budget.",
+        "Memory in use, by budget. The process budget covers the whole process, and takeover adds the reserve for \
+         taking over other brokers' groups and transactions.",
         all.iter().map(|it| ([("budget", it.budget)], number(it.used))),
     )?;
     families.gauges(
         "highwater_memory_limit_bytes",
-        "The use from which on clients are refused or have to wait.",
+        "The memory use at which the broker begins to reject clients or make them wait, by budget.",
         (all.iter()).filter_map(|it| Some(([("budget", it.budget)], number(it.limit?)))),
     )
 }

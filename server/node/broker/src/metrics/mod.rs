@@ -82,7 +82,7 @@ impl Metrics {
         match Lags::of_cluster(&self.broker, &self.leaders).await {
             Ok(lags) => Box::new(move || self.page(Some(lags))),
             Err(error) => {
-                tracing::error!(%error, "reading the offsets of groups failed");
+                tracing::error!(%error, "reading the groups' offsets for the consumer lag metrics failed");
                 Box::new(|| Err(fmt::Error))
             }
         }

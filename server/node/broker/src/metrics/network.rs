@@ -60,7 +60,7 @@ pub(super) fn encode(
     )?;
     families.counters(
         "highwater_fetch_requests",
-        "Fetches of consumers and of followers that were answered.",
+        "Completed fetch requests from consumers and from followers.",
         counts(fetches),
     )?;
     families.histograms(

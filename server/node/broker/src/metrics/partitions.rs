@@ -54,20 +54,23 @@ struct Replica {
 /// Alerts add these up, so they remain as sums where there are no series by partition.
 #[rustfmt::skip]
 const MIN_ISR: [Row<Replica>; 2] = [
-    ("kafka_cluster_partition_underminisr", "1 if this leader has too few in-sync replicas for acks=all.", |it| Some(it.health.is_under_min_isr.into())),
-    ("kafka_cluster_partition_atminisr", "1 if this leader has as few in-sync replicas as acks=all allows.", |it| Some(it.health.is_at_min_isr.into())),
+    ("kafka_cluster_partition_underminisr", "1 if this broker leads the partition and its ISR is smaller than \
+         min.insync.replicas.", |it| Some(it.health.is_under_min_isr.into())),
+    ("kafka_cluster_partition_atminisr", "1 if this broker leads the partition and its ISR size equals \
+         min.insync.replicas.", |it| Some(it.health.is_at_min_isr.into())),
 ];
 
 #[rustfmt::skip]
 const OF_REPLICAS: [Row<Replica>; 8] = [
-    ("kafka_log_log_size", "Bytes of a partition's log.", |it| Some(number(it.log.size_in_bytes()))),
-    ("kafka_log_log_numlogsegments", "Segments of a partition's log.", |it| Some(number(it.log.segment_count()))),
-    ("kafka_log_log_logstartoffset", "First offset of a partition.", |it| Some(it.log.log_start_offset())),
-    ("kafka_log_log_logendoffset", "Next offset of a partition.", |it| Some(it.log.log_end_offset())),
+    ("kafka_log_log_size", "Size of a partition's log in bytes.", |it| Some(number(it.log.size_in_bytes()))),
+    ("kafka_log_log_numlogsegments", "Number of segments in a partition's log.", |it| Some(number(it.log.segment_count()))),
+    ("kafka_log_log_logstartoffset", "Log start offset of a partition.", |it| Some(it.log.log_start_offset())),
+    ("kafka_log_log_logendoffset", "Log end offset of a partition.", |it| Some(it.log.log_end_offset())),
     ("kafka_cluster_partition_laststableoffsetlag", "Offsets between the last stable offset and the high watermark.", |it| Some(it.log.high_watermark() - it.log.last_stable_offset())),
-    ("kafka_cluster_partition_replicascount", "Replicas of a partition on its leader, else 0.", |it| Some(if it.health.is_led { number(it.view.replicas.len()) } else { 0 })),
-    ("kafka_topic_partition_current_offset", "High watermark of a partition, from its leader.", |it| end_for_consumers(&it.view, &it.log)),
-    ("kafka_topic_partition_oldest_offset", "First offset of a partition, from its leader.", |it| it.health.is_led.then(|| it.log.log_start_offset())),
+    ("kafka_cluster_partition_replicascount", "Number of replicas of a partition, as reported by its leader. \
+         Followers report 0.", |it| Some(if it.health.is_led { number(it.view.replicas.len()) } else { 0 })),
+    ("kafka_topic_partition_current_offset", "High watermark of a partition, as reported by its leader.", |it| end_for_consumers(&it.view, &it.log)),
+    ("kafka_topic_partition_oldest_offset", "Log start offset of a partition, as reported by its leader.", |it| it.health.is_led.then(|| it.log.log_start_offset())),
 ];
 
 /// Where the replicas of a partition stand.
@@ -81,10 +84,10 @@ struct Placement {
 
 #[rustfmt::skip]
 const OF_PLACEMENTS: [Row<Placement>; 5] = [
-    ("kafka_topic_partition_leader", "Id of a partition's leader; -1 for none.", |it| Some(it.leader.into())),
-    ("kafka_topic_partition_leader_is_preferred", "1 if a partition's first replica leads it.", |it| Some(it.is_preferred.into())),
-    ("kafka_topic_partition_replicas", "Replicas of a partition.", |it| Some(number(it.replicas))),
-    ("kafka_topic_partition_in_sync_replica", "In-sync replicas of a partition.", |it| Some(number(it.in_sync))),
+    ("kafka_topic_partition_leader", "Broker id of a partition's leader, or -1 if it has no leader.", |it| Some(it.leader.into())),
+    ("kafka_topic_partition_leader_is_preferred", "1 if a partition is led by its preferred leader.", |it| Some(it.is_preferred.into())),
+    ("kafka_topic_partition_replicas", "Number of replicas of a partition.", |it| Some(number(it.replicas))),
+    ("kafka_topic_partition_in_sync_replica", "Number of in-sync replicas of a partition.", |it| Some(number(it.in_sync))),
     ("kafka_topic_partition_under_replicated_partition", "1 if a partition has a replica outside the ISR, or no leader.", |it| Some(it.is_under_replicated.into())),
 ];
 

@@ -17,27 +17,32 @@ pub static LINES_LEFT_OUT: AtomicU64 = AtomicU64::new(0);
 pub(super) fn encode(families: &mut Families<'_>) -> fmt::Result {
     families.info(
         "highwater_build",
-        "This program.",
+        "Information about this build of Highwater.",
         [("version", release::VERSION), ("commit", release::commit())],
     )?;
     families.counter(
         "highwater_log_lines_left_out",
-        "Log lines that were left out because clients caused too many, or the output could not be written.",
+        "Log lines that were dropped because clients caused too many of them, or because the output could not be \
+         written.",
         LINES_LEFT_OUT.load(Relaxed),
     )?;
     families.counter(
         "highwater_http_connections_displaced",
-        "Waiting HTTP connections that were closed to make room for later ones.",
+        "Waiting HTTP connections that were closed to make room for new connections.",
         highwater_web::DISPLACED.load(Relaxed),
     )?;
     let (stats, work) = (ProcessStats::read(), ProcessWork::read());
     if let Some(seconds) = stats.cpu_seconds {
-        families.counter("process_cpu_seconds", "Processor time used.", seconds)?;
+        families.counter(
+            "process_cpu_seconds",
+            "CPU time used by the process, in seconds.",
+            seconds,
+        )?;
     }
     if let Some(seconds) = stats.start_seconds {
         families.gauge(
             "process_start_time_seconds",
-            "When the process began, in seconds since 1970.",
+            "Start time of the process, in seconds since the Unix epoch.",
             seconds,
         )?;
     }
@@ -49,7 +54,7 @@ pub(super) fn encode(families: &mut Families<'_>) -> fmt::Result {
         ),
         (
             "process_anonymous_memory_bytes",
-            "Resident memory that is no file's.",
+            "Resident memory of the process, excluding memory-mapped files.",
             stats.anonymous_bytes,
         ),
         ("process_threads", "Threads.", stats.threads),
@@ -81,7 +86,7 @@ fn memory(families: &mut Families<'_>, stats: &ProcessStats, work: &ProcessWork)
     let heap = |bytes| ([("area", "heap")], bytes);
     families.gauges(
         "jvm_memory_used_bytes",
-        "Resident memory that is no file's.",
+        "Resident memory of the process, excluding memory-mapped files.",
         stats.anonymous_bytes.map(heap),
     )?;
     if families.has_confluent_names {
@@ -97,12 +102,12 @@ fn memory(families: &mut Families<'_>, stats: &ProcessStats, work: &ProcessWork)
     let labels = [("gc", "jemalloc")];
     families.untyped(
         "jvm_gc_collection_seconds_count",
-        "Runs of the allocator's threads, which return free memory to the system.",
+        "Times that the allocator's background threads have run to return free memory to the operating system.",
         [(labels, runs)],
     )?;
     families.untyped(
         "jvm_gc_collection_seconds_sum",
-        "Processor time of those runs. No other thread pauses for them.",
+        "CPU time of the allocator's background threads. They do not pause any other thread.",
         [(labels, seconds)],
     )
 }

@@ -24,7 +24,7 @@ pub(super) fn encode(
         .map(|server| server.saved_vote());
     families.gauges(
         &format!("{PREFIX}_current_state"),
-        "1, with what this node is in the quorum.",
+        "Always 1. The label gives this node's state in the controller quorum.",
         [(
             [(
                 "current_state",
@@ -44,7 +44,7 @@ pub(super) fn encode(
         ),
         (
             "current_vote",
-            "Id of the controller that this one has voted for or follows; -1 for none.",
+            "Id of the controller that this controller has voted for or follows, or -1 if there is none.",
             voted_id.unwrap_or(-1).into(),
         ),
         (
@@ -59,7 +59,7 @@ pub(super) fn encode(
         ),
         (
             "log_end_offset",
-            "End of this node's copy of the metadata log.",
+            "Log end offset of this node's copy of the metadata log.",
             log_end_offset,
         ),
     ] {
@@ -70,22 +70,22 @@ pub(super) fn encode(
     for (name, help, counter) in [
         (
             "request",
-            "Requests of the quorum that this node has sent, or got from a controller.",
+            "Quorum requests that this node has sent, or has received from a controller.",
             &counters.requests,
         ),
         (
             "response",
-            "Responses to requests of the quorum.",
+            "Responses to quorum requests.",
             &counters.responses,
         ),
         (
             "incoming_byte",
-            "Bytes of the quorum's messages received.",
+            "Bytes received in quorum messages.",
             &counters.bytes_in,
         ),
         (
             "outgoing_byte",
-            "Bytes of the quorum's messages sent.",
+            "Bytes sent in quorum messages.",
             &counters.bytes_out,
         ),
     ] {
@@ -122,17 +122,18 @@ fn rates(
     for (name, help, value) in [
         (
             "append_records_rate",
-            "Records of metadata a second that this node has lately appended as leader.",
+            "Recent rate of metadata records per second that this node appended as the quorum leader.",
             recent.rate("appended", counters.appended_records.get()),
         ),
         (
             "fetch_records_rate",
-            "Records of metadata a second that this node has lately received from a leader.",
+            "Recent rate of metadata records per second that this node received from the quorum leader.",
             recent.rate("fetched", counters.fetched_records.get()),
         ),
         (
             "commit_latency_avg",
-            "Milliseconds that this node's changes of the metadata have lately taken to come into effect; 0 without any.",
+            "Average time in milliseconds until this node's recent metadata changes took effect, or 0 if there were \
+             none.",
             commit_time_us as f64 / 1_000.0 / commits.max(1) as f64,
         ),
     ] {
@@ -145,18 +146,18 @@ fn rates(
 fn controller(families: &mut Families<'_>, counters: &QuorumCounters) -> fmt::Result {
     families.counter(
         "kafka_controller_controllerstats_uncleanleaderelections",
-        "Leaders that this controller has elected although they were neither in sync nor eligible.",
+        "Unclean elections: times that this controller elected a leader that was neither in sync nor eligible.",
         counters.unclean_elections.get(),
     )?;
     families.gauge(
         "kafka_controller_kafkacontroller_metadataerrorcount",
-        "Changes of the metadata that this controller could not apply or write.",
+        "Metadata changes that this controller could not apply or write.",
         counters.failed_changes.get(),
     )?;
     if families.has_confluent_names {
         families.gauge(
             "kafka_server_raft_metrics_election_latency_max",
-            "The most milliseconds for which this controller has waited for a leader since its start.",
+            "Longest time in milliseconds that this controller has waited for a quorum leader since startup.",
             counters.longest_election_ms.load(Relaxed),
         )?;
     }

@@ -15,22 +15,23 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     for (name, help, count) in [
         (
             "kafka_server_socket_server_metrics_successful_authentication",
-            "Logins by TLS or SASL, renewals included.",
+            "Successful TLS or SASL authentications, including re-authentications.",
             &network.logins,
         ),
         (
             "kafka_server_socket_server_metrics_failed_authentication",
-            "TLS handshakes and SASL logins that failed.",
+            "Failed TLS handshakes and SASL authentications.",
             &network.logins_failed,
         ),
         (
             "highwater_network_accept_pauses",
-            "Times that a listener paused for max.connection.creation.rate.",
+            "Times that a listener paused accepting connections because of max.connection.creation.rate.",
             &network.accept_pauses,
         ),
         (
             "highwater_network_memory_waits",
-            "Requests that waited for queued.max.request.bytes, or for other heavy ones.",
+            "Requests that had to wait for memory (backpressure), because of queued.max.request.bytes or other \
+             memory-intensive requests.",
             &network.memory_waits,
         ),
     ] {
@@ -38,7 +39,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     }
     families.counter(
         "highwater_decompression_waits",
-        "Batches that waited for decompression.max.bytes.",
+        "Batches that had to wait because decompression.max.bytes was used up.",
         highwater_storage::record_batch::decoder_waits(),
     )?;
     let certificates = broker.security.certificates();
@@ -54,12 +55,12 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         QuotaKind::ALL.map(|kind| ([("quota", kind.key())], broker.quotas.throttled(kind)));
     families.counters(
         "highwater_quota_throttled_responses",
-        "Responses with a throttle time, by quota.",
+        "Responses that were throttled, by quota.",
         throttled.map(|(labels, counts)| (labels, counts.responses.load(Relaxed))),
     )?;
     families.counters(
         "highwater_quota_throttle_time_ms",
-        "Milliseconds that clients were told to wait, by quota.",
+        "Total throttle time imposed on clients in milliseconds, by quota.",
         throttled.map(|(labels, counts)| (labels, counts.total_ms.load(Relaxed))),
     )
 }

@@ -30,17 +30,17 @@ fn leader(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         ),
         (
             "kafka_server_sharepartitionmetrics_acquisitionlocktimeout",
-            "Records whose lock ran out before they were acknowledged.",
+            "Records whose acquisition lock timed out before they were acknowledged.",
             stats.records.locks_expired,
         ),
         (
             "highwater_share_records_over_limit",
-            "Records that were given up at their group's delivery limit.",
+            "Records that are no longer delivered because they reached their group's delivery count limit.",
             stats.records.over_limit,
         ),
         (
             "highwater_share_dead_letters_lost",
-            "Records that were archived without the dead letter that their group asks for.",
+            "Records that were archived without being written to their group's dead-letter topic.",
             stats.dead_letters_lost,
         ),
     ] {
@@ -48,7 +48,7 @@ fn leader(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     }
     families.untyped(
         "kafka_server_sharegroupmetrics_deadletterqueuerecordcount_count",
-        "Dead letters that were written.",
+        "Records that were written to a dead-letter topic.",
         [([], stats.dead_letters_written)],
     )?;
     for (name, help, value) in [
@@ -59,17 +59,18 @@ fn leader(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         ),
         (
             "highwater_share_partitions",
-            "Pairs of a share group and a partition that this broker has in memory as leader.",
+            "Share partitions (pairs of a group and a partition) that this broker holds in memory as leader.",
             stats.share_partitions,
         ),
         (
             "kafka_server_sharepartitionmetrics_inflightmessagecount",
-            "Offsets from the start offset to the last delivered one, summed over the share partitions.",
+            "In-flight records: the offsets from the start offset to the last delivered record, summed over all \
+             share partitions.",
             stats.records_in_window,
         ),
         (
             "highwater_share_dead_letters_waiting",
-            "Records whose dead letter is still to be written.",
+            "Records that are waiting to be written to a dead-letter topic.",
             stats.dead_letters_waiting,
         ),
     ] {
@@ -83,7 +84,7 @@ fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     let metrics = broker.share_coordinator.metrics();
     families.counter(
         &format!("{PREFIX}_write"),
-        "Writes of share state that were committed.",
+        "Committed writes of share group state.",
         metrics.writes,
     )?;
     families.gauges(
@@ -95,7 +96,7 @@ fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     families.load_times(PREFIX, "__share_group_state", max, average)?;
     families.gauge(
         "highwater_share_partitions_stored",
-        "Pairs of a share group and a partition whose state this broker coordinates.",
+        "Share partitions (pairs of a group and a partition) whose state this coordinator stores.",
         number(metrics.share_partitions),
     )
 }

@@ -26,13 +26,13 @@ pub(super) fn encode(
     ] {
         families.gauge(
             name,
-            "Share of their time, from 0 to 1, that the threads which serve requests have lately had nothing to do.",
+            "Fraction of recent time, from 0 to 1, for which the worker threads that serve requests were idle.",
             (1.0 - busy_share).max(0.0),
         )?;
     }
     families.gauge(
         "kafka_network_requestchannel_requestqueuesize",
-        "Tasks that wait for any of the threads which serve requests.",
+        "Tasks in the shared queue of the worker threads that serve requests.",
         number(metrics.global_queue_depth()),
     )
 }

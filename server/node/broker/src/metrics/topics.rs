@@ -16,13 +16,13 @@ type Row = (&'static str, &'static str, fn(&TopicTraffic) -> &Counter);
 
 #[rustfmt::skip]
 const TRAFFIC: [Row; 7] = [
-    ("bytesin", "Bytes of batches appended as leader.", |topic| &topic.bytes_in),
-    ("messagesin", "Records appended as leader.", |topic| &topic.messages_in),
+    ("bytesin", "Bytes of record batches that this broker appended as leader.", |topic| &topic.bytes_in),
+    ("messagesin", "Records that this broker appended as leader.", |topic| &topic.messages_in),
     ("bytesout", "Bytes of batches sent to consumers.", |topic| &topic.bytes_out),
-    ("totalproducerequests", "Writes, counted once a partition.", |topic| &topic.produces),
-    ("failedproducerequests", "Writes that a leader has refused.", |topic| &topic.failed_produces),
-    ("totalfetchrequests", "Reads of consumers and followers, counted once a partition.", |topic| &topic.fetches),
-    ("failedfetchrequests", "Reads that were refused.", |topic| &topic.failed_fetches),
+    ("totalproducerequests", "Produce requests, counted once per partition.", |topic| &topic.produces),
+    ("failedproducerequests", "Produce requests that failed on this leader.", |topic| &topic.failed_produces),
+    ("totalfetchrequests", "Fetch requests from consumers and followers, counted once per partition.", |topic| &topic.fetches),
+    ("failedfetchrequests", "Fetch requests that failed.", |topic| &topic.failed_fetches),
 ];
 
 /// `hosted` has the partitions of each topic side by side.
@@ -51,7 +51,7 @@ pub(super) fn encode(
         let labels = [("id", &*id.to_string()), ("address", &address)];
         families.info(
             "kafka_broker",
-            "This broker, with its address for other brokers.",
+            "This broker's id and inter-broker address, as labels.",
             labels,
         )?;
     }
@@ -61,12 +61,12 @@ pub(super) fn encode(
     let active = image.brokers().values().filter(|each| each.is_active());
     families.gauge(
         "kafka_brokers",
-        "Brokers that may lead.",
+        "Number of active brokers.",
         number(active.count()),
     )?;
     families.gauges(
         "kafka_topic_partitions",
-        "Partitions of a topic.",
+        "Number of partitions in a topic.",
         image
             .topics()
             .map(|topic| ([("topic", &*topic.name)], number(topic.partitions.len()))),

@@ -32,22 +32,22 @@ fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     let prefix = "kafka_coordinator_transaction_transactionmarkerchannelmanager";
     families.gauge(
         &format!("{prefix}_unknowndestinationqueuesize"),
-        "Markers for partitions without a leader.",
+        "Transaction markers that are queued for partitions without a leader.",
         number(markers.without_leader),
     )?;
     families.gauge(
         &format!("{prefix}_logappendretryqueuesize"),
-        "Transactions whose completion could not be written yet.",
+        "Transactions whose completion record could not be written to the transaction log yet.",
         number(metrics.append_retries),
     )?;
     families.gauge(
         "highwater_transaction_markers_pending",
-        "Markers that no leader has acknowledged yet.",
+        "Transaction markers that the partition leader has not acknowledged yet.",
         number(markers.unfinished),
     )?;
     families.counter(
         "highwater_transaction_marker_retries",
-        "Markers that were sent again.",
+        "Transaction markers that were retried.",
         markers.retries,
     )
 }
@@ -57,17 +57,17 @@ fn verification(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     let prefix = "kafka_server_addpartitionstotxnmanager";
     families.counter(
         &format!("{prefix}_verificationfailurerate"),
-        "Partitions that a coordinator did not confirm as part of a transaction.",
+        "Failed verifications: partitions that the transaction coordinator did not confirm as part of a transaction.",
         metrics.failures,
     )?;
     families.counter(
         &format!("{prefix}_verificationtimems"),
-        "Milliseconds that writes waited for a coordinator.",
+        "Time in milliseconds that transactional writes waited for verification by the transaction coordinator.",
         metrics.total_time.as_secs_f64() * 1_000.0,
     )?;
     families.counter(
         "highwater_transaction_verifications",
-        "Times that a write asked a coordinator.",
+        "Times that a transactional write was checked with the transaction coordinator.",
         metrics.count,
     )
 }
@@ -89,7 +89,8 @@ fn partitions(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     )?;
     families.gauge(
         "kafka_server_replicamanager_partitionswithlatetransactionscount",
-        "Led partitions with a transaction that should have timed out five minutes ago.",
+        "Partitions led by this broker with a hanging transaction, which should have timed out at least five minutes \
+         ago.",
         number(late),
     )
 }

@@ -87,7 +87,8 @@ impl Ends {
         });
         for (leader, answer) in join_all(Vec::from_iter(calls)).await {
             let Ok(Ok(Ok(Ok(ends)))) = answer else {
-                tracing::debug!(%leader, ?answer, "no ends of partitions for the lag of groups");
+                tracing::debug!(%leader, ?answer, "cannot get the partitions' end offsets for the consumer lag \
+                     metrics");
                 continue;
             };
             for ((topic, index), end) in ends {

@@ -101,7 +101,9 @@ impl GroupOffsets {
             }
         }
         if timeout(SCRAPE_TIMEOUT, calls.count()).await.is_err() {
-            tracing::debug!("not all share coordinators have answered for the lag of groups");
+            tracing::debug!(
+                "some share coordinators did not respond to the query for the consumer lag metrics"
+            );
         }
         for group in &mut self.groups {
             group.topics.retain_mut(|(_, offsets)| {

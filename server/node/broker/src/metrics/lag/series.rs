@@ -63,7 +63,7 @@ impl Lags {
         )?;
         families.gauges(
             "kafka_consumergroup_lag",
-            "Offsets from a group's committed one to the high watermark.",
+            "Consumer lag: the number of offsets from a group's committed offset to the high watermark.",
             partitions.filter_map(|(labels, _, lag)| Some((labels, lag?))),
         )?;
         families.gauges(
@@ -74,18 +74,19 @@ impl Lags {
         )?;
         families.gauges(
             "kafka_consumergroup_lag_sum",
-            "The lag of a group in all partitions of a topic.",
+            "The lag of a group, summed over all partitions of a topic.",
             sums.iter()
                 .filter_map(|(labels, _, lag)| Some((*labels, (*lag)?))),
         )?;
         families.gauges(
             "highwater_consumergroup_lag",
-            "The lag of a group in all partitions of a topic, without the offsets below their log start.",
+            "The lag of a group, summed over all partitions of a topic, not counting offsets below the log start \
+             offset.",
             readable_sums,
         )?;
         families.gauges(
             "kafka_consumergroup_members",
-            "Members of a group.",
+            "Number of members in a group.",
             self.offsets
                 .groups
                 .iter()
@@ -93,12 +94,13 @@ impl Lags {
         )?;
         families.gauge(
             "highwater_consumergroup_unknown_lags",
-            "Offsets of groups without a lag, because a leader or a share coordinator has not answered.",
+            "Group offsets whose lag is unknown because a partition leader or a share coordinator did not respond.",
             number(unknown),
         )?;
         families.gauge(
             "highwater_consumergroups_left_out",
-            "Groups without series: beyond metrics.max.group.offsets, or with an id that is too long.",
+            "Groups omitted from the lag metrics because metrics.max.group.offsets is exceeded or the group id is \
+             too long.",
             number(self.offsets.left_out),
         )
     }

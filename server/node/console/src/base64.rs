@@ -11,5 +11,5 @@ pub(crate) fn encode(bytes: &[u8]) -> String {
 
 pub(crate) fn decode(text: &str) -> Result<Vec<u8>> {
     let bytes = STANDARD.decode(text);
-    bytes.map_err(|error| Failure::invalid(format!("Base64 is expected: {error}")))
+    bytes.map_err(|error| Failure::invalid(format!("The value is not valid Base64: {error}")))
 }

@@ -140,7 +140,7 @@ impl<'a> Caller<'a> {
             return answer.map_err(|reason| failed(&reason));
         }
         let client = self.peers.client(&self.image, broker);
-        let client = client.ok_or_else(|| failed(&"it has no address for brokers"))?;
+        let client = client.ok_or_else(|| failed(&"the broker has no inter-broker address"))?;
         let versions = version(R::KEY)..=version(R::KEY);
         // A distant broker may need longer for TLS and the login than a request may take, so a new connection gets
         // extra time. A ping's timeout includes that already, and a broker whose last ping has failed gets none.
@@ -160,7 +160,7 @@ impl<'a> Caller<'a> {
             Ok(Ok((_, response))) => Ok(response),
             Ok(Err(error)) if !error.is_retriable() => Err(failed(&error)),
             Ok(Err(error)) => {
-                tracing::debug!(%error, "the console does not reach broker {broker}");
+                tracing::debug!(%error, "the console cannot reach broker {broker}");
                 Err(unreachable())
             }
             Err(_) if is_doubted => Err(unreachable()),
@@ -189,7 +189,7 @@ impl<'a> Caller<'a> {
     pub(crate) fn check_is_broker(&self) -> Result<()> {
         if self.console.listener_name.is_empty() {
             Err(Failure::forbidden(
-                "This node is only a controller, and asks no broker. Open a broker's console.",
+                "This node is only a controller and cannot query the brokers. Open a broker's console.",
             ))
         } else {
             Ok(())

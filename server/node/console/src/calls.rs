@@ -57,14 +57,14 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
     if head.method != Method::POST {
         return Err(Failure::new(
             StatusCode::METHOD_NOT_ALLOWED,
-            "POST is expected.",
+            "This call requires the POST method.",
         ));
     }
     check_origin(&head.headers)?;
     let body = Limited::new(body, MAX_BODY_BYTES).collect().await;
     let too_large = |error| {
         Failure::invalid(format!(
-            "The request cannot be read; it may have 2 MiB: {error}"
+            "The request body cannot be read (its size limit is 2 MiB): {error}"
         ))
     };
     let body = body.map_err(too_large)?.to_bytes();
@@ -126,7 +126,7 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
 
 fn arguments<T: DeserializeOwned>(body: &Bytes) -> Result<T> {
     serde_json::from_slice(body)
-        .map_err(|error| Failure::invalid(format!("The request is wrong: {error}")))
+        .map_err(|error| Failure::invalid(format!("The request is invalid: {error}")))
 }
 
 /// Refuses what a page of another origin has sent. A form cannot send this content type, and a script can only after a
@@ -148,7 +148,7 @@ fn check_origin(headers: &HeaderMap) -> Result<()> {
     };
     if !is_own {
         return Err(Failure::forbidden(
-            "Pages of other origins may not call the console.",
+            "Cross-origin requests to the console are not allowed.",
         ));
     }
     let content_type = headers
@@ -158,7 +158,7 @@ fn check_origin(headers: &HeaderMap) -> Result<()> {
         Some(value) if value.trim().eq_ignore_ascii_case(JSON) => Ok(()),
         _ => Err(Failure::new(
             StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            "Content-Type: application/json is expected.",
+            "The request must have the header Content-Type: application/json.",
         )),
     }
 }
@@ -181,7 +181,8 @@ fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) ->
         && !scheme.is_some_and(|it| it.eq_ignore_ascii_case(b"basic"))
     {
         return Err(Failure::forbidden(
-            "This needs the password. Beside one, the bearer token opens only the overview and the metrics.",
+            "This needs the password. When http.password is set, the bearer token gives access only to the overview \
+             and the metrics.",
         ));
     }
     let mut listeners = config.http_listeners.iter();
@@ -189,7 +190,8 @@ fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) ->
         Ok(())
     } else {
         Err(Failure::forbidden(
-            "Under this host name the console needs a login. Use localhost or the IP address, or set http.password.",
+            "The console needs a login when it is opened under this host name. Use localhost or the IP address, or \
+             set http.password.",
         ))
     }
 }

@@ -132,11 +132,11 @@ impl ShownTopic {
         let id = caller.topic(&self.name)?.id;
         if is_internal(&self.name) {
             return Err(Failure::invalid(
-                "The console changes and deletes no internal topic.",
+                "This topic is internal, and no internal topic can be changed or deleted in the console.",
             ));
         }
         if id.to_string() != self.id {
-            let text = "The topic has been created anew since the page showed it.";
+            let text = "The topic has been deleted and created anew since this page was loaded. Reload the page.";
             return Err(Failure::new(StatusCode::CONFLICT, text));
         }
         Ok(id)
@@ -317,9 +317,7 @@ fn check_change(code: i16, message: Option<&StrBytes>) -> Result<()> {
 
 fn in_doubt(failure: Failure) -> Failure {
     let text = failure.text.trim_end_matches('.');
-    Failure::unavailable(format!(
-        "{text}. The change may have been made all the same."
-    ))
+    Failure::unavailable(format!("{text}. The change may still have been applied."))
 }
 
 /// Waits until this node's metadata have a change that the controller has made. The change holds whether they do or not.

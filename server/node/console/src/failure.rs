@@ -61,5 +61,5 @@ pub(crate) fn check(code: i16, message: Option<&StrBytes>) -> Result<()> {
 /// The one entry of a response to a request for one thing.
 pub(crate) fn only<T>(entries: impl IntoIterator<Item = T>) -> Result<T> {
     let entry = entries.into_iter().next();
-    entry.ok_or_else(|| Failure::unavailable("The broker's answer is empty."))
+    entry.ok_or_else(|| Failure::unavailable("The broker's response is empty."))
 }

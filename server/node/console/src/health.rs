@@ -141,7 +141,8 @@ impl Health {
             problems.push((BAD, text));
         }
         if self.is_behind {
-            let text = "This node is slow to act on changes, so the topics, leaders and replicas shown are out of date.";
+            let text = "This node is slow to act on metadata changes, so the topics, leaders and replicas shown are \
+                 out of date.";
             problems.push((BAD, text.to_owned()));
         }
         // One that is also a broker is named once.

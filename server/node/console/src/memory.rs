@@ -24,12 +24,13 @@ impl MemoryUse {
         self.state.iter().filter(|it| it.is_high()).map(|it| {
             let percent = it.used / (it.limit.unwrap_or(0) / 100).max(1);
             match it.budget {
-                "process" => format!("This node's memory is at {percent} % of the mark at which new groups, ids and topics are refused."),
+                "process" => format!("This node's memory is at {percent} % of the threshold at which new groups, \
+                     transactional ids and topics are rejected."),
                 "takeover" => format!(
-                    "With the room for taking over other brokers' groups and transactions, this node's memory is at {percent} % \
-                     of the mark at which new ones are refused."
+                    "Including the reserve for taking over other brokers' groups and transactions, this node's \
+                     memory is at {percent} % of the threshold at which new groups and transactions are rejected."
                 ),
-                setting => format!("This node uses {percent} % of what {setting} allows."),
+                setting => format!("This node uses {percent} % of the memory that {setting} allows."),
             }
         })
     }

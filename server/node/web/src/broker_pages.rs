@@ -126,7 +126,7 @@ impl BrokerSite {
         let Ok(permit) = Arc::clone(&self.watchers).try_acquire_owned() else {
             let mut refused = text(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "too many pages of the console are open already\n",
+                "too many console pages are already open\n",
             );
             let retry_after = HeaderValue::from_static(RETRY_AFTER_SECONDS);
             refused.headers_mut().insert(RETRY_AFTER, retry_after);
@@ -165,7 +165,10 @@ impl Handler for BrokerSite {
         }
         let is_read = request.method() == Method::GET || request.method() == Method::HEAD;
         if !is_read {
-            let mut response = text(StatusCode::METHOD_NOT_ALLOWED, "GET is expected\n");
+            let mut response = text(
+                StatusCode::METHOD_NOT_ALLOWED,
+                "this path requires the GET method\n",
+            );
             let allowed = HeaderValue::from_static("GET, HEAD");
             response.headers_mut().insert(ALLOW, allowed);
             return Box::pin(std::future::ready(response));
@@ -192,7 +195,7 @@ impl Handler for BrokerSite {
             "/caught-up" => Box::pin(std::future::ready(status(pages.caught_up(), "caught up\n"))),
             _ => Box::pin(std::future::ready(text(
                 StatusCode::NOT_FOUND,
-                "/, /metrics, /health, /ready and /caught-up are here\n",
+                "not found; this port serves /, /metrics, /health, /ready and /caught-up\n",
             ))),
         }
     }
@@ -220,10 +223,10 @@ async fn metrics(
             response
         }
         Ok((Err(_), _)) | Err(_) => {
-            tracing::error!("cannot write the metrics");
+            tracing::error!("cannot encode the metrics for a scrape");
             text(
                 StatusCode::INTERNAL_SERVER_ERROR,
-                "the metrics cannot be written\n",
+                "the metrics cannot be encoded\n",
             )
         }
     }

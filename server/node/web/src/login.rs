@@ -85,7 +85,7 @@ impl Login {
             Some(_) => r#"Basic realm="Highwater", charset="UTF-8""#,
             None => r#"Bearer realm="Highwater""#,
         };
-        let mut response = text(StatusCode::UNAUTHORIZED, "a login is needed\n");
+        let mut response = text(StatusCode::UNAUTHORIZED, "authentication is required\n");
         response
             .headers_mut()
             .insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));

@@ -36,7 +36,10 @@ pub fn html(page: &'static str) -> Response<Body> {
          img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
     );
     let Ok(policy) = HeaderValue::from_str(&policy) else {
-        return text(StatusCode::INTERNAL_SERVER_ERROR, "no page\n");
+        return text(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "internal error: the page cannot be generated\n",
+        );
     };
     let body = page.replace("{nonce}", &nonce);
     let mut response = response(StatusCode::OK, "text/html; charset=utf-8", body);

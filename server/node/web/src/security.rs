@@ -88,7 +88,7 @@ impl WebSecurity {
                 Ok(token.to_owned())
             } else {
                 Err(format!(
-                    "{KEY}: {} must hold one word of ASCII",
+                    "{KEY}: {} must hold one word of ASCII characters",
                     path.display()
                 ))
             }
@@ -113,7 +113,9 @@ impl WebSecurity {
                 let Ok(results) = read.await else { return };
                 let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
                 for error in errors.iter().filter(|error| !told.contains(*error)) {
-                    tracing::error!("{error}; the HTTP port keeps what it has");
+                    tracing::error!(
+                        "{error}; the HTTP port keeps using its previous certificate or credentials"
+                    );
                 }
                 told = errors;
             }

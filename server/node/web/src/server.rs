@@ -42,7 +42,7 @@ const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// Wait after an accept that failed, for lack of descriptors say.
 const ACCEPT_RETRY: Duration = Duration::from_millis(200);
 
-const WRONG_HOST: &str = "this host is not served here: use localhost or the IP address\n";
+const WRONG_HOST: &str = "this host name is not served here: use localhost or the IP address\n";
 
 /// Addresses that are taken. Who connects is refused until [`WebServer::start`].
 #[derive(Debug, Default)]
@@ -243,7 +243,7 @@ async fn answer(
     let login = site.security.login();
     let verdict = login.check(request.headers());
     if verdict == Verdict::Wrong {
-        tracing::info!(%peer, "a login at the HTTP port failed");
+        tracing::info!(%peer, "authentication failed on the HTTP port");
         sleep(FAILED_LOGIN_DELAY).await;
     }
     match verdict {

@@ -283,7 +283,10 @@ async fn describe_share_groups(
     let mut groups = Vec::from_iter(described.iter().map(Group::of_share));
     for group in &mut groups {
         if let Err(failure) = add_offsets(group) {
-            group.problem = Some(format!("No offsets of share groups: {}", failure.text));
+            group.problem = Some(format!(
+                "The offsets of share groups could not be fetched: {}",
+                failure.text
+            ));
         }
     }
     Ok(groups)

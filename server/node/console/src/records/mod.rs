@@ -84,7 +84,7 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
     caller.permit(ApiKey::Fetch, Resource::Topic(&wanted.topic))?;
     let topic_id = caller.topic(&wanted.topic)?.id.to_string();
     if wanted.topic_id.is_some_and(|earlier| earlier != topic_id) {
-        let text = "The topic has been created anew since these records were read.";
+        let text = "The topic has been deleted and created anew since these records were read.";
         return Err(Failure::new(StatusCode::CONFLICT, text));
     }
     let needle = wanted.search.as_deref().map(base64::decode).transpose()?;
@@ -198,8 +198,9 @@ pub(crate) async fn download(caller: &Caller<'_>, address: Address) -> Result<By
     );
     if size > budget.limit() {
         let (key, limit) = (Budget::HTTP.key, budget.limit());
-        let text =
-            format!("The download has {size} bytes, and {key} is {limit}. A consumer can read it.");
+        let text = format!(
+            "The download has {size} bytes, and {key} is {limit}. Use a consumer to read this record."
+        );
         return Err(Failure::new(StatusCode::CONFLICT, text));
     }
     let room = budget.reserve(size).await;
@@ -270,7 +271,7 @@ impl<'a> Reader<'a> {
         .await;
         let Ok(Ok(place)) = place else {
             return Err(Failure::unavailable(
-                "Other pages are reading records. Try again.",
+                "The console is busy reading records for other pages. Try again.",
             ));
         };
         Ok(Reader {
@@ -372,7 +373,7 @@ impl<'a> Reader<'a> {
         if is_empty && response.throttle_time_ms > 0 {
             let wait = response.throttle_time_ms;
             return Err(Failure::unavailable(format!(
-                "The console is above its quota. Try again in {wait} ms."
+                "The console has exceeded its quota. Try again in {wait} ms."
             )));
         }
         let data = only(data)?;

@@ -85,7 +85,7 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
     } = &entry.matches;
     row["found"] = json!({"key": key, "value": value, "header": header});
     if *is_too_large && value.is_empty() {
-        row["error"] = "It is too large for the filter, and may or may not match.".into();
+        row["error"] = "This record is too large for the filter, and may or may not match.".into();
     }
     let text = |json: Json| {
         let text = json.to_string();

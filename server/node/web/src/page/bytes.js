@@ -12,7 +12,7 @@ const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0'
 
 function fromHex(text, what) {
   const digits = text.replace(/\s/g, '');
-  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error(`${what}: pairs of hex digits are expected.`);
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error(`${what}: enter pairs of hex digits.`);
   return Uint8Array.from(digits.match(/../g) || [], pair => parseInt(pair, 16));
 }
 

@@ -41,15 +41,15 @@ function chart(id, key, label) {
     line.setAttribute('points', points);
     fill.setAttribute('points', `${x(samples[0][0])},${height} ${points} ${width},${height}`);
     say(current, text(value));
-    say(highest, `at most ${text(top)}`);
-    picture.setAttribute('aria-label', `${label}: ${text(value)} now, at most ${text(top)} in the last 5 minutes`);
+    say(highest, `peak ${text(top)}`);
+    picture.setAttribute('aria-label', `${label}: ${text(value)} now, with a peak of ${text(top)} in the last 5 minutes`);
   };
   return element;
 }
 
 /** The records a second of a topic, of what a broker leads, or of the cluster. */
 function trafficChart(of) {
-  const element = chart('traffic', JSON.stringify(of), 'Records a second');
+  const element = chart('traffic', JSON.stringify(of), 'Records per second');
   const problem = h('p', {class: 'small quiet'});
   let last = null;
   poll('traffic', () => ({...of, past: last === null}), answer => {

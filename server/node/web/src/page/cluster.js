@@ -7,8 +7,8 @@ function logDirsCard(name) {
     ['Directory', row => [mono(row.path), row.error ? h('p', {class: 'problem'}, row.error) : null]],
     ['Replicas', row => figure(row.replicas)],
     ['Logs', row => sizeText(row.log_bytes)],
-    ['Free on the disk', row => `${sizeText(row.usable_bytes)} of ${sizeText(row.total_bytes)}`],
-  ], 'No directory.');
+    ['Free disk space', row => `${sizeText(row.usable_bytes)} of ${sizeText(row.total_bytes)}`],
+  ], 'No log directories.');
   poll('log-dirs', {name}, answer => rows.show(answer?.rows || []), problem, {every: SLOW_POLL_MS});
   return card('Log directories', null, problem, rows);
 }
@@ -20,14 +20,14 @@ function brokerPage(query) {
     say(listeners, broker ? broker.listeners.join(', ') : '');
     glance.show(broker ? [
       ['State', brokerState(broker)],
-      ['Leads', numberText(broker.leads), `of ${plural(broker.replicas, 'replica')}, internal ones included`],
+      ['Leads', numberText(broker.leads), `of ${plural(broker.replicas, 'replica')}, including internal topics`],
       ['Rack', broker.rack ? named(broker.rack) : 'none'],
       ['Broker epoch', numberText(broker.broker_epoch)],
     ] : []);
   };
   return [
     title('Broker', name), listeners, problem, h('div', {class: 'glance'}, glance, /^\d+$/.test(name) && trafficChart({broker: Number(name)})),
-    list('Partitions', 'broker', partitionColumnsWithStart, 'No partition here.', {id: 'partitions', of: name, draw, problem, hasInternal: true}),
+    list('Partitions', 'broker', partitionColumnsWithStart, 'No partitions found.', {id: 'partitions', of: name, draw, problem, hasInternal: true}),
     logDirsCard(name), settingsCard({broker: name}),
   ];
 }
@@ -37,7 +37,7 @@ const transactionsPage = () => [title('Transactions', null), list('Transactional
   ['State', row => badge(row.state === 'Ongoing' ? 'info' : '', '', row.state)],
   ['Producer', row => mono(row.producer_id)],
   ['Coordinator', row => brokerLink(row.coordinator)],
-], 'No transactional id here.')];
+], 'No transactional ids found.')];
 
 function transactionPage(query) {
   const name = query.get('transaction');
@@ -59,8 +59,8 @@ function securityPage() {
     : list(heading, name, labels.map((label, at) => [label, row => named(row[at])]), nothing, {every: SLOW_POLL_MS});
   return [
     title('Security', null),
-    section('ACLs', 'acls', ['Principal', 'Permission', 'Operation', 'Resource type', 'Name', 'Pattern', 'Host'], 'No ACL here.'),
-    section('SCRAM users', 'users', ['User', 'Mechanism', 'Iterations'], 'No user here.'),
-    section('Quotas', 'quotas', ['For', 'Quota', 'Value'], 'No quota here.'),
+    section('ACLs', 'acls', ['Principal', 'Permission', 'Operation', 'Resource type', 'Name', 'Pattern', 'Host'], 'No ACLs found.'),
+    section('SCRAM users', 'users', ['User', 'Mechanism', 'Iterations'], 'No users found.'),
+    section('Quotas', 'quotas', ['Entity', 'Quota', 'Value'], 'No quotas found.'),
   ];
 }

@@ -1,6 +1,6 @@
 // The list of groups, the page of one, and the reset of its offsets.
 
-const groupsPage = () => [title('Groups', null), list('Groups', 'groups', groupColumns, 'No group here.')];
+const groupsPage = () => [title('Groups', null), list('Groups', 'groups', groupColumns, 'No groups found.')];
 
 const assignmentView = topics => Object.entries(topics).map(([topic, numbers]) => h('div', null, topicLink(topic), h('span', {class: 'number'}, ` ${numbers.join(', ')}`)));
 
@@ -84,24 +84,24 @@ function resetOffsets(group) {
   const partition = wholeInput('reset-partition', {placeholder: 'all'});
   const [offset, time] = [wholeInput('reset-offset', {required: true, value: 0}), timeInput('reset-time', Date.now() - 60 * 60 * 1000)];
   const offerFields = () => { offer(offset, to.value === 'offset'); offer(time, to.value === 'time'); };
-  const to = select('reset-to', [['earliest', 'The oldest record'], ['latest', 'The end'], ['offset', 'An offset'], ['time', 'A time']], null, offerFields);
+  const to = select('reset-to', [['earliest', 'The earliest offset'], ['latest', 'The latest offset'], ['offset', 'An offset'], ['time', 'A time']], null, offerFields);
   const preview = async () => {
     const which = {group: group.group, topic: topic.value.trim()};
     const position = {offset: {offset: numberIn(offset)}, time: {time: timeIn(time)}}[to.value] || to.value;
     const {rows} = await call('plan-offsets', {...which, partition: numberIn(partition), to: position});
-    const plan = table('plan', [['Partition', row => `${which.topic}-${row.partition}`], ['Now', row => figure(row.committed)], ['Then', row => h('b', null, figure(row.offset))]]);
+    const plan = table('plan', [['Partition', row => `${which.topic}-${row.partition}`], ['Current offset', row => figure(row.committed)], ['New offset', row => h('b', null, figure(row.offset))]]);
     plan.show(rows);
     const commit = () => call('reset-offsets', {...which, offsets: Object.fromEntries(rows.map(row => [row.partition, row.offset]))});
     const effect = group.type === 'share'
-      ? 'The group will get every record from these offsets on, also those that it has acknowledged, and none before them. Their delivery counts begin anew.'
-      : 'The group will read again what lies after an earlier offset, and never read what lies before a later one.';
-    const state = group.type === 'streams' ? ' The application keeps its stores, so what it reads again counts twice there.' : '';
+      ? 'The group will receive every record from these offsets onwards, including records that it has acknowledged, and no earlier records. All delivery counts begin anew.'
+      : 'Moving an offset back makes the group read records again. Moving it forward makes the group skip records.';
+    const state = group.type === 'streams' ? ' The application keeps its stores, so each record that it reads again counts twice in those state stores.' : '';
     return dialog('Reset these offsets?', [h('p', null, effect, state), plan], 'Reset', commit, true);
   };
   const content = [
     h('div', {class: 'pair'}, field('Topic', topic), field('Partition', partition)),
     h('datalist', {id: 'reset-topics'}, group.topics.map(value => h('option', {value}))),
-    field('Go on from', to), field('Offset', offset), field('Time', time),
+    field('Reset to', to), field('Offset', offset), field('Time', time),
   ];
   offerFields();
   return dialog('Reset offsets', content, 'Preview', preview);

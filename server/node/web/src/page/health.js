@@ -1,4 +1,4 @@
-// What is wrong with the cluster, above every page.
+// Cluster problems with the cluster, above every page.
 
 /** The node answers within its 3 s for pings, so after this it is the node itself that hangs. */
 const HEALTH_TIMEOUT_MS = 6000;

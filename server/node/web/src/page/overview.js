@@ -30,7 +30,7 @@ const partitionColumns = [
     row.eligible_leader_replicas.length ? note(`eligible to lead: ${row.eligible_leader_replicas.join(', ')}`) : null]],
   ['Replicas: log end offset (LEO) and high watermark (HW)', row => h('ul', {class: 'replicas'}, row.replicas.map(replica => replicaItem(replica, row.leader))), 'wide'],
 ];
-const partitionColumnsWithStart = [...partitionColumns.slice(0, 3), ['First offset', row => figure(row.log_start_offset)], partitionColumns[3]];
+const partitionColumnsWithStart = [...partitionColumns.slice(0, 3), ['Log start offset', row => figure(row.log_start_offset)], partitionColumns[3]];
 
 function brokerState(row) {
   if (row.state === 'active') return row.no_answer ? badge('bad', '✕', 'unreachable') : badge('good', '✓', 'active');
@@ -57,7 +57,7 @@ const topicColumns = [
   ['Partitions', row => figure(row.partitions), null, 'partitions'],
   ['Replicas', row => figure(row.replication_factor)],
   ['Under-replicated', row => troubleBadge(row.under_replicated, 'warn', row.in_doubt)],
-  ['Own settings', row => Object.keys(row.configs).length
+  ['Config overrides', row => Object.keys(row.configs).length
     ? Object.entries(row.configs).map(([key, value]) => h('div', {class: 'small'}, mono(`${key}=${value}`)))
     : h('span', {class: 'quiet'}, 'none')],
 ];
@@ -111,7 +111,7 @@ function clusterTiles(cluster, brokers, withInternal) {
   ];
 }
 
-const BUDGET_NAMES = {process: 'The whole process', takeover: 'The process after a takeover'};
+const BUDGET_NAMES = {process: 'The whole process', takeover: 'The process plus its takeover reserve'};
 
 function memoryCard() {
   const problem = problemLine();
@@ -119,9 +119,9 @@ function memoryCard() {
   const rows = table('memory', [
     ['Budget', row => BUDGET_NAMES[row.budget] || mono(row.budget)],
     ['In use', row => sizeText(row.used)],
-    ['Limit', row => row.limit === null ? h('span', {class: 'quiet'}, 'that of the process') : sizeText(row.limit)],
+    ['Limit', row => row.limit === null ? h('span', {class: 'quiet'}, 'the process limit') : sizeText(row.limit)],
     ['Share', row => !row.limit ? '' : row.is_high ? badge('warn', '▲', share(row)) : share(row)],
-  ], 'Nothing is known yet.');
+  ], 'No data yet.');
   poll('memory', {}, answer => rows.show(answer?.rows || []), problem, {every: SLOW_POLL_MS});
   return card(`Memory of node ${about.node_id}`, null, problem, rows);
 }
@@ -130,10 +130,10 @@ function overviewPage(query) {
   const shown = {topic: query.get('filter') || '', skip: Math.max(0, parseInt(query.get('skip')) || 0), internal: query.get('internal') === '1'};
   const [glance, alarm] = [tiles(), h('p', {class: 'hidden', 'aria-live': 'polite'})];
   const tables = {
-    partition: table('partitions', partitionColumns, 'No partition here.'),
+    partition: table('partitions', partitionColumns, 'No partitions found.'),
     broker: table('brokers', brokerColumns, 'No broker has registered.'),
     controller: table('controllers', controllerColumns, 'No controller is known.'),
-    topic: table('topics', topicColumns, 'No topic here.'),
+    topic: table('topics', topicColumns, 'No topics found.'),
     group: table('groups', groupColumns, 'No group has committed an offset or has members.'),
     transaction: table('transactions', openTransactionColumns, 'No transaction is open.'),
   };
@@ -154,7 +154,7 @@ function overviewPage(query) {
     if (about.node_id === undefined) showState(state);
     problem.classList.toggle('old', state !== 'live');
     if (state === 'live') say(problem, '');
-    else if (!problem.textContent) say(problem, `This page has had no updates since ${new Date().toLocaleTimeString()}: the node is gone, or too many overviews are open.`);
+    else if (!problem.textContent) say(problem, `This page has had no updates since ${new Date().toLocaleTimeString()}: the node is unreachable, or too many overview pages are open.`);
   };
   let stop = () => {};
   const watch = changes => {

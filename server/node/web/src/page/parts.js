@@ -29,7 +29,7 @@ async function send(name, body, signal) {
     throw new Error('The broker does not answer.');
   }
   if (answer.ok) return answer;
-  const refusal = await answer.json().catch(() => ({error: `The broker answers with status ${answer.status}.`}));
+  const refusal = await answer.json().catch(() => ({error: `The broker returned HTTP status ${answer.status}.`}));
   throw Object.assign(new Error(refusal.error), {status: answer.status});
 }
 
@@ -163,7 +163,7 @@ function pager(id, turn) {
   element.show = shown => {
     page = shown;
     const last = Math.min(page.skip + page.page_size, page.matching);
-    say(range, page.matching > page.skip ? `${numberText(page.skip + 1)}–${numberText(last)} of ${numberText(page.matching)}` : `${numberText(page.matching)} in all`);
+    say(range, page.matching > page.skip ? `${numberText(page.skip + 1)}–${numberText(last)} of ${numberText(page.matching)}` : `${numberText(page.matching)} in total`);
     // A disabled button would lose the focus.
     previous.setAttribute('aria-disabled', page.skip === 0);
     next.setAttribute('aria-disabled', last >= page.matching);
@@ -237,7 +237,7 @@ function settingsCard(owner, change) {
     ['Value', row => row.secret && row.source !== 'default' ? badge('', '', 'secret') : row.value === null ? h('span', {class: 'quiet'}, 'not set') : mono(row.value)],
     ['Source', row => row.source === 'default' ? h('span', {class: 'quiet'}, row.source) : badge('info', '', row.source)],
     change && ['Action', row => h('button', {type: 'button', class: 'change', 'aria-label': `Change ${row.name}`, onclick: () => edit(row)}, 'Change')],
-  ].filter(Boolean), 'All settings here have their defaults.');
+  ].filter(Boolean), 'All matching settings have their default values.');
   const shown = {all: [], filter: '', defaults: false};
   const draw = changes => {
     Object.assign(shown, changes);
@@ -253,8 +253,8 @@ function settingsCard(owner, change) {
   watch();
   return card('Settings', h('div', {class: 'bar'},
     filterBox('settings-filter', 'Filter settings', '', filter => draw({filter})),
-    checkbox('defaults', 'defaults too', false, defaults => draw({defaults})),
-    change && button('set', 'Set another', () => edit(null), 'change')), problem, rows);
+    checkbox('defaults', 'show defaults', false, defaults => draw({defaults})),
+    change && button('set', 'Add a setting', () => edit(null), 'change')), problem, rows);
 }
 
 const field = (label, control, hint) => h('label', {class: 'field'}, h('span', {class: 'small'}, label, hint ? h('span', {class: 'quiet'}, ` ${hint}`) : null), control);
@@ -268,7 +268,7 @@ const numberIn = element => element.value === '' ? null : Number(element.value);
 function pairsIn(element, what) {
   return element.value.split('\n').filter(line => line.trim()).map(line => {
     const at = line.indexOf('=');
-    if (at < 0) throw new Error(`${what}: name=value is expected in place of “${line}”.`);
+    if (at < 0) throw new Error(`${what}: expected name=value, but found “${line}”.`);
     return [line.slice(0, at).trim(), line.slice(at + 1)];
   });
 }

@@ -69,7 +69,7 @@ function recordsCard(topic, query) {
   const offset = wholeInput('from-offset', {value: start.value === 'offset' ? at : 0, required: true});
   const time = timeInput('from-time', start.value === 'time' && at !== null ? at : Date.now() - CHART_MS);
   const partition = wholeInput('partition', {placeholder: 'all', value: query.get('partition')});
-  const search = input('search', {type: 'search', value: query.get('search'), placeholder: 'a text, or status = FAILED and total > 100'});
+  const search = input('search', {type: 'search', value: query.get('search'), placeholder: 'text, or status = FAILED and total > 100'});
   const matchCase = checkbox('match-case', 'match case', query.get('case') === '1', () => form.requestSubmit());
   const place = select('place', PLACES, query.get('in'));
   const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); makeTable(); });
@@ -92,20 +92,20 @@ function recordsCard(topic, query) {
     drawnLayout = layout();
     // A record has one line, unless that would hide a match or the layout of JSON.
     holder.className = wrap.control.checked || asked.search || format.value === 'json' ? '' : 'lines';
-    holder.replaceChildren(rows = table('records', recordColumns(topic, ...drawnLayout), 'No record here.'));
+    holder.replaceChildren(rows = table('records', recordColumns(topic, ...drawnLayout), 'No records found.'));
     if (records.length) draw();
   };
   const tell = state => {
     const isTail = asked.start === 'tail';
-    const counts = isTail ? `${plural(found, 'record')}${left ? `, ${numberText(left)} passed over to keep up` : ''}`
+    const counts = isTail ? `${plural(found, 'record')}${left ? `, ${numberText(left)} skipped to keep up` : ''}`
       : asked.search ? `${numberText(found)} found in ${numberText(passed)} of ${plural(passed + left, 'offset')}`
         : `${plural(found, 'record')}${left ? `, ${plural(left, 'offset')} to go` : ''}`;
-    const how = !asked.search || !asked.cursors ? '' : isFilter ? ', by a filter on JSON' : ', as a text';
-    say(status, `${state}${counts}${how}${isInOrder ? '' : '. They are in the order found, not in that of their times.'}`);
+    const how = !asked.search || !asked.cursors ? '' : isFilter ? ', matched by a filter on JSON' : ', as a text search';
+    say(status, `${state}${counts}${how}${isInOrder ? '' : '. The records are in the order found, not in timestamp order.'}`);
     progress.hidden = !asked.search || isTail;
     progress.max = passed + left || 1;
     progress.value = passed + left ? passed : Number(Boolean(asked.cursors));
-    say(step, running ? 'Stop' : isTail ? 'Go on' : asked.search ? 'Search on' : 'More');
+    say(step, running ? 'Stop' : isTail ? 'Resume' : asked.search ? 'Search on' : 'More');
     const isOver = !running && !isTail && asked.cursors && !left && !problem.textContent;
     if (isOver && [step, more].includes(document.activeElement)) byId('show').focus({preventScroll: true});
     more.hidden = Boolean(isOver) || isTail || !records.length;
@@ -195,7 +195,7 @@ function recordPage(query) {
     h('div', {id: name}, bytesView(record[name], (name === 'key' ? keyFormat : format).value, true)));
   const draw = () => {
     if (!record?.headers) return;
-    const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, ['text', 'hex'].includes(format.value) ? format.value : 'auto')]], 'No header.');
+    const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, ['text', 'hex'].includes(format.value) ? format.value : 'auto')]], 'No headers.');
     headers.show(record.headers);
     fields.replaceChildren(part('key', 'Key'), part('value', 'Value'), card('Headers', null, headers, moreHeaders(record)));
   };
@@ -213,5 +213,5 @@ function recordPage(query) {
     draw();
   }, error => say(problem, error.message));
   const from = {topic: address.topic, partition: address.partition, start: 'offset', at: address.offset};
-  return [heading, h('div', {class: 'bar'}, topicLink(address.topic), link(from, 'The records from here on'), h('label', {class: 'small push'}, 'Key', keyFormat), h('label', {class: 'small'}, 'Value', format)), problem, facts, fields];
+  return [heading, h('div', {class: 'bar'}, topicLink(address.topic), link(from, 'Browse from this record'), h('label', {class: 'small push'}, 'Key', keyFormat), h('label', {class: 'small'}, 'Value', format)), problem, facts, fields];
 }

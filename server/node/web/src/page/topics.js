@@ -15,7 +15,7 @@ const topicsPage = () => [
     ['Size', row => h('span', {class: 'number'}, sizeText(row.bytes ?? -1)), 'whole', 'bytes'],
     ['Readers', readersView, null, 'readers'],
     ...topicColumns.slice(3),
-  ], 'No topic here.', {hasInternal: true, every: TOPICS_POLL_MS}),
+  ], 'No topics found.', {hasInternal: true, every: TOPICS_POLL_MS}),
 ];
 
 function topicPage(query) {
@@ -46,7 +46,7 @@ function topicPage(query) {
   };
   draw(null);
   if (tab === 'partitions') {
-    content = list('Partitions', 'topic', partitionColumnsWithStart, 'No partition here.', {id: 'partitions', of: name, draw, problem});
+    content = list('Partitions', 'topic', partitionColumnsWithStart, 'No partitions found.', {id: 'partitions', of: name, draw, problem});
   } else {
     // Beyond the last partition, so that no broker is asked for offsets that are not shown.
     poll('topic', {name, skip: 2 ** 31}, draw, problem);
@@ -70,7 +70,7 @@ async function createTopic() {
     settings: pairsIn(settings, 'Settings').map(([key, value]) => [key, value.trim()]),
   });
   const content = [field('Name', name), h('div', {class: 'pair'}, field('Partitions', partitions), field('Replicas', replicas)),
-    field('Settings', settings, 'one a line, as cleanup.policy=compact')];
+    field('Settings', settings, 'one per line, such as cleanup.policy=compact')];
   if (await dialog('Create a topic', content, 'Create', create)) go({topic: name.value.trim()});
 }
 
@@ -85,16 +85,16 @@ function changeSetting(topic, row, all) {
   return dialog('Change a setting', [
     field('Setting', name), h('datalist', {id: 'setting-names'}, all.map(each => h('option', {value: each.name}))), field('Value', value),
     checkbox('setting-default', "Use the brokers' default", false, isDefault => { value.disabled = isDefault; }),
-    note('A shorter retention or another cleanup.policy can delete records at once.'),
+    note('A shorter retention or a different cleanup.policy can delete records immediately.'),
   ], 'Save', save);
 }
 
 function addPartitions(topic) {
   const count = wholeInput('partition-count', {required: true, min: topic.partitions + 1, value: topic.partitions + 1});
   return dialog('Add partitions', [
-    h('p', null, `${topic.topic} has ${plural(topic.partitions, 'partition')}. With more, producers send a key to another partition than before, `
-      + 'so its new records may be read before its old ones. Partitions cannot be removed again.'),
-    field('Partitions in all', count),
+    h('p', null, `${topic.topic} has ${plural(topic.partitions, 'partition')}. Adding partitions changes which partition a key is sent to, `
+      + 'so new records with a key may be read before older ones. Partitions cannot be removed later.'),
+    field('Total partitions', count),
   ], 'Add', () => call('add-partitions', {topic: shownTopic(topic), count: numberIn(count)}), true);
 }
 
@@ -111,7 +111,7 @@ async function deleteTopic(topic) {
 
 function produce(topic, onWritten) {
   const [key, value, headers] = [input('new-key'), area('new-value', 6), area('new-headers', 2)];
-  const partition = wholeInput('new-partition', {placeholder: 'by the key'});
+  const partition = wholeInput('new-partition', {placeholder: 'chosen by key'});
   const encoding = select('new-encoding', [['text', 'Text'], ['hex', 'Hex']]);
   const bytes = (element, what) => toBase64(encoding.value === 'hex' ? fromHex(element.value, what) : utf8(element.value));
   const write = async () => {
@@ -124,9 +124,9 @@ function produce(topic, onWritten) {
     return dialog('Write a tombstone?', h('p', null, 'In a compacted topic, a tombstone deletes all earlier records with its key.'), 'Write the tombstone', produceIt, true);
   };
   dialog('Produce a record', [
-    field('Key', key, 'empty for none'), field('Value', value),
-    checkbox('new-tombstone', 'A tombstone: no value', false, isTombstone => { value.disabled = isTombstone; }),
-    field('Headers', headers, 'one a line, as name=value'),
-    h('div', {class: 'pair'}, field('Partition', partition), field('Key and value are', encoding)),
+    field('Key', key, 'leave empty for no key'), field('Value', value),
+    checkbox('new-tombstone', 'Tombstone (null value)', false, isTombstone => { value.disabled = isTombstone; }),
+    field('Headers', headers, 'one per line, as name=value'),
+    h('div', {class: 'pair'}, field('Partition', partition), field('Key and value format', encoding)),
   ], 'Produce', write);
 }

@@ -23,6 +23,6 @@ pub fn build(workers: usize, thread_name: &str) -> io::Result<Runtime> {
 /// Lets the process open as many files as the system allows, as the JVM does. A refusal is only logged.
 pub fn raise_open_file_limit() {
     if let Err(error) = highwater_host::system::raise_open_file_limit() {
-        tracing::warn!(%error, "the limit of open files stays as it is");
+        tracing::warn!(%error, "cannot raise the limit on open files (ulimit -n); keeping the current limit");
     }
 }

@@ -275,7 +275,7 @@ impl AutoTopicCreation {
                 tracing::warn!(
                     "{}",
                     entry.refusal(format!(
-                        "a client asks for it, so it gets only {brokers} replica(s)"
+                        "a client has requested the topic, so it is created now with only {brokers} replica(s)"
                     ))
                 );
                 entry.replicas = brokers;

@@ -48,7 +48,7 @@ pub async fn keep_registered(
         } else {
             match channel.call(&request).await {
                 Ok(response) if response.error_code == 0 => {
-                    tracing::info!("registered this controller with the active one");
+                    tracing::info!("registered this controller with the active controller");
                     None
                 }
                 Ok(response) => Some(error_text(response.error_code)),
@@ -76,7 +76,11 @@ pub async fn keep_registered(
             continue;
         };
         let level = outage.on_failure(clock::now());
-        log_at!(level, reason, "this controller is not registered yet");
+        log_at!(
+            level,
+            reason,
+            "this controller is not registered yet with the active controller; retrying"
+        );
         tokio::time::sleep(backoff).await;
         backoff = (backoff * 2).min(MAX_BACKOFF);
     }

@@ -74,7 +74,8 @@ async fn report(
             Ok(response) => response,
             Err(error) => {
                 let level = outage.on_failure(clock::now());
-                log_at!(level, %error, "cannot send the directories of replicas to the controller, retrying");
+                log_at!(level, %error, "cannot send the replicas' log directory assignments to the controller, \
+                     retrying");
                 return false;
             }
         };
@@ -92,13 +93,13 @@ async fn report(
             tracing::warn!(
                 error_code,
                 error,
-                "the controller refused the directories of replicas, retrying"
+                "the controller rejected the replicas' log directory assignments, retrying"
             );
             return false;
         }
         tracing::info!(
             replicas = assignments.len(),
-            "sent the directories of replicas to the controller"
+            "sent the replicas' log directory assignments to the controller"
         );
     }
     true

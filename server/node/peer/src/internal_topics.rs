@@ -230,8 +230,8 @@ fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&Clust
             && warned_for.swap(wanted, Ordering::Relaxed) != wanted
         {
             tracing::warn!(
-                "{name} has replication factor {replicas}, too few replicas for this cluster: {risk} with a disk. \
-                 Give each of its partitions {wanted} replicas with: highwater reassign-partitions \
+                "{name} has replication factor {replicas}, too few replicas for this cluster: {risk} if a disk \
+                 fails. Give each of its partitions {wanted} replicas with: highwater reassign-partitions \
                  --bootstrap-server HOST:PORT --reassignment-json-file FILE --execute"
             );
         }

@@ -190,7 +190,7 @@ async fn exchange<C: Call>(client: &Client, batch: Vec<Queued<C>>) {
     let all = requests.map(|(calls, replies)| exchange_one(client, calls, replies));
     let were_awaited: Vec<bool> = FuturesUnordered::from_iter(all).collect().await;
     if were_awaited.contains(&false) {
-        client.disconnect("nobody waits for the response");
+        client.disconnect("all callers have stopped waiting for the response");
     }
 }
 
@@ -223,7 +223,7 @@ async fn exchange_one<C: Call>(
         Err(error) if error.is_retriable() || error.is_authentication() => {
             tracing::debug!(%error, "no response from a broker")
         }
-        Err(error) => tracing::warn!(%error, "a broker cannot serve {}", C::NAME),
+        Err(error) => tracing::warn!(%error, "another broker could not handle {}", C::NAME),
     }
     true
 }

@@ -28,7 +28,8 @@ fn warnings(config: &DynamicConfig, image: &ClusterImage) -> Vec<String> {
     let acls = image.acls().iter().map(|(_, acl)| acl);
     let unknown = acls.filter(|acl| acl.pattern_type.is_unknown() || acl.permission.is_unknown());
     warnings.extend(unknown.map(|acl| {
-        format!("a stored ACL is not understood, so it allows nothing and may deny more than was meant: {acl}")
+        format!("this node cannot interpret a stored ACL, so that ACL allows nothing and may deny more than intended: \
+             {acl}")
     }));
     warnings
 }

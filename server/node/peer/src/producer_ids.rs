@@ -54,7 +54,7 @@ impl ProducerIdManager {
         *block = self.next_block().await?;
         block
             .next()
-            .ok_or_else(|| ProducerIdError::Refused("an empty block".to_owned()))
+            .ok_or_else(|| ProducerIdError::Refused("the block is empty".to_owned()))
     }
 
     async fn next_block(&self) -> Result<Range<i64>, ProducerIdError> {
@@ -67,8 +67,9 @@ impl ProducerIdManager {
         }
         let first = response.producer_id_start.0;
         let next = first.checked_add(response.producer_id_len.into());
-        next.map(|next| first..next)
-            .ok_or_else(|| ProducerIdError::Refused("a block beyond the last id".to_owned()))
+        next.map(|next| first..next).ok_or_else(|| {
+            ProducerIdError::Refused("the block extends beyond the largest producer id".to_owned())
+        })
     }
 }
 
@@ -77,7 +78,7 @@ impl ProducerIdSource for ProducerIdManager {
         let manager = self.clone();
         Box::pin(async move {
             let id = manager.next_producer_id().await;
-            id.inspect_err(|error| tracing::warn!(%error, "no producer id can be given out"))
+            id.inspect_err(|error| tracing::warn!(%error, "cannot allocate a producer id"))
                 .ok()
         })
     }

@@ -62,7 +62,10 @@ impl Connection {
     /// The stream of a connection that has nothing on its way.
     pub(crate) fn into_stream(self) -> Result<Stream, ClientError> {
         let stream = self.state.into_inner().into_stream();
-        stream.ok_or_else(|| self.endpoint.closed_error("it ended before it was used"))
+        stream.ok_or_else(|| {
+            self.endpoint
+                .closed_error("the connection was lost before its first use")
+        })
     }
 
     pub(crate) fn mute(&self, time: Duration) {
@@ -95,7 +98,7 @@ impl Connection {
         version: i16,
     ) -> Result<R::Response, ClientError> {
         decode_response::<R>(frame, version).map_err(|reason| {
-            self.close(&format!("a response of {} does not parse", api::<R>()));
+            self.close(&format!("a response to {} cannot be parsed", api::<R>()));
             ClientError::Decode {
                 address: self.endpoint.address.clone(),
                 api: api::<R>(),
@@ -215,7 +218,10 @@ impl Connection {
             return Ok(permit);
         }
         let permit = Arc::clone(&self.permits).acquire_owned().await;
-        permit.map_err(|_| self.endpoint.closed_error("it takes no more requests"))
+        permit.map_err(|_| {
+            self.endpoint
+                .closed_error("the connection accepts no more requests")
+        })
     }
 
     /// Ends the connection. Requests that wait for a response get an error with `reason`.

@@ -31,7 +31,7 @@ pub enum ClientError {
         reason: Arc<str>,
     },
     /// The response did not come in time, and the connection was closed.
-    #[error("{api} of {address} did not answer within {timeout:?}")]
+    #[error("{address} did not answer the {api} request within {timeout:?}")]
     TimedOut {
         /// Host and port.
         address: Arc<str>,
@@ -41,7 +41,7 @@ pub enum ClientError {
         timeout: Duration,
     },
     /// The node serves no version of the API that we speak.
-    #[error("{address} does not serve {api} in versions {min} to {max}")]
+    #[error("{address} does not support {api} in versions {min} to {max}")]
     UnsupportedVersion {
         /// Host and port.
         address: Arc<str>,
@@ -59,7 +59,7 @@ pub enum ClientError {
         reason: Arc<str>,
     },
     /// The response does not parse; the connection was closed.
-    #[error("{api} response of {address} does not parse: {reason}")]
+    #[error("the {api} response from {address} cannot be parsed: {reason}")]
     Decode {
         /// Host and port.
         address: Arc<str>,

@@ -179,7 +179,7 @@ impl Client {
             }
             let ended = || {
                 self.endpoint
-                    .closed_error("it ended before the request was sent")
+                    .closed_error("the connection was lost before the request was sent")
             };
             // `disconnect` has removed the current session, and its caller wants the requests to fail.
             if !std::mem::take(&mut is_first) || self.current.load().is_none() {

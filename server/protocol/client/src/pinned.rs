@@ -37,7 +37,9 @@ impl PinnedConnection {
         let version = endpoint.version::<R>(&self.0.versions, encodable::<R>())?;
         match (self.0.send(connection.encode(request, version, true)?)).await {
             Sent::Yes(frame) => connection.decode::<R>(frame?, version),
-            Sent::No(_) => Err(endpoint.closed_error("it ended before the request was sent")),
+            Sent::No(_) => {
+                Err(endpoint.closed_error("the connection was lost before the request was sent"))
+            }
         }
     }
 }

@@ -155,7 +155,9 @@ impl CachedHost {
         match (lookups.usable(fallback, now), &lookups.error) {
             (Some(addresses), _) => Ok(addresses.to_vec()),
             (None, Some(error)) => Err(io::Error::new(error.kind(), Arc::clone(error))),
-            (None, None) => Err(io::Error::other("the host has no address")),
+            (None, None) => Err(io::Error::other(
+                "the host name does not resolve to any address",
+            )),
         }
     }
 }

@@ -100,7 +100,9 @@ impl Session {
             match self.log_in_again().await {
                 Ok(next) => *turn = next,
                 // Earlier requests were answered before this. A new connection shows whether the refusal lasts.
-                Err(error) => self.connection.close(&format!("no new login: {error}")),
+                Err(error) => self
+                    .connection
+                    .close(&format!("re-authentication failed: {error}")),
             }
         }
         if self.connection.is_closed() {
@@ -113,7 +115,8 @@ impl Session {
     async fn log_in_again(&self) -> Result<Option<Instant>, ClientError> {
         let endpoint = self.connection.endpoint();
         let layers = endpoint.config.security.current();
-        let login = (layers.login.as_ref()).ok_or_else(|| endpoint.closed_error("SASL is off"))?;
+        let login =
+            (layers.login.as_ref()).ok_or_else(|| endpoint.closed_error("SASL is not enabled"))?;
         let login = Login::begin(login, endpoint).await?;
         login.finish(&self.connection, &self.versions).await
     }

@@ -73,7 +73,7 @@ pub(crate) fn secured<'a>(
                         endpoint.refusal(AuthenticationFailure::Tls, &error.to_string())
                     } else {
                         endpoint.connect_error(&format!(
-                            "the TLS handshake broke off ({error}); the listener may not have TLS"
+                            "the TLS handshake was interrupted ({error}); the listener may not have TLS enabled"
                         ))
                     }
                 })?;
@@ -126,7 +126,8 @@ pub(crate) async fn api_versions(connection: &Connection) -> Result<ApiVersionRa
             (0, _) => return Ok(ApiVersionRanges::new(&response)),
             (_, false) if is_refused => refusal = Some(response),
             (error_code, _) => {
-                let reason = format!("ApiVersions is answered with error {error_code}");
+                let reason =
+                    format!("the ApiVersions request was answered with error {error_code}");
                 return Err(endpoint.connect_error(&reason));
             }
         }

@@ -322,7 +322,7 @@ impl State {
             .filter(|bytes| (LENGTH_BYTES..=max_response_bytes).contains(bytes))
             .ok_or_else(|| {
                 format!(
-                    "a response of {length} bytes, where at most {max_response_bytes} are taken"
+                    "received a response of {length} bytes, but the limit is {max_response_bytes}"
                 )
             })?;
         let end = LENGTH_BYTES + frame_bytes;
@@ -349,7 +349,8 @@ impl State {
         let exchange = self.exchanges.get_mut(self.answered);
         let (Some(exchange), true) = (exchange, found == Some(expected)) else {
             return Err(format!(
-                "a response with correlation id {found:?} where {unanswered} are expected from {expected} on"
+                "received a response with correlation id {found:?}, but {unanswered} responses are expected, \
+                 starting with id {expected}"
             ));
         };
         self.answered += 1;
@@ -373,9 +374,9 @@ impl State {
         let stream = self.stream.as_mut()?;
         match stream.try_read(&mut [0]) {
             Ok(0) => Some("the node closed it"),
-            Ok(_) => Some("the node sent what nobody asked for"),
+            Ok(_) => Some("the node sent data although no request was pending"),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
-            Err(_) => Some("it is broken"),
+            Err(_) => Some("the connection is broken"),
         }
     }
 

@@ -89,7 +89,8 @@ pub(super) async fn accept(
                         admit_from(stream, peer).await;
                         continue;
                     }
-                    let detail = "too many connections wait at max.connections";
+                    let detail =
+                        "max.connections is reached, and too many connections are already waiting";
                     audit::refused(
                         &context(peer, &listener, &shared),
                         CloseReason::MadeRoom,
@@ -99,7 +100,8 @@ pub(super) async fn accept(
             }
             Err(error) if no_descriptor_left(&error) => {
                 shared.metrics.count_refused(CloseReason::NoDescriptorLeft);
-                tracing::error!(listener = listener.name, %error, "no file descriptor left for a connection");
+                tracing::error!(listener = listener.name, %error, "cannot accept a connection: no file descriptor is \
+                     left (too many open files)");
                 reserve.reject_waiting(socket.as_mut());
                 sleep(BACKOFF).await;
             }
@@ -145,7 +147,7 @@ async fn admit(
 ) {
     match shared.pace(&ctx.listener, ctx.peer.ip()) {
         Pace::Refuse(wait) => {
-            let detail = "the address is above its connection_creation_rate";
+            let detail = "the IP address has exceeded its connection_creation_rate quota";
             audit::refused(&ctx, CloseReason::ConnectionRate, detail);
             hold(stream, wait, held);
         }
@@ -272,7 +274,7 @@ impl Reserve {
         if self.0.is_none() {
             match fs::open("/dev/null") {
                 Ok(file) => self.0 = Some(file),
-                Err(error) => tracing::debug!(%error, "no descriptor to keep in reserve"),
+                Err(error) => tracing::debug!(%error, "cannot open a spare file descriptor"),
             }
         }
     }
@@ -283,7 +285,7 @@ impl Reserve {
             let waker = futures_util::task::noop_waker_ref();
             let mut cx = std::task::Context::from_waker(waker);
             while let std::task::Poll::Ready(Ok((stream, peer))) = socket.poll_accept(&mut cx) {
-                tracing::debug!(%peer, "turned away");
+                tracing::debug!(%peer, "rejected a connection because no file descriptor is left");
                 drop(stream);
             }
         }

@@ -62,10 +62,12 @@ pub(crate) fn login_failed(ctx: &RequestContext, failure: &Failure) {
 pub(crate) fn displaced(ctx: &RequestContext, reason: CloseReason) {
     let detail = match reason {
         CloseReason::TooManyLogins => {
-            "a later connection needs its place at max.connections.before.login"
+            "max.connections.before.login is reached, so this unauthenticated connection was closed to make room for \
+             a new one"
         }
         _ => {
-            "a later connection needs its place at max.connections: this one is a stranger, or of the address that has most"
+            "max.connections is reached, so this connection was closed to make room for a new one: it had not yet \
+             authenticated or sent a request, or its IP address has the most connections"
         }
     };
     refused(ctx, reason, detail);

@@ -88,7 +88,7 @@ impl Acceptors {
                 self.start(bound);
             }
             Ok(Err(error)) => {
-                tracing::error!(%error, "listener not added, trying again when the configuration changes")
+                tracing::error!(%error, "cannot add the listener; retrying when the configuration changes")
             }
             Err(error) => tracing::error!(%error, "adding a listener failed"),
         }

@@ -59,7 +59,7 @@ impl Opening {
     ) -> Poll<()> {
         while self.deadline.as_mut().poll(cx).is_ready() {
             if self.is_prolonged || !has_sent() {
-                let detail = "the login has not gone on within connections.max.login.ms";
+                let detail = "authentication made no progress within connections.max.login.ms";
                 audit::refused(ctx, CloseReason::LoginTimedOut, detail);
                 return Poll::Ready(());
             }
@@ -108,7 +108,7 @@ impl Opening {
             }
             // Such as a load balancer that looks whether the port is open.
             Err(error) => {
-                tracing::debug!(peer = %ctx.peer, %error, "connection ends amid the TLS handshake");
+                tracing::debug!(peer = %ctx.peer, %error, "connection closed during the TLS handshake");
                 return None;
             }
         };

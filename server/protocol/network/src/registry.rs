@@ -156,13 +156,15 @@ impl Shared {
             let left = self.open.lock().signals.len();
             tracing::warn!(
                 connections = left,
-                "cutting off connections that did not end in time"
+                "aborting connections that did not close within the shutdown grace period"
             );
             self.aborting.store(true, Ordering::Release);
             self.wake_all();
             let aborted = tokio::time::timeout(grace, self.until_all_closed()).await;
             if aborted.is_err() {
-                tracing::warn!("connections are still busy");
+                tracing::warn!(
+                    "some connections are still busy after being aborted; continuing the shutdown"
+                );
             }
         }
     }

@@ -160,7 +160,7 @@ impl ResponseQueue {
             id.0.checked_sub(self.first_slot)
                 .and_then(|index| usize::try_from(index).ok());
         if let Some((stamp, reserved)) = index.and_then(|index| self.slots.get_mut(index)) {
-            debug_assert!(matches!(reserved, Slot::Reserved), "a id is filled once");
+            debug_assert!(matches!(reserved, Slot::Reserved), "an id is filled once");
             if matches!(slot, Slot::Parked(_)) {
                 self.last_parked = Some((id, stamp.api_key));
             }

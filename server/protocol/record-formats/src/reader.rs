@@ -20,7 +20,7 @@ pub enum ReadError {
     #[error("non-nullable field {0} was serialized as null")]
     Null(&'static str),
     /// A varint has more than 32 bits.
-    #[error("a number of variable length is too long")]
+    #[error("a variable-length integer is too long")]
     Varint,
 }
 

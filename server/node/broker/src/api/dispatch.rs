@@ -120,7 +120,12 @@ fn refuse(
     error: ResponseError,
 ) -> Result<Dispatched, DecodeError> {
     let Some(refuse) = entry.refuse else {
-        return Ok(close(ctx, CloseReason::Internal, "the API has no refusal"));
+        return Ok(close(
+            ctx,
+            CloseReason::Internal,
+            "the request was denied, and its API has no error response for \
+             that",
+        ));
     };
     ctx.count_error(error);
     Ok(Dispatched::Done(refuse(ctx, body, error)?.into()))
@@ -131,7 +136,12 @@ fn quorum_message(broker: &Broker, ctx: &RequestContext, mut frame: Bytes) -> Di
     // The client id is null.
     const HEADER_BYTES: usize = FIXED_HEADER_BYTES + 2;
     let Some(server) = broker.controller.quorum_server().cloned() else {
-        return close(ctx, CloseReason::UnknownApi, "this node is no controller");
+        return close(
+            ctx,
+            CloseReason::UnknownApi,
+            "this node is no controller, and only controllers serve this \
+             request",
+        );
     };
     if frame.len() < HEADER_BYTES {
         return close(
@@ -156,7 +166,7 @@ fn quorum_message(broker: &Broker, ctx: &RequestContext, mut frame: Bytes) -> Di
                 writer.finish().into()
             }
             Err(error) => {
-                tracing::warn!(peer = %ctx.peer, %error, "message of a controller does not parse");
+                tracing::warn!(peer = %ctx.peer, %error, "cannot parse a message from another controller");
                 Reply::Close(CloseReason::MalformedRequest)
             }
         }

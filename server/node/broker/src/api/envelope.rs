@@ -56,7 +56,8 @@ async fn serve<H: RequestHandler>(
     }
     let api_key = header.get_i16();
     if !(dispatcher.is_forwarded)(api_key) {
-        tracing::warn!(api_key, peer = %ctx.peer, "an envelope holds a request that is not for the controller");
+        tracing::warn!(api_key, peer = %ctx.peer, "an Envelope request contains a request that cannot be forwarded to \
+             the controller");
         return Err(ResponseError::InvalidRequest);
     }
     let not_controller = Arc::new(AtomicBool::new(false));

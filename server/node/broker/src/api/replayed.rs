@@ -39,7 +39,7 @@ pub(super) async fn until_replayed(response: &EnvelopeResponse, controller: &Con
     {
         tracing::warn!(
             offset,
-            "answering a change that this broker's metadata does not have yet"
+            "timed out waiting for a change to reach this broker's metadata; responding to the client anyway"
         );
     }
 }

@@ -55,7 +55,7 @@ impl Background {
         let interval = millis(config.log_retention_check_interval_ms);
         background.every("retention", first, interval, |replicas| {
             for topic_partition in replicas.logs().run_retention(now_ms()) {
-                tracing::debug!(%topic_partition, "retention moved the log start");
+                tracing::debug!(%topic_partition, "retention advanced the log start offset");
             }
         });
         let checkpoints = [
@@ -68,7 +68,7 @@ impl Background {
             |replicas: Arc<ReplicaManager>| async move { replicas.replica_created().await };
         background.every_and_on("checkpoints", interval, interval, created, |replicas| {
             if let Err(error) = replicas.logs().write_checkpoints() {
-                tracing::error!(%error, "checkpoints cannot be written");
+                tracing::error!(%error, "cannot write the checkpoint files");
             }
         });
         // Moves between log directories: first those that the previous run left unfinished, then each that is started.
@@ -204,7 +204,7 @@ impl Background {
                 let run: JoinHandle<()> = task::spawn_blocking(move || work(&replicas));
                 if let Err(error) = run.await {
                     // The panic hook has logged the place; the next run tries again.
-                    tracing::error!(name, %error, "periodic work failed");
+                    tracing::error!(name, %error, "a periodic background task failed");
                 }
             }
         }));
@@ -217,7 +217,9 @@ impl Background {
         self.replicas.logs().stop_moves();
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(STOP_TIMEOUT, all_ended).await.is_err() {
-            tracing::warn!("periodic work is still running, stopping without it");
+            tracing::warn!(
+                "a periodic background task is still running; shutting down without waiting for it"
+            );
         }
     }
 }
@@ -240,7 +242,7 @@ fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc
         }
     });
     if let Err(error) = started {
-        tracing::error!(%error, "no thread for the watchdog: a disk that hangs will not be noticed");
+        tracing::error!(%error, "cannot start the disk watchdog thread, so a hung disk will not be detected");
     }
     running
 }

@@ -62,7 +62,9 @@ pub async fn create_topics(broker: &Broker, topics: &[InitialTopic]) -> Result<(
             Err(NotCreated::TooFewBrokers(text) | NotCreated::Refused(text))
                 if topic.is_optional() =>
             {
-                tracing::warn!("running on without a topic: {text}");
+                tracing::warn!(
+                    "continuing startup without a topic that could not be created: {text}"
+                );
             }
             Err(NotCreated::TooFewBrokers(text)) => too_few = too_few.or(Some(text)),
             refused => return refused,
@@ -78,7 +80,7 @@ fn outcome(topic: &InitialTopic, response: &CreateTopicsResponse) -> Result<(), 
         .iter()
         .find(|result| *result.name == *topic.name)
     else {
-        return refused("the controller's answer lacks it");
+        return refused("the topic is missing from the controller's response");
     };
     let reason = || {
         (result.error_message.as_deref())
@@ -86,7 +88,10 @@ fn outcome(topic: &InitialTopic, response: &CreateTopicsResponse) -> Result<(), 
     };
     match ResponseError::try_from_code(result.error_code) {
         None => {
-            tracing::info!(topic = topic.name, "created a topic of create.topics");
+            tracing::info!(
+                topic = topic.name,
+                "created a topic listed in create.topics"
+            );
             Ok(())
         }
         Some(ResponseError::TopicAlreadyExists) => Ok(()),
@@ -94,7 +99,7 @@ fn outcome(topic: &InitialTopic, response: &CreateTopicsResponse) -> Result<(), 
             Err(NotCreated::TooFewBrokers(topic.refusal(reason())))
         }
         Some(ResponseError::TopicAuthorizationFailed) => {
-            refused("this broker's own principal needs the permission Create")
+            refused("this broker's own principal needs the Create permission")
         }
         Some(_) => refused(&reason()),
     }

@@ -27,7 +27,7 @@ pub(super) async fn run(controller: ControllerHandle, warn_after: Duration) {
             tracing::info!(
                 leads = roles.leads,
                 follows = roles.follows,
-                "partitions of this broker"
+                "the number of partitions that this broker leads or follows has changed"
             );
         }
         let now = clock::now();

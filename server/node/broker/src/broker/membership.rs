@@ -150,12 +150,18 @@ impl Membership {
             () = no_controller(broker) => (false, false),
         };
         if was_let_go {
-            tracing::info!("other brokers lead what this one led");
+            tracing::info!(
+                "controlled shutdown: leadership of this broker's partitions has moved to other brokers"
+            );
         } else if has_controller {
-            tracing::warn!("stopping although no controller has moved away what this broker leads");
+            tracing::warn!(
+                "shutting down although no controller has moved the leadership of this broker's partitions \
+                 to other brokers"
+            );
         } else {
             tracing::info!(
-                "no controller answers, as when the whole cluster stops: nothing is handed over"
+                "shutting down without transferring leadership, because no controller responds; this is normal when \
+                 the whole cluster is stopping"
             );
         }
     }
@@ -229,10 +235,11 @@ async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
             was_expired = is_expired;
             if is_expired {
                 tracing::warn!(
-                    "this broker is fenced, or no heartbeat was answered for a session: others may lead what this broker led, it stops serving it"
+                    "this broker is fenced, or no heartbeat was answered for a session timeout: it stops serving the \
+                     partitions that it led, because other brokers may lead them now"
                 )
             } else {
-                tracing::info!("heartbeats are answered again")
+                tracing::info!("this broker's heartbeats are answered again by the controller")
             }
         }
         tokio::select! {

@@ -64,7 +64,8 @@ impl MemoryWatch {
                 tracing::info!(
                     producers,
                     max_bytes,
-                    "forgot idle producers early, for producer.state.max.bytes or for want of memory"
+                    "evicted the state of idle producers early, because producer.state.max.bytes was reached or \
+                     memory is low"
                 );
             }
         }
@@ -80,8 +81,8 @@ impl MemoryWatch {
         if producers > 0 {
             tracing::warn!(
                 producers,
-                "replication or recovery had no memory for all producers, so the oldest were forgotten: a batch that \
-                 one of them repeats to this broker is stored twice"
+                "replication or recovery had no memory for all producers, so the state of the oldest producers was \
+                 evicted: if one of them retries a batch on this broker, the batch is stored twice"
             );
         }
         let refusal = memory.admit().err();

@@ -47,8 +47,8 @@ impl RunningBroker {
         tokio::select! {
             reason = self.metadata.until_failed() => reason,
             partition = self.broker.replicas.until_failure_is_unreported(timeout) => format!(
-                "the log of {partition} has failed, and no controller could be told within {timeout_ms} ms \
-                 (log.dir.failure.timeout.ms): stopping, so that another broker can take over"
+                "the log of {partition} has failed, and the failure could not be reported to a controller within \
+                 {timeout_ms} ms (log.dir.failure.timeout.ms): shutting down so that another broker can take over"
             ).into(),
         }
     }

@@ -94,7 +94,8 @@ pub(super) fn recover_metadata(
 /// Leaves the directories as they were found.
 pub(super) fn not_started(logs: &LogManager, error: StartError) -> StartError {
     if let Err(error) = logs.leave_unchanged() {
-        tracing::warn!(%error, "the next start will recover the logs");
+        tracing::warn!(%error, "cannot restore the log directories' state after the failed startup; the next startup \
+             will run log recovery");
     }
     error
 }

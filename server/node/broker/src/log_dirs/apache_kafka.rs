@@ -58,8 +58,8 @@ fn why_refused(has_version_0: bool, metadata: &Survey) -> Option<String> {
     let known = supported.find(|range| range.name == METADATA_VERSION_FEATURE)?;
     (level > known.max_supported_version).then(|| {
         format!(
-            "a later Apache Kafka wrote it, with metadata.version {level}, and this release knows levels up to {}. \
-             Nothing was changed. Use a later release of Highwater, {COPY}",
+            "it was written by a newer Apache Kafka, with metadata.version {level}, and this release supports levels \
+             up to {}. Nothing was changed. Use a later release of Highwater, {COPY}",
             known.max_supported_version
         )
     })

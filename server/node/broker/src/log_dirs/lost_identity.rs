@@ -45,7 +45,7 @@ pub fn restore_identity(
     if is_broker && !brokers.is_empty() && !brokers.contains(&node_id) {
         let reason = format!(
             "it holds partitions, and node.id {node_id} is not among the brokers of its metadata, {brokers:?}: set \
-             node.id to the one that it had"
+             node.id to the id that this node had before"
         );
         return Err(refused(first, reason));
     }
@@ -121,7 +121,8 @@ fn by_hand(cluster_id: &str, node_id: i32) -> String {
 
 /// The cluster id in one of `dirs`, or else a placeholder and the sentence that explains it.
 fn cluster_id_to_use(dirs: &[PathBuf]) -> (String, &'static str) {
-    const NOTE: &str = ". ID is the cluster.id in the meta.properties of the other nodes; a single node may take any";
+    const NOTE: &str = ". ID is the cluster.id in the meta.properties of the other nodes; a single-node cluster can \
+         use any id";
     match dirs.iter().find_map(|dir| MetaProperties::read(dir).ok()?) {
         Some(properties) => (properties.cluster_id, ""),
         None => ("ID".to_owned(), NOTE),

@@ -39,8 +39,8 @@ pub enum LogDirError {
     File { path: PathBuf, file: PathBuf },
     /// Something else than a broker keeps its files there.
     #[error(
-        "{path} holds files (such as {example}) but no meta.properties, so it is no data directory of a broker: \
-         use an empty one",
+        "{path} holds files (such as {example}) but no meta.properties, so it is not a broker's data directory: use \
+         an empty directory",
         path = path.display()
     )]
     NotADataDirectory {
@@ -90,8 +90,9 @@ pub enum LogDirError {
     },
     /// There are records, but nothing that says which topics they are of.
     #[error(
-        "{partition} holds records, but __cluster_metadata-0, the log that tells the topics, is missing or empty in \
-         metadata.log.dir and log.dirs: put it back, or name its directory as metadata.log.dir; to begin anew, use an empty directory",
+        "{partition} holds records, but __cluster_metadata-0, the metadata log that defines the topics, is missing \
+         or empty in metadata.log.dir and log.dirs: restore it, or set metadata.log.dir to the directory that \
+         contains it; to start from scratch, use an empty directory",
         partition = partition.display()
     )]
     MetadataLost {
@@ -168,7 +169,8 @@ pub fn open(
         if !manager.has_metadata()? {
             return Err(LogDirError::MayHoldMetadata(reason.clone()));
         }
-        tracing::error!(dir = %path.display(), error = %reason, "starting without a log directory, its replicas are offline");
+        tracing::error!(dir = %path.display(), error = %reason, "starting without one of the log directories; the \
+             replicas in that directory are offline");
         found.retain(|(other, _)| other != path);
     }
     let cluster_id = agree(&found, node_id, cluster_id)?;
@@ -239,7 +241,7 @@ fn bring_up_to_date(dir: &Path, mut found: MetaProperties) -> Result<MetaPropert
         return Ok(found);
     }
     found.write(dir)?;
-    tracing::info!(dir = %dir.display(), directory_id = %found.directory_id, "brought meta.properties up to date");
+    tracing::info!(dir = %dir.display(), directory_id = %found.directory_id, "updated meta.properties");
     Ok(found)
 }
 

@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 
 use super::Broker;
 
-const NO_VOTE: &str = "this controller does not vote yet: that takes an active controller, and on a new disk without \
-                       controller.quorum.voters also remove-controller and add-controller";
+const NO_VOTE: &str = "this controller does not vote yet: an active controller has to admit it to the quorum. If its \
+     disk is new and controller.quorum.voters is not set, also run remove-controller and add-controller";
 
 /// What a node does, in the order of its start. One that is only a controller goes from the first to the last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,11 +45,12 @@ impl Broker {
             Stage::Running => return None,
             Stage::Recovering => "recovering the logs",
             _ if !has_controller => {
-                "waiting for an active controller, which takes a majority of the voters, or all of them in a new cluster"
+                "waiting for an active controller; electing one requires a majority of the voters, or all of them in \
+                 a new cluster"
             }
             Stage::Registering => "waiting for the controller to register this broker",
             Stage::Unfencing => "waiting for the controller to unfence this broker",
-            Stage::CreatingTopics => "waiting for the topics of create.topics",
+            Stage::CreatingTopics => "waiting for the topics listed in create.topics",
         })
     }
 

@@ -7,8 +7,10 @@ use highwater_sasl::{ScramCredential, UserSource};
 
 use super::{NodeSecurity, outgoing};
 
-const OF_FLAG: &str = "This user is given by --sasl, whose password would stay valid: change or remove the user there";
-const OF_NODES: &str = "The nodes log in to each other as this user, and would be locked out: first let them log in as another user, by a rolling restart";
+const OF_FLAG: &str = "This user is defined by --sasl, and the password given there would stay valid: change or \
+     remove the user in that option";
+const OF_NODES: &str = "The nodes log in to each other as this user, and would be locked out: first switch them to \
+     another user with a rolling restart";
 
 impl NodeSecurity {
     /// Where a SCRAM mechanism of this node has a password for `user` from, other than the metadata.

@@ -28,8 +28,8 @@ use self::stores::Stores;
 /// How often a certificate that is near its end is warned of again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-const SET_AT_RUN_TIME: &str = "this was set by `configs`, which counts above the properties file: put a working file in \
-                               that place, start, and then change or delete the setting";
+const SET_AT_RUN_TIME: &str = "this was set by `configs` as a dynamic setting, which overrides the properties file: \
+     put a valid file at that path, start the node, and then change or delete the setting";
 
 /// Error messages, each of which begins with its listener's name.
 type Errors = BTreeSet<String>;
@@ -281,7 +281,11 @@ impl NodeSecurity {
             // If the task fails, the panic hook has logged it, or the runtime ends.
             drop(review.await);
             for error in errors.difference(&logged) {
-                tracing::error!(error, "TLS and SASL of this listener stay as they were");
+                tracing::error!(
+                    error,
+                    "cannot reload this listener's TLS and SASL settings; the previous settings \
+                     stay in effect"
+                );
             }
             logged = errors;
             if warned.elapsed() >= WARNING_INTERVAL {

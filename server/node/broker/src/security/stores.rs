@@ -69,7 +69,9 @@ impl Stores {
             client: client.map_err(|error| error.to_string())?,
         };
         new.accepts(&new).map_err(|error| {
-            format!("nodes with these stores cannot connect to each other: {error}")
+            format!(
+                "nodes with this key store and trust store cannot connect to each other: {error}"
+            )
         })?;
         if let Some(old) = old {
             if let (Some(old), Some(new)) = (&old.server, &new.server) {
@@ -79,7 +81,8 @@ impl Stores {
             // Old stores that no longer work, as with a certificate that has expired, hold nothing back.
             if old.accepts(old).is_ok() {
                 old.accepts(&new).and_then(|()| new.accepts(old)).map_err(|error| {
-                    format!("nodes with the old and with the new stores cannot connect to each other: {error}")
+                    format!("nodes with the old key store and trust store and nodes with the new ones cannot connect \
+                         to each other: {error}")
                 })?;
             }
         }

@@ -74,7 +74,9 @@ impl LocalController {
         let serve =
             move |ctx: &mut RequestContext, frame| Some(handler.upgrade()?.handle(ctx, frame));
         if self.serve.set(Box::new(serve)).is_err() {
-            tracing::error!("the way to this node's controller was opened twice");
+            tracing::error!(
+                "internal error: the channel to this node's own controller was opened twice"
+            );
         }
     }
 
@@ -115,11 +117,13 @@ impl LocalController {
         let body = match reply {
             Reply::Ready(body) => body,
             Reply::Parked(parked) => parked.await,
-            Reply::Nothing => return Err(LocalError::NotAnswered("it has no response")),
+            Reply::Nothing => {
+                return Err(LocalError::NotAnswered("the handler returned no response"));
+            }
             Reply::Close(reason) => return Err(LocalError::NotAnswered(reason.as_str())),
         };
         if body.is_unencodable() {
-            return Err(LocalError::NotAnswered("the response has no encoding"));
+            return Err(LocalError::NotAnswered("the response cannot be encoded"));
         }
         let mut frame = Bytes::from(body.to_vec());
         frame.advance(LENGTH_BYTES);

@@ -209,7 +209,7 @@ impl ControllerChannel {
                     api,
                     controller = node.id,
                     reason = &*last,
-                    "asking the controller again"
+                    "retrying a request to the controller"
                 );
             }
             let retry_at = if active.borrow().is_some() {

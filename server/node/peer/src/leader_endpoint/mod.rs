@@ -222,7 +222,7 @@ impl LeaderEndpoint for PeerEndpoint {
 
     fn disconnect(&self) {
         if let Some(client) = &*self.link.client.lock() {
-            client.disconnect("given up by this broker");
+            client.disconnect("this broker has given up on the connection");
         }
     }
 }

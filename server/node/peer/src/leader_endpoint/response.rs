@@ -95,7 +95,7 @@ fn fetched(partition: PartitionData) -> Result<FetchedRecords, LeaderError> {
 /// A response that leaves out what was asked for.
 fn left_out(partition: &TopicIdPartition) -> LeaderEndpointError {
     LeaderEndpointError::Disconnected(format!(
-        "the response says nothing of {}",
+        "the leader's response has no entry for {}",
         partition.topic_partition
     ))
 }

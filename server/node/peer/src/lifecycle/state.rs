@@ -55,7 +55,7 @@ pub struct HeartbeatAnswer {
 
 /// Why a broker cannot start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("no registration with the controller within {0} ms")]
+#[error("the broker's registration with the controller did not succeed within {0} ms")]
 pub struct RegistrationTimedOut(pub i64);
 
 /// The life of one run of a broker.

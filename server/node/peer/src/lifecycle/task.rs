@@ -34,7 +34,7 @@ pub enum LifecycleEnded {
     NotRegistered(Arc<str>),
     /// Another process has registered under its id, or it was taken out of the cluster.
     #[error(
-        "another process is registered under the id of this broker, or it was unregistered: {0}"
+        "another process is registered with this broker's id, or this broker was unregistered: {0}"
     )]
     Superseded(Arc<str>),
     /// It was told to stop.
@@ -322,7 +322,7 @@ impl BrokerLifecycle {
             Outcome::Stale(reason) => {
                 tracing::error!(
                     reason = &*reason,
-                    "the controller knows this run of the broker no more"
+                    "the controller no longer recognises this broker's registration"
                 );
                 *self.refusal.lock() = reason;
                 self.update(Lifecycle::on_stale_epoch);
@@ -336,7 +336,7 @@ impl BrokerLifecycle {
         log_at!(
             level,
             reason = &*reason,
-            "a registration or heartbeat failed"
+            "this broker's registration or heartbeat request to the controller failed"
         );
         *self.refusal.lock() = reason;
         self.update(Lifecycle::on_failure);

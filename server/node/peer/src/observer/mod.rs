@@ -95,7 +95,7 @@ impl MetadataObserver {
                 }
             });
             if let Err(error) = followed {
-                tracing::error!(%error, "the metadata cannot be followed");
+                tracing::error!(%error, "this node can no longer replicate the metadata log from the controllers");
                 on_failure(error);
             }
         })?;
@@ -222,7 +222,7 @@ impl Observer {
                 return Ok(());
             }
             Err(error) => {
-                tracing::debug!(%error, "no answer from a controller");
+                tracing::debug!(%error, "no response from a controller");
                 let backoff = if error.is_authentication() {
                     FAILURE_BACKOFF
                 } else {
@@ -247,7 +247,8 @@ impl Observer {
                     epoch,
                     end_offset,
                     fetch_offset = position.fetch_offset,
-                    "the leader's metadata log is another one from here on"
+                    "this node's metadata log has diverged from the active controller's; truncating its uncommitted \
+                     records"
                 );
                 Ok(self.uncommitted.truncate_at_divergence(epoch, end_offset)?)
             }
@@ -266,7 +267,7 @@ impl Observer {
             Ok(Some(controller)) => controller,
             Ok(None) => return Ok(true),
             Err(error) => {
-                tracing::error!(%address, %error, "a controller's history does not parse");
+                tracing::error!(%address, %error, "cannot parse the metadata log history that a controller sent");
                 return Ok(false);
             }
         };
@@ -291,7 +292,9 @@ impl Observer {
                 self.quorum.on_voters(&set);
                 self.view.set_voters(set);
             }
-            Err(error) => tracing::error!(%error, "a controller's list of voters does not parse"),
+            Err(error) => {
+                tracing::error!(%error, "cannot parse the list of voters that a controller sent")
+            }
         }
     }
 
@@ -354,7 +357,7 @@ impl Observer {
                 }
             }
             Some(ResponseError::ClusterAuthorizationFailed) => {
-                highwater_client::log_missing_right(client.address(), "the fetch of the metadata");
+                highwater_client::log_missing_right(client.address(), "the metadata fetch");
                 self.ask_another(FAILURE_BACKOFF).await;
             }
             _ => {
@@ -365,7 +368,7 @@ impl Observer {
                     error = error.as_deref().unwrap_or("unknown"),
                     hint = missing_cluster_action(error_code),
                     cluster_id = self.settings.cluster_id,
-                    "a controller refuses to give the metadata"
+                    "a controller rejected this node's metadata fetch"
                 );
                 self.ask_another(FAILURE_BACKOFF).await;
             }
@@ -381,7 +384,8 @@ impl Observer {
         let leader_epoch = self.quorum.epoch();
         let end_before = self.uncommitted.end_offset();
         if let Err(refused) = self.uncommitted.push(records, leader_epoch) {
-            tracing::error!(%refused, "what was fetched of the metadata log is not taken");
+            tracing::error!(%refused, "discarding invalid records fetched from the controller's metadata log; \
+                 retrying");
             sleep(FAILURE_BACKOFF).await;
             return Ok(());
         }
@@ -403,7 +407,7 @@ impl Observer {
         if !error.is_storage_full() {
             return Err(error.into());
         }
-        tracing::error!(%error, "the metadata cannot be written, trying again");
+        tracing::error!(%error, "cannot write to this node's copy of the metadata log; retrying");
         self.uncommitted = nothing_beyond(&self.replica);
         sleep(FAILURE_BACKOFF).await;
         Ok(())
@@ -448,7 +452,7 @@ impl Observer {
                 tracing::info!(
                     end_offset = id.end_offset,
                     size_bytes = content.len(),
-                    "took over a metadata snapshot"
+                    "installed a metadata snapshot from the active controller"
                 );
                 self.uncommitted = nothing_beyond(&self.replica);
                 self.publish(&delta);
@@ -468,7 +472,7 @@ impl Observer {
             let response = match client.call(&request).await {
                 Ok(response) => response,
                 Err(error) => {
-                    tracing::debug!(%error, "no answer from the active controller");
+                    tracing::debug!(%error, "no response from the active controller");
                     self.ask_another(self.settings.retry_backoff).await;
                     return None;
                 }
@@ -494,7 +498,7 @@ impl Observer {
                     size_bytes = part.size,
                     position,
                     part_bytes = part.bytes.len(),
-                    "a part of the metadata snapshot is not taken"
+                    "discarding a fetched part of the metadata snapshot, because its size is invalid"
                 );
                 sleep(FAILURE_BACKOFF).await;
                 return None;

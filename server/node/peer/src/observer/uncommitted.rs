@@ -16,10 +16,12 @@ pub(super) enum Refused {
     #[error("batch at offset {offset}: {source}")]
     Batch { offset: i64, source: BatchError },
     /// A batch does not continue the log.
-    #[error("a batch at offset {found} where {expected} comes next")]
+    #[error("received a batch at offset {found}, but offset {expected} comes next")]
     Gap { expected: i64, found: i64 },
     /// A batch is older than the one before it, or newer than the leader.
-    #[error("a batch of epoch {epoch} at offset {offset} where {min} to {max} may follow")]
+    #[error(
+        "received a batch of epoch {epoch} at offset {offset}, but expected an epoch from {min} to {max}"
+    )]
     Epoch {
         offset: i64,
         epoch: i32,
@@ -31,7 +33,8 @@ pub(super) enum Refused {
 /// The leader's log lacks what was committed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the leader's log leaves this one at offset {offset}, but everything before {committed_end} is committed"
+    "the leader's metadata log diverges from this node's at offset {offset}, but everything before {committed_end} \
+     is committed"
 )]
 pub(super) struct CommittedLost {
     /// Where the logs part.

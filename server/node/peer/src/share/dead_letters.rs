@@ -71,13 +71,15 @@ impl DeadLetterError {
     fn of_produce(partition: &TopicPartition, error: ResponseError) -> Self {
         let hint = match error {
             ResponseError::TopicAuthorizationFailed => {
-                " The principal that brokers connect as needs Write on the topic."
+                " The inter-broker principal needs the Write permission on the topic."
             }
             _ => "",
         };
         Self {
             is_transient: error.is_retriable(),
-            ..Self::lasting(format!("{partition} takes no dead letters: {error}{hint}"))
+            ..Self::lasting(format!(
+                "cannot write dead-letter records to {partition}: {error}{hint}"
+            ))
         }
     }
 }
@@ -126,7 +128,8 @@ impl DeadLetterWriter {
         )
         .await;
         let result = result.unwrap_or_else(|_| {
-            let message = format!("{topic} has not taken the dead letters within {TIMEOUT:?}");
+            let message =
+                format!("writing dead-letter records to {topic} timed out after {TIMEOUT:?}");
             Err(DeadLetterError::transient(message))
         });
         result.map_err(|error| DeadLetterError { written, ..error })
@@ -200,7 +203,7 @@ impl DeadLetterWriter {
                         topic,
                         offset,
                         bytes,
-                        "a dead letter is too large with its key and value"
+                        "a dead-letter record is too large; writing it without the original key and value"
                     );
                     bare = Some(DeadLetter {
                         key: None,

@@ -175,7 +175,7 @@ impl SharePersister {
                 tracing::warn!(
                     topic = SHARE_GROUP_STATE_TOPIC,
                     error,
-                    "internal topic cannot be made"
+                    "cannot create the share coordinator's internal topic"
                 );
             }
         }

@@ -36,7 +36,7 @@ impl Call for MarkerCall {
     type Outcome = Result<(), ResponseError>;
 
     const VERSIONS: RangeInclusive<i16> = 1..=2;
-    const NAME: &str = "a transaction's request";
+    const NAME: &str = "a WriteTxnMarkers request";
 
     fn lacks_cluster_action(outcome: &Self::Outcome) -> bool {
         matches!(outcome, Err(ResponseError::ClusterAuthorizationFailed))

@@ -80,7 +80,7 @@ impl MarkerWriter {
                 commit.committed().await.map_err(|error| error.error_code())
             })),
             Err(error) => {
-                tracing::debug!(topic, index, ?marker, %error, "refused a marker");
+                tracing::debug!(topic, index, ?marker, %error, "rejected a transaction marker");
                 Answer::Ready(Err(error.error_code()))
             }
         }

@@ -50,7 +50,7 @@ impl Call for VerificationCall {
     type Outcome = Verdicts;
 
     const VERSIONS: RangeInclusive<i16> = 4..=5;
-    const NAME: &str = "a transaction's request";
+    const NAME: &str = "a transaction verification request";
 
     fn lacks_cluster_action(outcome: &Self::Outcome) -> bool {
         matches!(outcome, Err(ResponseError::ClusterAuthorizationFailed))

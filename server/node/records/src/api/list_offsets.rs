@@ -55,7 +55,7 @@ pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffset
             .lookups
             .run(move || ctx.encode(&answer(&records, &ctx, &request)));
         looked_up.await.unwrap_or_else(|error| {
-            tracing::error!(%error, "offset look-up failed");
+            tracing::error!(%error, "the offset lookup for a ListOffsets request failed");
             ResponseBody::unencodable()
         })
     }))

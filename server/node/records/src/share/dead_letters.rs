@@ -47,7 +47,7 @@ pub(super) fn topic_for<'a>(
     match settings.dead_letter_topic.as_deref() {
         None => Err("the group no longer has a dead-letter topic"),
         Some(topic) if *topic == *partition.topic_partition().topic => Err(
-            "the group reads its own dead-letter topic, where each letter would lead to another",
+            "the group reads its own dead-letter topic, so each dead-letter record would cause another one",
         ),
         Some(topic) => Ok(topic),
     }
@@ -205,7 +205,7 @@ fn copy(
         tracing::warn!(
             offset = letter.offset,
             bytes,
-            "a dead letter is too large with its key and value"
+            "a dead-letter record is too large; writing it without the original key and value"
         );
         return Ok(0);
     }

@@ -172,7 +172,7 @@ impl LedPartition {
         let view = self.partition.view();
         let known = self.leader_epoch.fetch_max(view.leader_epoch.0, Relaxed);
         if !view.is_leader() || view.leader_epoch.0.saturating_sub(known) > 1 {
-            let cause = "The partition has had another leader.";
+            let cause = "The partition's leader has changed.";
             self.close(&Failure::new(ResponseError::NotLeaderOrFollower, cause));
         }
     }
@@ -209,7 +209,7 @@ impl LedPartition {
     ) -> Result<Option<T>, Failure> {
         let mut guarded = self.guarded.lock();
         if self.is_retired() {
-            let cause = "The share partition has left the broker's memory.";
+            let cause = "The share partition has been unloaded from the broker's memory.";
             let retired = || Failure::new(ResponseError::NotLeaderOrFollower, cause);
             return Err(guarded.closed_by.clone().unwrap_or_else(retired));
         }
@@ -263,7 +263,7 @@ impl LedPartition {
             }))
         })?;
         served.unwrap_or_else(|| {
-            let cause = "The share partition is being loaded, so no record is acquired.";
+            let cause = "The share partition is still loading, so none of its records is currently acquired.";
             Err(Failure::new(ResponseError::InvalidRecordState, cause))
         })
     }
@@ -467,9 +467,11 @@ impl LedPartition {
         let is_expected = for_members(failure.clone()).error != ResponseError::UnknownServerError
             || failure.error == ResponseError::InvalidRequest;
         if is_expected || self.context.records.stop.is_set() {
-            tracing::debug!(group_id, %topic_partition, failure.message, "share state is not {done}")
+            tracing::debug!(group_id, %topic_partition, failure.message, "the state of a share partition was not \
+                 {done}")
         } else {
-            tracing::warn!(group_id, %topic_partition, failure.message, "share state cannot be {done}")
+            tracing::warn!(group_id, %topic_partition, failure.message, "the state of a share partition cannot be \
+                 {done}")
         }
     }
 
@@ -529,7 +531,7 @@ impl LedPartition {
                 tracing::error!(
                     target: dead_letters::LOG_TARGET,
                     group_id, %topic_partition, first_offset, last_offset, records = left.len(), %error,
-                    "records are archived without their dead letters"
+                    "archiving records without writing them to the dead-letter topic"
                 );
                 self.context.counts.lock().dead_letters_lost += left.len() as u64;
                 self.archive(&settings, left);
@@ -539,7 +541,8 @@ impl LedPartition {
             if (!error.is_transient || failures > QUIET_ATTEMPTS) && error.message != logged {
                 tracing::warn!(
                     target: dead_letters::LOG_TARGET,
-                    group_id, %topic_partition, %error, "dead letters wait until they can be written"
+                    group_id, %topic_partition, %error, "cannot write to the dead-letter topic yet; the records wait \
+                         for a retry"
                 );
                 logged = error.message;
             }

@@ -100,7 +100,8 @@ async fn attempt(
     if known_end_offset > log_end_offset {
         tracing::warn!(
             group_id = &*led.key.group_id, topic_partition = %led.partition.topic_partition(), known_end_offset, log_end_offset,
-            "a share group is ahead of the log and will skip records; if the log has lost its end, reset the group's offsets"
+            "a share group is ahead of the log end offset and will skip records; if the log has lost its latest \
+             records, reset the group's offsets"
         );
     }
     Ok(state)
@@ -115,6 +116,6 @@ fn look_up(partition: &Partition, query: OffsetQuery) -> Result<Option<i64>, Fai
 
 /// Logs `cause`, and returns the failure that makes the load try again.
 fn not_available(cause: impl std::fmt::Display) -> Failure {
-    tracing::debug!(%cause, "the start of a share partition cannot be looked up");
+    tracing::debug!(%cause, "cannot look up the start offset of a share partition");
     Failure::new(ResponseError::OffsetNotAvailable, cause.to_string())
 }

@@ -307,8 +307,11 @@ impl Connection {
             self.hurry(cx);
         }
         match is_silent {
-            true if responses => self.end_for(Shortage::Responses, "the client does not read"),
-            true if received => self.end_for(Shortage::Stalled, "the client is silent"),
+            true if responses => self.end_for(
+                Shortage::Responses,
+                "the client is not reading its responses",
+            ),
+            true if received => self.end_for(Shortage::Stalled, "the client has stalled"),
             _ => Poll::Pending,
         }
     }

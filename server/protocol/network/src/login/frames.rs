@@ -58,10 +58,12 @@ pub(super) fn is_too_heavy(frame: &[u8]) -> bool {
 
 /// Decodes a request whose api key is that of `R`.
 pub(super) fn request<R: Request>(mut frame: Bytes) -> Result<(Header, R), String> {
-    let header =
-        Header::of(&frame).ok_or("the header is cut short, or its version is not served")?;
+    let header = Header::of(&frame)
+        .ok_or("the request header is truncated, or its API version is not supported")?;
     if is_too_heavy(&frame) {
-        return Err("the request has too many fields for a login".to_owned());
+        return Err(
+            "the request has too many fields for a client that has not authenticated".to_owned(),
+        );
     }
     frame.advance(FIXED_HEADER_BYTES);
     let is_flexible = R::header_version(header.api_version) >= 2;

@@ -143,8 +143,9 @@ impl Login {
             }
             State::Start { .. } | State::Handshake if key == HANDSHAKE => self.on_handshake(frame),
             State::Start { .. } | State::Handshake => {
-                let text =
-                    format!("a client without SASL: request {key} came before SaslHandshake");
+                let text = format!(
+                    "a client without SASL: it sent a request with API key {key} before SaslHandshake"
+                );
                 return Verdict::Close(CloseReason::NotLoggedIn, text);
             }
             State::Exchange { .. } if key == AUTHENTICATE => {
@@ -155,7 +156,9 @@ impl Login {
                 response: out_of_turn::response(frame),
                 mechanism: None,
                 user: None,
-                reason: format!("request {key} came in place of SaslAuthenticate"),
+                reason: format!(
+                    "the client sent a request with API key {key} in place of SaslAuthenticate"
+                ),
             })),
             &mut State::OtherMechanism(asked) => Ok(self.other_mechanism(asked, &frame)),
         };
@@ -179,7 +182,8 @@ impl Login {
             let verdict = self.on_handshake(frame);
             verdict.unwrap_or_else(|text| Verdict::Close(CloseReason::MalformedRequest, text))
         } else if now.instant > expires {
-            let text = "the login has expired and was not renewed".to_owned();
+            let text =
+                "the SASL session has expired and the client did not re-authenticate".to_owned();
             Verdict::Close(CloseReason::SessionExpired, text)
         } else {
             Verdict::Serve(frame)
@@ -269,7 +273,11 @@ impl Login {
                     let text = format!(
                         "Cannot change principals during re-authentication from {from}: {to}"
                     );
-                    return failed(text, "the renewal is of another principal".into(), Some(to));
+                    return failed(
+                        text,
+                        "the client tried to re-authenticate as a different principal".into(),
+                        Some(to),
+                    );
                 }
                 let left_ms = expires_at_ms.map(|at_ms| at_ms.saturating_sub(now.ms).max(0));
                 let limits = [left_ms, self.sasl.mechanisms[mechanism].max_lifetime_ms];

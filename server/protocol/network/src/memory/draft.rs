@@ -149,7 +149,7 @@ impl Draft {
             tracing::warn!(
                 api = audit::api_name(self.api.0),
                 bytes,
-                "no memory for more of a response, so the client has to ask again; {} raises the limit",
+                "not enough memory to complete a response, so the client has to retry; increase {} to raise the limit",
                 Budget::REQUESTS.key
             );
         }

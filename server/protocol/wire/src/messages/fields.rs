@@ -46,7 +46,10 @@ impl Output {
     }
 
     pub(super) fn copy_into(self, buf: &mut impl ByteBufMut) -> Result<()> {
-        ensure!(!self.has_overflow, "a value is too long for its version");
+        ensure!(
+            !self.has_overflow,
+            "a value is too long for this version of the message"
+        );
         let mut done = 0;
         for (position, records) in self.records {
             buf.put_slice(&self.bytes[done..position]);

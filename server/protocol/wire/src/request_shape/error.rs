@@ -13,10 +13,10 @@ pub(super) const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ShapeError {
     /// A field reaches past the end.
-    #[error("request ends within a field")]
+    #[error("the request is truncated in the middle of a field")]
     TooShort,
     /// A count that the rest of the request cannot hold.
-    #[error("array of {count} elements in {left_bytes} bytes")]
+    #[error("an array claims {count} elements, but only {left_bytes} bytes remain")]
     ArrayTooLong {
         /// Elements claimed.
         count: usize,
@@ -26,7 +26,7 @@ pub enum ShapeError {
     #[error("more than {MAX_ELEMENTS} array elements")]
     TooManyElements,
     /// More than the bytes that a string may have.
-    #[error("string of {0} bytes")]
+    #[error("a string of {0} bytes is too long")]
     TextTooLong(usize),
     /// A varint of more than five bytes.
     #[error("varint is too long")]

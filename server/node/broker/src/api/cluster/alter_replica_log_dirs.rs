@@ -28,7 +28,7 @@ pub(super) async fn handle(
     match task::spawn_blocking(move || start_all(&replicas, &request)).await {
         Ok(response) => ctx.encode(&response).into(),
         Err(error) => {
-            tracing::error!(%error, "starting to move replicas failed");
+            tracing::error!(%error, "failed to start moving replicas between log directories");
             Reply::Close(CloseReason::Internal)
         }
     }
@@ -103,7 +103,8 @@ fn start(
     };
     if replicas.logs().is_cordoned(Path::new(log_dir)) {
         // The response has no room for the reason.
-        tracing::info!(%topic_partition, log_dir, "no replica is moved to a cordoned directory");
+        tracing::info!(%topic_partition, log_dir, "refused to move a replica, because the target log directory is \
+             cordoned");
         return Err(ResponseError::InvalidReplicaAssignment);
     }
     let started = replicas.move_replica(topic_partition, Path::new(log_dir));
@@ -114,7 +115,7 @@ fn start(
         MoveError::NoLog => ResponseError::UnknownTopicOrPartition,
         MoveError::UnusableLogDir(_) | MoveError::Storage(_) => {
             // The response has no room for the reason.
-            tracing::warn!(%topic_partition, log_dir, %error, "cannot move the replica");
+            tracing::warn!(%topic_partition, log_dir, %error, "cannot move the replica to the requested log directory");
             ResponseError::KafkaStorageError
         }
     })

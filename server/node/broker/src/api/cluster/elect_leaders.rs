@@ -50,7 +50,9 @@ async fn elect(
         let wait = Duration::from_millis(wait_ms.unsigned_abs().into());
         let reported = until_reported(part, &defaults, partitions.as_deref());
         if tokio::time::timeout(wait, reported).await.is_err() {
-            tracing::warn!("an unclean election goes on without the log ends of some replicas");
+            tracing::warn!(
+                "an unclean election proceeds without knowing the log end offsets of some replicas"
+            );
             timeout_ms -= wait_ms;
         }
     }

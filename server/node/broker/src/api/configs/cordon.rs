@@ -47,6 +47,8 @@ pub(crate) async fn until_cordon_is_reported(part: &ClusterPart) {
         cordon_record(image, id, &part.replicas.cordoned_directory_ids()).is_none()
     });
     if timeout(REPORT_TIMEOUT, reported).await.is_err() {
-        tracing::warn!("the controller does not know yet which log directories are cordoned");
+        tracing::warn!(
+            "the controller has not yet learned which of this broker's log directories are cordoned"
+        );
     }
 }

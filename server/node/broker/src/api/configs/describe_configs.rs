@@ -51,7 +51,7 @@ pub(super) fn handle(
     {
         tracing::debug!(
             resource_type = unknown.resource_type,
-            "configurations of an unknown type were asked for"
+            "a client requested the configuration of an unknown resource type"
         );
         // The text of Kafka's code: it sends no other here.
         let refusal = invalid(

@@ -19,8 +19,8 @@ const LOGGER_CONFIG_SOURCE: i8 = 6;
 fn levels() -> Result<&'static SharedLevels, Refusal> {
     served().ok_or_else(|| {
         invalid(
-            "This node has no loggers of its own: it runs inside another program or beside other nodes, and logs by \
-             the filter of that process",
+            "This node has no loggers of its own: it runs inside another program or shares its process with other \
+             nodes, so the log filter of that process applies",
         )
     })
 }
@@ -64,7 +64,7 @@ pub(super) fn alter(
     }
     let log = || {
         for (logger, level) in &changes {
-            let to = level.map_or("that of its parent", |level| level.0);
+            let to = level.map_or("the level of its parent logger", |level| level.0);
             let principal = ctx.session.principal();
             tracing::warn!(logger, to, principal, "changing a log level");
         }

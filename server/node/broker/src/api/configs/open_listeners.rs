@@ -33,7 +33,9 @@ pub(super) fn check_unscreened(
         return Ok(());
     };
     if *ScramNotes::resource().name == *name {
-        return Err(invalid("The cluster keeps its own notes under this id"));
+        return Err(invalid(
+            "This broker id is reserved for the cluster's internal use",
+        ));
     }
     let is_of_store = |key: &str| {
         [".ssl.keystore.", ".ssl.truststore.", ".ssl.key.password"]
@@ -47,7 +49,8 @@ pub(super) fn check_unscreened(
     match needs_broker {
         Some(key) if id != part.controller.broker_id() && part.controller.image().is_active(id) => {
             Err(invalid(format!(
-                "Only broker {name} can check {key} against its open listeners: send the change there, with --bootstrap-server"
+                "Only broker {name} can check {key} against its open listeners: send the change to that broker with \
+                 --bootstrap-server"
             )))
         }
         _ => Ok(()),

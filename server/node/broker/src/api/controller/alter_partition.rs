@@ -44,7 +44,7 @@ pub(super) async fn handle(
             broker_id = sender.0,
             ?error,
             reason,
-            "refused to alter partitions"
+            "the controller rejected a leader's AlterPartition request"
         );
         refusal
     });
@@ -122,7 +122,7 @@ fn response_partition(
                 partition,
                 error = ?code,
                 reason = %error,
-                "refused to alter a partition"
+                "the controller rejected a leader's change to a partition's ISR or recovery state"
             );
             response.with_error_code(code.code())
         }

@@ -50,7 +50,8 @@ pub(super) async fn handle(
                 let code = error.error_code();
                 ctx.count_error(code);
                 count_refusal(part, &error, &partition, id);
-                tracing::warn!(broker_id = id.0, partition, reason = %error, "refused to assign a replica to a directory");
+                tracing::warn!(broker_id = id.0, partition, reason = %error, "the controller refused to assign a \
+                     replica to a log directory");
                 response.with_error_code(code.code())
             }
             Some(Ok(())) | None => response,

@@ -35,7 +35,9 @@ pub(super) async fn handle(
     };
     let id = registration.id;
     if !part.controller.quorum().is_voter(id) {
-        let text = format!("Node {id} is no voter of the quorum.");
+        let text = format!(
+            "Node {id} is no voter of the quorum. Only a controller that is a voter can register."
+        );
         return Err(Refusal::new(ResponseError::InvalidRequest, text));
     }
     let records = vec![register_controller(registration)];

@@ -209,7 +209,8 @@ impl MetadataFetch {
                         .with_unknown_tagged_field(VOTERS_TAG, voters.into());
                 }
                 (Err(error), _) | (_, Err(error)) => {
-                    tracing::error!(%error, "the history or the voters cannot be encoded");
+                    tracing::error!(%error, "the metadata log's history or the list of voters cannot be encoded for a \
+                         fetch response");
                     return refuse(&self.ctx, ResponseError::UnknownServerError);
                 }
             }
@@ -293,7 +294,7 @@ fn compare_once(
     epoch: i32,
 ) -> Result<Compared, ResponseError> {
     let newest = log.latest_snapshot().map_err(|error| {
-        tracing::error!(%error, "the snapshots of the metadata cannot be listed");
+        tracing::error!(%error, "cannot list the metadata snapshots");
         ResponseError::KafkaStorageError
     })?;
     let start_offset = log.log().log_start_offset();

@@ -100,11 +100,11 @@ async fn read(
         Ok(Ok(Some(slice))) => slice,
         Ok(Ok(None)) => return Err(ResponseError::SnapshotNotFound),
         Ok(Err(error)) => {
-            tracing::error!(%error, "a snapshot of the metadata cannot be read");
+            tracing::error!(%error, "a metadata snapshot cannot be read");
             return Err(ResponseError::KafkaStorageError);
         }
         Err(error) => {
-            tracing::error!(%error, "reading a snapshot of the metadata failed");
+            tracing::error!(%error, "reading a metadata snapshot failed");
             return Err(ResponseError::UnknownServerError);
         }
     };

@@ -195,10 +195,10 @@ async fn exchange(
 
 fn channel_error(ctx: &RequestContext, error: ChannelError) -> ResponseError {
     if matches!(error, ChannelError::TimedOut { .. }) {
-        tracing::warn!(api_key = ctx.api_key, %error, "request was not forwarded in time");
+        tracing::warn!(api_key = ctx.api_key, %error, "forwarding a request to the active controller timed out");
         return ResponseError::RequestTimedOut;
     }
-    tracing::error!(api_key = ctx.api_key, %error, "request could not be forwarded");
+    tracing::error!(api_key = ctx.api_key, %error, "a request could not be forwarded to the active controller");
     ResponseError::UnknownServerError
 }
 
@@ -234,7 +234,7 @@ fn open_envelope(ctx: &RequestContext, response: EnvelopeResponse) -> Result<Byt
             api_key = ctx.api_key,
             correlation_id = ctx.correlation_id,
             answers,
-            "the controller answers another request than was forwarded"
+            "the controller's response does not match the request that was forwarded"
         );
         return Err(ResponseError::UnknownServerError);
     }

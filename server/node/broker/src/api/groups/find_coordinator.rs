@@ -61,7 +61,7 @@ pub(super) fn handle(
     let made = async move {
         let made = part.stop.until_set(part.auto_topics.ensure(topic)).await;
         if let Some(Err(error)) = made {
-            tracing::warn!(topic, %error, "internal topic cannot be made");
+            tracing::warn!(topic, %error, "cannot create the coordinator's internal topic");
         }
         respond(&part, &ctx, request)
     };
@@ -121,7 +121,7 @@ fn single(ctx: &RequestContext, found: Result<Node, ResponseError>) -> FindCoord
 
 fn message(error: ResponseError) -> StrBytes {
     denial_text(error).unwrap_or(StrBytes::from_static_str(match error {
-        ResponseError::InvalidRequest => "no coordinator is served for this key or its type",
+        ResponseError::InvalidRequest => "there is no coordinator for this key or key type",
         _ => "the coordinator is not available yet",
     }))
 }

@@ -139,7 +139,8 @@ pub(super) async fn alter(
 fn refusal(part: &ClusterPart, user: &str, error: ScramError) -> Refusal {
     let mut text = error.to_string();
     if error == ScramError::NothingToDelete && part.security.source_of(user).is_some() {
-        text += ": the user is an option of a JAAS entry. Remove it there, or set a password first and delete that";
+        text += ": the user is defined in a JAAS entry. Remove it there, or first set a SCRAM password for the user \
+             and then delete that credential";
     }
     Refusal::new(error.error_code(), text)
 }

@@ -31,7 +31,13 @@ pub(super) async fn take_objected(
         tracing::error!(%error, "checking SCRAM credentials failed");
         let deleted = request.deletions.iter().map(|one| &one.name);
         let users = deleted.chain(request.upsertions.iter().map(|one| &one.name));
-        let unchecked = users.map(|user| (user.to_string(), "The credential was not checked"));
+        let unchecked = users.map(|user| {
+            (
+                user.to_string(),
+                "The credential could not be validated because of an \
+             internal error",
+            )
+        });
         unchecked.collect()
     });
     (request.deletions).retain(|one| !objections.contains_key(&*one.name));

@@ -134,7 +134,8 @@ impl Evaluation {
                 && !records.is_resident()
                 && let Err(error) = records.prefault()
             {
-                tracing::error!(topic_partition = %partition.topic_partition(), %error, "records cannot be read");
+                tracing::error!(topic_partition = %partition.topic_partition(), %error, "records cannot be read from \
+                     the log for a fetch request");
                 partition.log().fail_if_unreadable();
                 entry.outcome = Err(ReadFailure {
                     error: ResponseError::KafkaStorageError,

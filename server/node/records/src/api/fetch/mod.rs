@@ -208,7 +208,7 @@ impl Fetch {
             self.answer(context, evaluation)
         });
         read.await.unwrap_or_else(|error| {
-            tracing::error!(%error, "reading from disk failed");
+            tracing::error!(%error, "reading records from disk for a fetch request failed");
             ResponseBody::unencodable()
         })
     }

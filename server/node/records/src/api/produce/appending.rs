@@ -11,7 +11,7 @@ use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::partition::{Appended, Partition};
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{
-    EXPENSIVE_COST, EXTREME_COST, ValidatedBatch, inflating_cost,
+    EXPENSIVE_COST, EXTREME_COST, Effort, ValidatedBatch, inflating_cost,
 };
 use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
 use kafka_protocol::ResponseError;
@@ -80,12 +80,12 @@ impl Expensive {
     /// blocking thread.
     pub(super) fn validate(self) -> Validated {
         let Expensive(entry, records) = self;
-        let (log, mut unbounded) = (entry.partition.log(), usize::MAX);
+        let log = entry.partition.log();
         let batch = log.validate(
             &records,
             AppendOrigin::Client,
             clock::now_ms(),
-            &mut unbounded,
+            Effort::Unlimited,
         );
         let Some(batch) = batch.transpose() else {
             unreachable!("unbounded effort suffices for every batch");
@@ -184,7 +184,12 @@ impl Appending {
                     }
                     Ok((entry, records)) => {
                         let log = entry.partition.log();
-                        let batch = log.validate(records, AppendOrigin::Client, now_ms, effort);
+                        let batch = log.validate(
+                            records,
+                            AppendOrigin::Client,
+                            now_ms,
+                            Effort::Within(effort),
+                        );
                         let Some(batch) = batch.transpose() else {
                             return Some(Expensive(entry, records.clone()));
                         };

@@ -82,8 +82,7 @@ impl Refusal {
     /// again after it. It is counted as a failed produce in the metrics of `partition`.
     pub(super) fn behind(partition: &Partition, error: ResponseError) -> Self {
         count_failure(partition, error);
-        let message =
-            "an earlier batch of this producer was refused, and has to be sent again first";
+        let message = "an earlier batch from this producer was rejected and must be retried first";
         Self {
             message: Some(message.to_owned()),
             ..error.into()

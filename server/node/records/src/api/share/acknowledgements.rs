@@ -76,7 +76,7 @@ impl PendingAcks {
                     Some(Ok(outcome)) => outcome,
                     _ => Err(Failure::new(
                         ResponseError::NotLeaderOrFollower,
-                        "The broker stops.",
+                        "The broker is shutting down.",
                     )),
                 },
                 other => other.map(drop),

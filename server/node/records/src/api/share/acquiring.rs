@@ -119,7 +119,7 @@ impl Fetch {
             if next == Next::ReadFromDisk {
                 let read = task::spawn_blocking(move || (self.try_acquire(true), self)).await;
                 (next, self) = read
-                    .inspect_err(|error| tracing::error!(%error, "reading from disk failed"))
+                    .inspect_err(|error| tracing::error!(%error, "reading records from disk for a share fetch failed"))
                     .ok()?;
             }
             match next {

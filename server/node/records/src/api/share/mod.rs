@@ -45,7 +45,7 @@ fn admit<'a>(
     let member_id = member_id.filter(is_valid);
     Ok((
         group_id,
-        member_id.ok_or_else(|| invalid("A member id has 1 to 36 characters."))?,
+        member_id.ok_or_else(|| invalid("The member id must have 1 to 36 characters."))?,
     ))
 }
 

@@ -125,7 +125,7 @@ fn enter(
     ];
     if request.is_renew_ack && amounts != [0; 4] {
         return Err(invalid(
-            "With IsRenewAck, MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0.",
+            "If IsRenewAck is set, then MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0.",
         ));
     }
     if ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&request.share_acquire_mode) {

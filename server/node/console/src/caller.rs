@@ -2,6 +2,9 @@
 //!
 //! Another broker sees this node's login and not that principal. So a call asks [`Caller::permit`] before each request
 //! that needs a right, and this node's authorizer decides by the same table and ACLs as the other broker's would.
+//!
+//! Checking the ACLs on this node means that the principal needs no credentials, and that no request has to let one
+//! broker act as another principal on a second broker.
 
 use std::fmt::Display;
 use std::net::SocketAddr;

@@ -1,4 +1,8 @@
 //! The calls that the pages make: `POST /console/NAME` with a JSON object, and who may make which.
+//!
+//! Calls keep no state: each reads for a bounded time and returns cursors. A search or a live tail therefore ends when
+//! its page stops calling, and leaves no stream to clean up. Streams would also use up the six connections that a
+//! browser opens to one host.
 
 use std::net::SocketAddr;
 

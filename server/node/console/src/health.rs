@@ -2,6 +2,9 @@
 //!
 //! The metadata alone can lie: they list a dead broker as active until the controller fences it, and for ever if there
 //! is no controller. So the brokers are asked whether they answer, and the age of the metadata is part of the verdict.
+//!
+//! The metadata also lists a dead controller as the leader until another is elected, which never happens without a
+//! quorum. Its age is therefore measured from the last time that this node heard from the active controller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,6 +3,9 @@
 //! Leaders, in-sync replicas and epochs come from this node's copy of the metadata. For everything else the brokers are
 //! asked in Kafka's own requests, this one without a socket and the others over their listener for brokers. They are
 //! asked only while a page is open, and only for what that page shows.
+//!
+//! Neither the console nor the playground needs a private protocol: ListOffsets and Fetch, sent the way a replica sends
+//! them, return a replica's log end offset and high watermark.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

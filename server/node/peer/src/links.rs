@@ -2,6 +2,9 @@
 //!
 //! One request is in flight to a broker, and the calls made meanwhile form the next. A connection answers in order, so
 //! when a request takes long, the next one leaves on another connection.
+//!
+//! Transaction markers and verifications are sent this way. Keeping one request in flight lets calls gather into
+//! batches, but without the extra connection, one stuck partition would block every transaction.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;

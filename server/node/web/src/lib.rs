@@ -2,6 +2,9 @@
 //!
 //! It is bounded: a few connections, a small head, no keep-alive, and little time for each request, except for the
 //! streams of events, of which the handler allows some. A slow or broken client holds nothing up.
+//!
+//! The server is built on hyper, and the metrics are encoded by prometheus-client. Highwater uses well-maintained
+//! libraries for everything other than the log, the protocol and replication.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

@@ -2,6 +2,16 @@
 //!
 //! The task is a single poll function, so that a request whose handler answers at once costs no task, no channel and no
 //! boxed future: read, handle everything that is complete, write all responses with one call.
+//!
+//! Handlers run in this task, so a request is never handed from one thread to another, and a burst of small requests
+//! costs one read and one write.
+//!
+//! A request is *parked* when it has been handled and its response waits for an event, such as the high watermark
+//! advancing. Kafka keeps such requests in its purgatory.
+//!
+//! Any request that arrives behind a follower's parked fetch ends that fetch's wait. A follower can therefore add a
+//! partition without a new connection or fetch session. Two fetches of one session never overlap, because their
+//! responses could repeat records.
 
 mod holding;
 mod linger;

@@ -1,4 +1,7 @@
-//! `throttle_time_ms` in a response that is already encoded, so that no handler has to know of quotas.
+//! Writes `throttle_time_ms` into a response that is already encoded.
+//!
+//! Because the throttle time is written afterwards, only Produce, Fetch and the handlers with a quota of their own need
+//! to know about quotas.
 
 use kafka_protocol::messages::ApiKey;
 

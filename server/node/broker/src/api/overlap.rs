@@ -3,6 +3,10 @@
 //! A request has to see the effects of every earlier one of its connection, and a parked request may have effects that
 //! show only when it is answered: a committed offset, a high watermark, a new topic. So a request waits for the answer,
 //! as every request does in Apache Kafka, unless it is listed here.
+//!
+//! Apache Kafka handles one request of a connection at a time, so while a produce waits for its replicas, the following
+//! produces wait too. Here a connection can have several requests in progress. Only certain kinds of write are listed,
+//! so a read always sees what its connection has written, and a new API is safe by default.
 
 use kafka_protocol::messages::ApiKey;
 

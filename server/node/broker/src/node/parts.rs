@@ -1,4 +1,6 @@
 //! What the handlers of each family of APIs may use. Each field shares its state with the `Broker` field of that name.
+//!
+//! A *part* is the subset of a broker's components that one family of handlers gets, such as `RecordsPart`.
 
 use std::sync::Arc;
 

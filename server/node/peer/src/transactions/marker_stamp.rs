@@ -4,6 +4,10 @@
 //! would end the producer's next transaction. So such markers carry a stamp, in a tagged field that other brokers pass
 //! over. The marker that was written in its place went either to a later leader, and then the stamp's leader epoch is
 //! outdated, or to the same one, and then that has seen a later round of the sender.
+//!
+//! The stamp holds the leader epoch and the sender's attempt. A timeout cannot replace it, because a request that got
+//! no response may still arrive after any wait. In version 1, nothing else lets a leader tell two transactions of one
+//! producer epoch apart.
 
 use std::collections::BTreeMap;
 

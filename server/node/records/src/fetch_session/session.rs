@@ -1,4 +1,8 @@
 //! One fetch session: the partitions it remembers and the rule of what a response may leave out.
+//!
+//! The partitions share the size limit of a response, so they wait in a queue, and a partition moves to the back when
+//! it is served. The queue bounds each partition's wait. Rotating the first partition, or choosing partitions by need,
+//! can fall into a cycle that skips one partition for ever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

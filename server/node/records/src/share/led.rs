@@ -5,6 +5,10 @@
 //!
 //! It is first *loading*, then serves requests, and is at last *retired*: it takes no more requests, but finishes its
 //! writes and dead letters. *Closing* retires it and also discards its state, as when the leadership is lost.
+//!
+//! Only one write is in progress at a time, and the next write contains everything that changed meanwhile. Members
+//! therefore share writes, and the busier the partition is, the more they share. Each write can also carry the new
+//! start offset, since no earlier write can still fail.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};

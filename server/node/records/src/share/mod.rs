@@ -5,6 +5,13 @@
 //! log reads, the timers and the writes to the share coordinator. A share partition is loaded at its first fetch, and
 //! leaves memory with its group's last session on this broker, or with the leadership.
 //!
+//! A share partition leaves memory with the last session because only a new load sees offsets that have been altered.
+//! Its successor waits for its writes, because a load that overtook a write would deliver a record whose acceptance is
+//! about to be confirmed.
+//!
+//! As in Apache Kafka, deliveries are not stored, because each fetch would then wait for a round of replication. The
+//! drawback is that a new leader does not know the acquisition locks.
+//!
 //! # Invariants
 //! - At most one share partition for each key serves requests. Its successor loads only after it has finished writing.
 //! - A share partition has at most one write under way, and an acknowledgement is answered only when it is stored.

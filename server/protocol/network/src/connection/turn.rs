@@ -1,4 +1,8 @@
 //! How a connection shares its worker with the others.
+//!
+//! A connection that moves data in bulk has an idle worker woken, because tokio leaves idle workers asleep while one
+//! runs a task, and no thread would poll the other sockets meanwhile. Other connections skip this: waking a worker for
+//! every request would cost more than a small request does.
 
 use std::future::Future;
 use std::pin::pin;

@@ -1,4 +1,7 @@
 //! The SASL login of one connection (KIP-43, KIP-152) and its renewal (KIP-368), as a state machine without I/O.
+//!
+//! The state machine sits in front of the handlers. No handler can be reached before the login is complete, and
+//! afterwards the state machine costs the connection nothing.
 
 mod frames;
 mod out_of_turn;

@@ -10,6 +10,13 @@
 //!
 //! Requests can be made to wait, and state cannot be made to give memory back. So the accounts shrink as [the node's
 //! memory](highwater_host::memory) fills.
+//!
+//! Each connection decides by itself whether to wait, to respond early or to close, using only the three accounts and
+//! their marks. No code ranks the connections or iterates over them. A connection that keeps sending is never closed,
+//! so under overload clients cannot get each other disconnected in turn.
+//!
+//! State is admitted by the memory use that the allocator reports, but a request is admitted by an estimate, its
+//! *weight*. A measurement would come too late, after the request's memory had been allocated.
 
 mod draft;
 mod pool;

@@ -2,7 +2,7 @@
 //!
 //! kafka-protocol's decoders reserve an array by the count on the wire before they read its first element. The check
 //! goes over a request first and fails where a count or a length exceeds what is there, so that the decoder sees only
-//! counts whose elements have arrived.
+//! counts whose elements have arrived. A false count of 2^31 therefore reserves no memory, with any allocator.
 //!
 //! Kafka reads every negative length of a nullable value as null, the decoders only -1; it replaces invalid UTF-8, the
 //! decoders refuse it. What Kafka reads more widely is put into the decoders' form, in a copy.

@@ -1,5 +1,9 @@
 //! Handles the Produce requests that one read from a connection has brought as a group. All are checked before any is
 //! appended, so that a partition gets the batches of all of them in one write.
+//!
+//! Batches share a write only if the producer checks of the first batch also cover the others: they have no producer
+//! id, or they continue its sequence. Producer state then changes only after the write, as it does for a single batch,
+//! and a failed write leaves nothing to undo.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! The acquiring part of a share fetch: tries its partitions, and waits, until it has records or its time is over.
+//!
+//! A new record wakes only one waiting fetch, which wakes the next one if it leaves any records behind. Waking a
+//! hundred members for a record that only one of them gets would cost a hundred times as much.
 
 use std::borrow::Cow;
 use std::sync::Arc;

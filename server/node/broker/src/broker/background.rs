@@ -1,10 +1,7 @@
 //! Work that comes back at intervals: retention, flushing, checkpoints, compaction. Each runs on a blocking thread, one
 //! of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
 //!
-//! The disk watchdog also runs here, on its own thread. One of its ticks is called a *look*. It sees only disk calls
-//! that a caller is waiting for, because a background fsync of a whole segment may legitimately take a minute. It
-//! measures a call's age in looks instead of reading the clock, so calls do not age while the process is stopped or the
-//! machine sleeps.
+//! The disk watchdog also runs here, on its own thread. `highwater_host::disk_calls` explains how it detects a hang.
 //!
 //! When one log directory hangs, the broker has itself fenced as a whole. Its network threads, its replica fetchers and
 //! the thread that applies the metadata serve all directories. Each of them would get stuck in turn, and the broker

@@ -57,7 +57,7 @@ pub(crate) async fn readers(caller: &Caller<'_>) -> Arc<Readers> {
         if began.elapsed() > MAX_TIME {
             readers
                 .problems
-                .insert("Querying the groups timed out, so some of the groups that read these topics are missing.".to_owned());
+                .insert("Querying the groups timed out, so some readers are missing.".to_owned());
             break;
         }
         let groups = chunk.iter().map(|(_, group)| group.clone()).collect();

@@ -146,8 +146,14 @@ impl Shared {
                 Reaction::Skip => return Ok(()),
                 Reaction::GiveUp => return Err(error),
                 Reaction::WarnAndRetry if failures.is_power_of_two() => {
-                    tracing::warn!(topic_partition = %call.partition, producer_id = call.marker.producer.id, is_commit = call.marker.is_commit, %error, failures, "a \
-                         partition leader rejected a transaction marker; retrying");
+                    tracing::warn!(
+                        topic_partition = %call.partition,
+                        producer_id = call.marker.producer.id,
+                        is_commit = call.marker.is_commit,
+                        %error,
+                        failures,
+                        "a partition leader rejected a transaction marker; retrying"
+                    );
                 }
                 Reaction::WarnAndRetry | Reaction::Retry => {
                     tracing::debug!(?call, %error, failures, "resending a transaction marker");

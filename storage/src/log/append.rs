@@ -10,6 +10,10 @@
 //! For example, a batch of 3 records and 90 bytes comes to a log that ends at offset 40, with 4,000 bytes in its active
 //! segment. It is written at position 4,000 with base offset 40. Then the log end offset becomes 43 and the size 4,090.
 //! If the write fails, the file is cut back to 4,000 bytes and no reader has seen anything.
+//!
+//! Batches that arrived together share one write only if the check of the first one covers the others: they have no
+//! producer id, or continue its sequence. Producer state then changes only after the write, as it does for a single
+//! batch, so a failed write leaves nothing to undo.
 
 use std::io::IoSlice;
 use std::sync::atomic::Ordering;
@@ -24,7 +28,8 @@ use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
-    BatchHeader, NO_TIMESTAMP, ValidatedBatch, ValidationRules, turn_to_validate, validate_within,
+    BatchHeader, Effort, NO_TIMESTAMP, ValidatedBatch, ValidationRules, turn_to_validate,
+    validate_within,
 };
 use crate::segment::Segment;
 use crate::types::LeaderEpoch;
@@ -73,8 +78,7 @@ impl Log {
         check: TxnCheck,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        let mut unlimited = usize::MAX;
-        let batch = self.validate(records, origin, now_ms, &mut unlimited)?;
+        let batch = self.validate(records, origin, now_ms, Effort::Unlimited)?;
         let batch = batch.expect("validation with an unlimited budget waits for its turn");
         let appended = self.append_validated(&[batch], leader_epoch, origin, check, now_ms)?;
         Ok(appended[0].clone())
@@ -83,9 +87,7 @@ impl Log {
     /// Validates a produced batch against the topic's settings: the first half of [`Log::append_transactional`], which
     /// takes no lock of the log.
     ///
-    /// `effort` is the caller's budget for decompression, and the batch's [cost](crate::record_batch::inflating_cost)
-    /// is subtracted from it. Returns `None`, with nothing done, if the budget is too small or the decoder would have
-    /// to wait for memory. With a budget of `usize::MAX` the call waits instead, and never returns `None`.
+    /// Returns `None`, with nothing done, if the batch takes more than `effort` allows.
     ///
     /// # Errors
     /// Those of [`validate_produced`](crate::record_batch::validate_produced).
@@ -95,7 +97,7 @@ impl Log {
         records: &Bytes,
         origin: AppendOrigin,
         now_ms: i64,
-        effort: &mut usize,
+        effort: Effort<'_>,
     ) -> Result<Option<ValidatedBatch>, AppendError> {
         let config = self.config.load();
         let Some(_turn) = turn_to_validate(records, &config, effort) else {

@@ -38,27 +38,38 @@ pub fn inflating_cost(records: &[u8], config: &LogConfig) -> usize {
     }
 }
 
-/// Reserves the decompression memory for validating `records`, and subtracts their [`inflating_cost`] from the work
-/// budget `effort`. Returns a guard for that memory, or `None` if the budget is too small or the memory would need a
-/// wait. With a budget of `usize::MAX` it waits, and always returns a guard.
+/// How much decompression the calling thread can afford for a validation.
+#[doc(hidden)]
+#[derive(Debug)]
+pub enum Effort<'a> {
+    /// For a network thread: at most this [`inflating_cost`], and no waiting for memory. Each validation subtracts its
+    /// cost from the budget.
+    Within(&'a mut usize),
+    /// For a thread that may block: any amount, and it waits for memory if necessary.
+    Unlimited,
+}
+
+/// Reserves the decompression memory for validating `records`, and returns a guard for it. Returns `None` if the
+/// validation takes more than `effort` allows.
 pub(crate) fn turn_to_validate(
     records: &[u8],
     config: &LogConfig,
-    effort: &mut usize,
+    effort: Effort<'_>,
 ) -> Option<Turn> {
-    let (cost, may_wait) = (inflating_cost(records, config), *effort == usize::MAX);
-    let left = if may_wait {
-        *effort
-    } else {
-        effort.checked_sub(cost)?
-    };
+    let cost = inflating_cost(records, config);
     let lane = match cost {
         _ if cost > EXTREME_COST => Lane::Slow,
         _ if cost > EXPENSIVE_COST => Lane::Expensive,
         _ => Lane::Quick,
     };
     let bytes = if cost == 0 { 0 } else { decoder_bytes(records) };
-    Turn::take(lane, bytes, may_wait).inspect(|_| *effort = left)
+    match effort {
+        Effort::Within(budget) => {
+            let left = budget.checked_sub(cost)?;
+            Turn::take(lane, bytes, false).inspect(|_| *budget = left)
+        }
+        Effort::Unlimited => Turn::take(lane, bytes, true),
+    }
 }
 
 /// The cost of compressing one byte with `codec`, in the unit of [`inflating_cost`].

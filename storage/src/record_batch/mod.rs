@@ -38,7 +38,7 @@ pub use codec::{
     decoder_waits, limit_decoders,
 };
 pub use control::{ControlRecord, EndTransactionMarker};
-pub use cost::inflating_cost;
+pub use cost::{Effort, inflating_cost};
 pub use error::BatchError;
 pub use header::{
     BATCH_HEADER_BYTES, BatchHeader, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,

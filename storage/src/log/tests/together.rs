@@ -7,10 +7,11 @@ use highwater_host::testing::Syncs;
 
 use super::*;
 use crate::TxnCheck;
+use crate::record_batch::Effort;
 
 /// The base offset of each batch and whether it is a duplicate, or its error; and the number of calls that it took.
 fn append_all(log: &Log, batches: &[Bytes], at_most: usize) -> (Vec<String>, usize) {
-    let validate = |batch| log.validate(batch, AppendOrigin::Client, NOW_MS, &mut { usize::MAX });
+    let validate = |batch| log.validate(batch, AppendOrigin::Client, NOW_MS, Effort::Unlimited);
     let batches = Vec::from_iter(batches.iter().flat_map(|batch| validate(batch).unwrap()));
     let (mut outcomes, mut calls) = (Vec::new(), 0);
     while outcomes.len() < batches.len() {

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use highwater_storage::record_batch::Effort;
 use highwater_storage::{AppendOrigin, TxnCheck};
 
 use super::*;
@@ -14,7 +15,7 @@ use crate::runtime::commit_wait::CommitWait;
 fn produce(fixture: &Fixture, acks: Acks) -> CommitWait {
     let (partition, mut wait) = (&fixture.partition, None);
     let (records, origin) = (batch(0, -1, 1), AppendOrigin::Client);
-    let validated = (partition.log()).validate(&records, origin, NOW_MS, &mut { usize::MAX });
+    let validated = (partition.log()).validate(&records, origin, NOW_MS, Effort::Unlimited);
     let batches = Vec::from_iter(validated.unwrap());
     let mut keep = |appended: Appended| wait = appended.commit;
     let appended =

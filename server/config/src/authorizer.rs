@@ -34,8 +34,9 @@ pub(crate) fn authorizer_config(
         "" => return Ok(None),
         STANDARD_AUTHORIZER => {}
         other => {
-            let reason =
-                format!("Java classes cannot be loaded; {STANDARD_AUTHORIZER} is built in");
+            let reason = format!(
+                "Java classes cannot be loaded; {STANDARD_AUTHORIZER} is built in. Use that authorizer"
+            );
             return Err(ConfigError::not_supported(CLASS, other, reason));
         }
     }
@@ -105,10 +106,12 @@ pub(crate) fn authorizer_warnings(entries: &Entries) -> impl Iterator<Item = Str
     let warning = match (text(CLASS), text(SUPER_USERS)) {
         (_, "") => None,
         ("", _) => Some(format!(
-            "{SUPER_USERS} has no effect without {CLASS}: everybody may do everything"
+            "{SUPER_USERS} has no effect without {CLASS}: ACLs are not enforced, so every client is allowed \
+             every operation"
         )),
         (_, users) if users.replace(' ', "").contains(",User:") => Some(format!(
-            "{SUPER_USERS}: principals are separated by semicolons, and a comma is part of a name"
+            "{SUPER_USERS}: principals are separated by semicolons, not commas. A comma is read as part of the \
+             principal's name"
         )),
         _ => None,
     };

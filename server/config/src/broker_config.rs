@@ -169,7 +169,7 @@ impl BrokerConfig {
         if self.max_connections_per_ip == 0 && self.max_connections_per_ip_overrides.is_empty() {
             let error = invalid(
                 PER_IP,
-                "at least 1 is expected unless max.connections.per.ip.overrides lets someone in",
+                "at least 1 is expected unless max.connections.per.ip.overrides allows some hosts to connect",
             );
             // Nobody could connect to delete the key. But an allow-list whose names are not found now stays in force.
             if layers.get::<String>(PER_IP_OVERRIDES)?.is_empty() {
@@ -181,7 +181,7 @@ impl BrokerConfig {
         if i64::from(self.replica_fetch_wait_max_ms) > self.replica_lag_time_max_ms {
             return Err(invalid(
                 "replica.fetch.wait.max.ms",
-                "at most replica.lag.time.max.ms is expected",
+                "a value no greater than replica.lag.time.max.ms is expected",
             ));
         }
         ShareConfig::from_layers(layers)?;
@@ -294,7 +294,7 @@ fn connection_override(entry: &str) -> Result<(Vec<IpAddr>, i32), &'static str> 
     }
     let addresses = (host, 0)
         .to_socket_addrs()
-        .map_err(|_| "the name of a known host")?;
+        .map_err(|_| "a host name that can be resolved")?;
     Ok((addresses.map(|address| address.ip()).collect(), count))
 }
 

@@ -203,7 +203,7 @@ fn each_role_has_the_listeners_that_it_needs() {
 
     let error = config(&[voters]).expect_err("the other controllers cannot reach it");
     assert!(
-        error.contains("others must reach this controller"),
+        error.contains("other nodes must reach this controller"),
         "{error}"
     );
 
@@ -236,7 +236,7 @@ fn each_role_has_the_listeners_that_it_needs() {
     );
     assert!(with("controller.listener.names", "CONTROLLER").is_ok());
     let error = with("controller.listener.names", "PLAINTEXT").expect_err("its own listener");
-    assert!(error.contains("no name of `listeners`"), "{error}");
+    assert!(error.contains("must not appear in `listeners`"), "{error}");
 }
 
 #[test]

@@ -13,19 +13,19 @@ pub const KEYS: [(&str, ConfigType, &str, &str); 3] = [
         "interval.ms",
         ConfigType::Int,
         "300000",
-        "How often a client would push its metrics.",
+        "The interval at which a client would push its metrics.",
     ),
     (
         "match",
         ConfigType::List,
         "",
-        "The clients that are meant, as property=pattern.",
+        "The clients that this subscription applies to, as a list of property=pattern.",
     ),
     (
         "metrics",
         ConfigType::List,
         "",
-        "Prefixes of the names of the metrics that are meant.",
+        "Name prefixes of the client metrics that this subscription asks for.",
     ),
 ];
 

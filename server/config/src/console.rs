@@ -60,11 +60,13 @@ impl StaticConfig {
         };
         let refusal = match (self.console_principal(), &config.authorizer) {
             (None, Some(_)) => format!(
-                "with an authorizer, {ACCESS}={} needs {PRINCIPAL}: name the principal whose ACLs apply to the console, as User:console",
+                "with an authorizer, {ACCESS}={} needs {PRINCIPAL}: set it to the principal whose ACLs apply to \
+                 the console, such as User:console",
                 access.name()
             ),
             (Some(_), None) => format!(
-                "{PRINCIPAL} restricts nothing without authorizer.class.name: set that, or remove the key"
+                "{PRINCIPAL} restricts nothing without authorizer.class.name: configure an authorizer, or \
+                 remove the console's principal"
             ),
             (Some(text), _) if !is_principal(text) => {
                 format!("{PRINCIPAL}: User:NAME is expected")

@@ -94,9 +94,7 @@ pub(crate) fn classes_left_out<'a>(
     let names = names.flat_map(|list| list.split(',')).map(str::trim);
     names
         .filter(move |name| is_other_class(name))
-        .map(move |name| {
-            format!("{key}: {name} is left out, because Java classes cannot be loaded")
-        })
+        .map(move |name| format!("{key}: {name} is ignored, because Java classes cannot be loaded"))
 }
 
 fn assignors(names: &[String]) -> Result<Vec<ServerAssignor>, ConfigError> {
@@ -199,7 +197,7 @@ pub(crate) mod tests {
         let given = StaticConfig::from_entries([(ASSIGNORS, "range, com.example.Mine")]);
         let notices = given.expect("entries").notices();
         assert!(
-            matches!(&notices[..], [only] if only.to_string().contains("com.example.Mine is left out")),
+            matches!(&notices[..], [only] if only.to_string().contains("com.example.Mine is ignored")),
             "{notices:?}"
         );
     }

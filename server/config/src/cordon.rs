@@ -41,7 +41,7 @@ pub(crate) fn at_start(
     let value = value(base.entries());
     if check(value, None, config).is_err() {
         // Not the reason of `check`, which quotes parts of what a config provider may have given.
-        let expected = "either * or a list of some of log.dirs is expected";
+        let expected = "either * or a list of directories from log.dirs is expected";
         let error = ConfigError::invalid(CORDONED_LOG_DIRS, value.unwrap_or_default(), expected);
         return Err(base.explain(error));
     }

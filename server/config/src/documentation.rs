@@ -10,10 +10,11 @@ use crate::value::ConfigType;
 pub fn markdown() -> String {
     let mut text = String::from(
         "# Configuration keys\n\n\
-         Keys, types and defaults are those of Apache Kafka 4.4; a default that differs is marked with the original.\n\
-         A value comes from `--override key=value`, else from the environment (`KAFKA_NODE_ID` is `node.id`: the prefix\n\
-         goes, `_` is `.`, `__` is `_`, `___` is `-`), else from the properties file, else it is the default. Keys that\n\
-         are cluster-wide or per-broker can also be changed at run time, with `kafka-configs`; that wins over all others.\n",
+         The keys, types and defaults are the same as in Apache Kafka 4.4. Where a default differs, Kafka's is shown too.\n\
+         The order of precedence is `--override key=value`, environment variables, the properties file, and the default.\n\
+         `KAFKA_NODE_ID` sets `node.id`: the prefix is removed, `_` becomes `.`, `__` becomes `_`, and `___` becomes `-`.\n\
+         Keys marked cluster-wide or per-broker can also be changed at runtime with `kafka-configs`. Such a dynamic config\n\
+         takes precedence over all other sources.\n",
     );
     for group in keys::GROUPS {
         let acting: Vec<&ConfigKey> = group
@@ -43,8 +44,8 @@ pub fn markdown() -> String {
         }
     }
     text.push_str(
-        "\n## Without effect here\n\nThese tune parts of Apache Kafka that this broker does not have. Any value is accepted.\n\n\
-         | key | why |\n|---|---|\n",
+        "\n## Without effect here\n\nThese keys tune parts of Apache Kafka that this broker does not have. Any \
+         value is accepted.\n\n| key | why |\n|---|---|\n",
     );
     for key in keys::all() {
         if let Support::NoCounterpart(reason) = key.support {
@@ -54,13 +55,15 @@ pub fn markdown() -> String {
     list(
         &mut text,
         "Not supported yet",
-        "What these govern does not exist yet. Another value than the default is warned of at start and has no effect.",
+        "These keys configure features that Highwater does not have yet. A non-default value has no effect, and \
+         causes a warning at startup.",
         Support::NotYet,
     );
     list(
         &mut text,
         "Refused",
-        "What these govern does not exist yet, and to overlook it would be dangerous: another value than the default stops the start.",
+        "These keys configure features that Highwater does not have yet, and ignoring them would be unsafe. A \
+         non-default value makes startup fail.",
         Support::Refused,
     );
     text
@@ -108,7 +111,7 @@ fn allowed(key: &ConfigKey) -> String {
         Allowed::BetweenOrMinusOne(minimum, maximum) => format!("{minimum} to {maximum}, -1"),
         Allowed::BetweenReal(minimum, maximum) => format!("{minimum} to {maximum}"),
         Allowed::OneOf(texts) | Allowed::OneOfIgnoringCase(texts) => texts.join(", "),
-        Allowed::ListOf(texts) => format!("some of {}", texts.join(", ")),
+        Allowed::ListOf(texts) => format!("a list of values from {}", texts.join(", ")),
         Allowed::NotEmpty => "not empty".to_owned(),
     }
 }

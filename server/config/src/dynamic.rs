@@ -142,7 +142,7 @@ impl DynamicConfig {
             Ok(())
         });
         for error in reasons {
-            tracing::error!(%error, "a part of the dynamic broker configuration has no effect");
+            tracing::error!(%error, "a part of the dynamic broker configuration has no effect, because it cannot be applied on this broker");
         }
         let corrections = [
             Corrections::between(this_broker, &kept.this_broker),
@@ -153,12 +153,15 @@ impl DynamicConfig {
         self.apply_cordon(&kept.this_broker);
         match self.layers(&kept).get(CLEANER_THREADS) {
             Ok(threads) => self.cleaner_threads.store(threads, Ordering::Relaxed),
-            Err(error) => tracing::error!(%error, "{CLEANER_THREADS} stays as it is"),
+            Err(error) => {
+                tracing::error!(%error, "cannot apply the new value of {CLEANER_THREADS}; keeping the current number of cleaner threads")
+            }
         }
         match built.map_or_else(|| self.build(&kept, this_broker), Ok) {
             Ok(built) => {
                 for Objection { error, .. } in built.objections {
-                    tracing::warn!(%error, "a request could not set the dynamic broker configuration that is in effect");
+                    tracing::warn!(%error, "the stored dynamic broker configuration is in effect, although a request to set it now \
+                         would be rejected");
                 }
                 self.current.store(Arc::new(built.config));
                 self.share.store(Arc::new(built.share));
@@ -327,7 +330,8 @@ impl DynamicConfig {
             key.parse(text).map_err(|error| error.to_string())?;
             if is_unresolved_secret(name, text) {
                 return Err(format!(
-                    "{name}: config providers are not asked at run time, so the text of the reference would be the secret"
+                    "{name}: config providers are not resolved in dynamic configs, so the literal text of the \
+                     reference would be used as the secret"
                 ));
             }
         }

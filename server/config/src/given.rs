@@ -157,7 +157,7 @@ impl Given {
             let place = property.place.as_ref().map(|place| format!("{place}: "));
             is_unresolved_secret(&property.key, property.value()).then(|| {
                 let (place, key) = (place.unwrap_or_default(), &property.key);
-                format!("{place}{key}: {reason}; its text would be the secret")
+                format!("{place}{key}: {reason}; the literal text of the unresolved reference would be used as the secret")
             })
         })
     }
@@ -271,8 +271,8 @@ mod tests {
             ("3  # default", "a comment needs its own line"),
             ("\"3\"", "quotes are part of the value"),
             ("${N}", "variables such as ${VAR} are not expanded"),
-            ("${env:N}", "a reference is left as it is"),
-            ("\\ \n  3", "the blank after the backslash keeps line 2"),
+            ("${env:N}", "a config provider reference is left unresolved"),
+            ("\\ \n  3", "the space after the backslash keeps line 2"),
             ("x", "a whole number"),
         ] {
             let error = load(&format!("#\r\nnum.partitions={value}"), &[], &[]).unwrap_err();

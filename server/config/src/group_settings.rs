@@ -54,12 +54,12 @@ pub const GROUP_KEYS: [GroupKey; 3] = [
     },
     GroupKey {
         name: SESSION_TIMEOUT,
-        doc: "Session time-out of the members with `group.protocol=consumer`.",
+        doc: "Session timeout of the members with `group.protocol=consumer`.",
         kind: Kind::Number(1, |of| of.consumers.session_timeout),
     },
     GroupKey {
         name: ASSIGNMENT_INTERVAL,
-        doc: "Shortest time between two assignments that the broker makes for the group.",
+        doc: "Minimum time between two partition assignments that the broker computes for a consumer group.",
         kind: Kind::Number(0, |of| of.consumers.assignment_interval),
     },
 ];
@@ -72,7 +72,7 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     },
     GroupKey {
         name: share::SESSION_TIMEOUT,
-        doc: "Session time-out of the members of a share group.",
+        doc: "Session timeout of the members of a share group.",
         kind: Kind::Number(1, |of| of.shares.groups.session_timeout),
     },
     GroupKey {
@@ -82,22 +82,24 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     },
     GroupKey {
         name: share::DELIVERY_COUNT_LIMIT,
-        doc: "Times a record is delivered before it is given up.",
+        doc: "Maximum number of delivery attempts for a record in a share group.",
         kind: Kind::Number(2, |of| of.shares.partitions.delivery_count_limit),
     },
     GroupKey {
         name: share::MAX_RECORD_LOCKS,
-        doc: "Records of a partition from the first unfinished one on that may be delivered.",
+        doc: "Maximum number of in-flight records per partition of a share group, counted from the first record \
+             whose delivery is not complete.",
         kind: Kind::Number(100, |of| of.shares.partitions.max_record_locks),
     },
     GroupKey {
         name: share::ASSIGNMENT_INTERVAL,
-        doc: "Shortest time between two assignments of a share group.",
+        doc: "Minimum time between two assignments of a share group.",
         kind: Kind::Number(0, |of| of.shares.groups.assignment_interval),
     },
     GroupKey {
         name: share::OFFSET_RESET,
-        doc: "Where a share group starts in a topic that is new to it: `latest`, `earliest` or as in `by_duration:PT1H`.",
+        doc: "Where a share group starts reading a topic that it has not read before: `latest`, `earliest`, or an \
+             age such as `by_duration:PT1H`.",
         kind: Kind::Text("latest", fault_of_offset_reset),
     },
     GroupKey {
@@ -112,12 +114,13 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     },
     GroupKey {
         name: DEAD_LETTER_TOPIC,
-        doc: "Topic for the records that a share group rejects or gives up. Empty: none.",
+        doc: "Dead-letter topic for records that a share group rejects or that reach the delivery limit. Empty \
+             disables the dead-letter queue.",
         kind: Kind::Text("", |_| None),
     },
     GroupKey {
         name: share::DEAD_LETTER_COPY,
-        doc: "Whether a dead letter has the key and the value of its record.",
+        doc: "Whether a record in the dead-letter topic includes the key and value of the original record.",
         kind: Kind::Boolean(Some("false")),
     },
 ];
@@ -130,12 +133,12 @@ const STREAMS_GROUP_KEYS: [GroupKey; 9] = [
     },
     GroupKey {
         name: streams::SESSION_TIMEOUT,
-        doc: "Session time-out of the members of a Streams group.",
+        doc: "Session timeout of the members of a Streams group.",
         kind: Kind::Number(1, |of| of.streams.session_timeout),
     },
     GroupKey {
         name: streams::ASSIGNMENT_INTERVAL,
-        doc: "Shortest time between two assignments of a Streams group.",
+        doc: "Minimum time between two assignments of a Streams group.",
         kind: Kind::Number(0, |of| of.streams.assignment_interval),
     },
     GroupKey {
@@ -145,7 +148,7 @@ const STREAMS_GROUP_KEYS: [GroupKey; 9] = [
     },
     GroupKey {
         name: streams::STANDBY_REPLICAS,
-        doc: "Standby replicas of each stateful task.",
+        doc: "Number of standby replicas of each stateful task.",
         kind: Kind::Count(|of| of.streams.standby_replicas.max),
     },
     GroupKey {
@@ -155,7 +158,8 @@ const STREAMS_GROUP_KEYS: [GroupKey; 9] = [
     },
     GroupKey {
         name: streams::TAGS,
-        doc: "Keys of the client tags that members should have. The assignor does not look at them.",
+        doc: "Client tag keys that members of a Streams group should set for rack-aware assignment. The assignor \
+             ignores them.",
         kind: Kind::Tags,
     },
     GroupKey {
@@ -165,18 +169,19 @@ const STREAMS_GROUP_KEYS: [GroupKey; 9] = [
     },
     GroupKey {
         name: streams::RECOVERY_LAG,
-        doc: "Lag up to which a task counts as caught up. Members are told it.",
+        doc: "Maximum lag at which a Streams task counts as caught up. The broker passes this value on to the \
+             group's members.",
         kind: Kind::Long,
     },
 ];
 
-const OFFLOAD_DOC: &str = "Has no effect: an assignment is made in the heartbeat that needs it.";
+const OFFLOAD_DOC: &str = "Has no effect, because the broker computes an assignment while it handles the heartbeat that needs it.";
 
 /// Keys that Apache Kafka 4.4 takes, and that change nothing for a member there or here.
 const KEYS_WITHOUT_EFFECT: [GroupKey; 4] = [
     GroupKey {
         name: "streams.num.warmup.replicas",
-        doc: "Has no effect: like that of Apache Kafka 4.4, the assignor hands out no warm-up tasks.",
+        doc: "Has no effect: as in Apache Kafka 4.4, the assignor assigns no warm-up tasks.",
         kind: Kind::Count(|of| of.streams.max_warmup_replicas),
     },
     GroupKey {

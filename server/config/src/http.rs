@@ -93,7 +93,7 @@ impl HttpSecurityConfig {
         // Compose passes an unset variable as empty, which must not open the port.
         if layers.text(PASSWORD).or(layers.text(USERNAME)).is_some() && given(PASSWORD).is_none() {
             return Err(ConfigError::Conflict(format!(
-                "{PASSWORD} is empty or missing: set it, or leave out both it and {USERNAME}"
+                "{PASSWORD} is empty or missing: set it, or remove both it and {USERNAME}"
             )));
         }
         let listeners = layers.get::<Vec<String>>(LISTENERS)?;

@@ -75,7 +75,11 @@ impl InitialTopic {
             _ if field.is_empty() => {}
             (1, _) => self.partitions = count(field, "partitions")?,
             (2, _) => self.replicas = count(field, "replicas")?,
-            _ => return Err(format!("'{field}' is no {POLICY} and no key=value; {FORM}")),
+            _ => {
+                return Err(format!(
+                    "'{field}' is neither a {POLICY} nor a key=value pair; {FORM}"
+                ));
+            }
         }
         Ok(())
     }
@@ -92,12 +96,15 @@ impl InitialTopic {
             return Err(format!("the name is missing; {FORM}"));
         }
         if self.is_optional && self.name.starts_with("--") {
-            return Err("of the options of kafka-topics.sh, only --config is taken".to_owned());
+            return Err(
+                "--config is the only option of kafka-topics.sh that is accepted here".to_owned(),
+            );
         }
         // It would become a topic of its own, and the entry before it would lack half of its policy.
         if ["compact", "delete"].contains(&self.name.as_str()) && self.partitions == -1 {
             return Err(format!(
-                "a value with a comma needs brackets, as in [compact,delete]; for a topic of this name, write {}:1",
+                "a value with a comma needs brackets, as in [compact,delete]; if you meant a separate topic \
+                 with this name, write {}:1",
                 self.name
             ));
         }
@@ -158,7 +165,7 @@ pub(crate) struct InitialTopics {
 
 impl InitialTopics {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        (self.left_out.iter()).map(|fault| format!("{fault}; the entry is left out"))
+        (self.left_out.iter()).map(|fault| format!("{fault}; the entry is skipped"))
     }
 
     /// Fails for the first entry that is not optional and cannot be read. The text has its position.
@@ -198,7 +205,7 @@ impl InitialTopics {
                     if names.insert(topic.name.clone()) {
                         Ok(topic)
                     } else {
-                        Err(topic.refusal("an earlier entry has this name"))
+                        Err(topic.refusal("an earlier entry has the same topic name"))
                     }
                 });
                 match topic.map_err(|text| config.hide_resolved(KEY, &text)) {
@@ -293,12 +300,12 @@ mod tests {
             ("b:x", "'x' is no number of partitions"),
             ("b:0", "'0' is no number of partitions"),
             ("b:1:40000", "'40000' is no number of replicas"),
-            ("b:1:1:compacted", "'compacted' is no cleanup.policy"),
+            ("b:1:1:compacted", "'compacted' is neither a cleanup.policy"),
             ("b:retention.ms=soon", "retention.ms"),
             ("b:retenton.ms=1", "retenton.ms"),
             ("b:compact:cleanup.policy=delete", "given twice"),
             (":1:1", "the name is missing"),
-            ("a:2", "an earlier entry has this name"),
+            ("a:2", "an earlier entry has the same topic name"),
             ("delete", "needs brackets"),
         ] {
             let error = read(&format!("a:1:1:compact,{entry}"), "").unwrap_err();

@@ -84,10 +84,11 @@ fn of_tls(name: &str, value: &str) -> Option<String> {
         "com.sun.net.ssl.checkRevocation" | "com.sun.security.enableCRLDP" | "ocsp.enable"
             if is_on =>
         {
-            "revocation is not checked here; remove it, and shut a certificate out by an ACL or a new authority"
+            "Highwater does not check certificate revocation; remove this property, and block a certificate \
+             with an ACL or by replacing the CA"
         }
         "com.redhat.fips" | "org.bouncycastle.fips.approved_only" if is_on => {
-            "there is no FIPS mode here; remove it"
+            "Highwater has no FIPS mode; remove this property"
         }
         "jdk.tls.namedGroups"
         | "jdk.tls.server.SignatureSchemes"
@@ -95,7 +96,7 @@ fn of_tls(name: &str, value: &str) -> Option<String> {
         | "jdk.disabled.namedCurves"
             if !value.trim().is_empty() =>
         {
-            "curves and signature schemes cannot be chosen here; remove it"
+            "Highwater's TLS curves and signature schemes are not configurable; remove this property"
         }
         "jdk.tls.disabledAlgorithms" | "jdk.certpath.disabledAlgorithms" => {
             let is_unused = |item: &str| {
@@ -141,7 +142,9 @@ fn of_kafka(
     let mut modules = logins.iter().map(|(mechanism, _)| mechanism.login_module());
     let refused = match name {
         "java.security.manager" if !["allow", "disallow"].contains(&value) => {
-            return Some("a policy for Java cannot be enforced here; remove it".to_owned());
+            return Some(
+                "Highwater cannot enforce a Java security policy; remove this property".to_owned(),
+            );
         }
         "org.apache.kafka.disallowed.login.modules" => modules.find(|it| is_listed(it))?,
         "org.apache.kafka.allowed.login.modules" => modules.find(|it| !is_listed(it))?,
@@ -158,5 +161,5 @@ fn of_kafka(
             .map(|(key, _)| key)?,
         _ => return None,
     };
-    Some(format!("it does not allow {refused}"))
+    Some(format!("this property does not allow {refused}"))
 }

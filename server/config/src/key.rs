@@ -286,15 +286,14 @@ impl ConfigKey {
             Allowed::OneOf(texts) | Allowed::OneOfIgnoringCase(texts) => {
                 format!("one of {}", texts.join(", "))
             }
-            Allowed::ListOf(texts) => format!("a list of some of {}", texts.join(", ")),
-            Allowed::NotEmpty => "a text that is not empty".to_owned(),
+            Allowed::ListOf(texts) => format!("a list of values from {}", texts.join(", ")),
+            Allowed::NotEmpty => "a non-empty string".to_owned(),
             Allowed::Any => match self.config_type {
                 ConfigType::Boolean => "true or false".to_owned(),
                 ConfigType::Short | ConfigType::Int | ConfigType::Long => whole(minimum, maximum),
                 ConfigType::Double => "a number".to_owned(),
                 ConfigType::List => {
-                    return "texts separated by commas, none of them twice, are expected"
-                        .to_owned();
+                    return "comma-separated values without duplicates are expected".to_owned();
                 }
                 ConfigType::Text | ConfigType::Class | ConfigType::Password => "a text".to_owned(),
             },

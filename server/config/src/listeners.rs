@@ -174,7 +174,7 @@ impl ListenerKeys<'_> {
             ConfigError::invalid(
                 PROTOCOL_MAP,
                 self.protocol_map,
-                format!("an entry for the listener {name} is expected, as {name}:PLAINTEXT"),
+                format!("an entry for the listener {name} is expected, such as {name}:PLAINTEXT"),
             )
         })?;
         Ok(protocol)
@@ -192,12 +192,13 @@ impl ListenerKeys<'_> {
         };
         if self.roles.broker && broker.is_empty() {
             return refuse_listeners(
-                "at least one listener that is not the controller's is expected",
+                "at least one listener that is not a controller listener is expected",
             );
         }
         if !self.roles.broker && !broker.is_empty() {
             return refuse_listeners(
-                "only listeners of controller.listener.names are expected, as process.roles is only controller",
+                "only listeners of controller.listener.names are expected, because process.roles is only \
+                 controller",
             );
         }
         let needs_listener = self.roles.controller && !(self.roles.broker && self.is_quorum_of_one);
@@ -205,7 +206,7 @@ impl ListenerKeys<'_> {
             return Err(ConfigError::invalid(
                 CONTROLLER_NAMES,
                 &self.controller_listener_names.join(","),
-                "a name of `listeners` is expected, as others must reach this controller",
+                "a listener name from `listeners` is expected, because other nodes must reach this controller",
             ));
         }
         Ok(())
@@ -229,7 +230,7 @@ impl ListenerKeys<'_> {
                     LISTENERS,
                     &self.listeners.join(","),
                     format!(
-                        "a port of its own is expected for each listener, {} and {} share one",
+                        "a separate port is expected for each listener, but {} and {} share one",
                         other.name, end_point.name
                     ),
                 ));
@@ -251,11 +252,11 @@ impl ListenerKeys<'_> {
             let mut names = end_points.iter().map(|end_point| &end_point.name);
             let is_listener = names.any(|listener| listener.eq_ignore_ascii_case(name));
             if self.roles.controller && !is_listener {
-                return refuse("names of `listeners` are expected");
+                return refuse("listener names from `listeners` are expected");
             }
             if !self.roles.controller && is_listener {
                 return refuse(
-                    "no name of `listeners` is expected, as process.roles is only broker",
+                    "a controller listener must not appear in `listeners`, because process.roles is only broker",
                 );
             }
         }
@@ -278,7 +279,7 @@ impl ListenerKeys<'_> {
                 .any(|listener| listener.name == end_point.name)
             {
                 return refuse(format!(
-                    "names of `listeners` are expected, {} is none",
+                    "listener names from `listeners` are expected, but {} is not one of them",
                     end_point.name
                 ));
             }
@@ -319,7 +320,8 @@ impl ListenerKeys<'_> {
                     LISTENERS,
                     &self.listeners.join(","),
                     format!(
-                        "advertised.listeners is expected to say which host clients of {} use, since it listens on {}",
+                        "advertised.listeners is expected to say which host clients of {} use, because that \
+                         listener binds to {}",
                         end_point.name, end_point.host
                     ),
                 ));
@@ -360,7 +362,7 @@ impl ListenerKeys<'_> {
                 ConfigError::invalid(
                     "inter.broker.listener.name",
                     name,
-                    "a name of `listeners` that is not the controller's is expected",
+                    "the name of a listener in `listeners` that is not a controller listener is expected",
                 )
             })?,
             None => match find(self.inter_broker_protocol) {
@@ -369,7 +371,8 @@ impl ListenerKeys<'_> {
                     return Err(ConfigError::invalid(
                         "security.inter.broker.protocol",
                         self.inter_broker_protocol,
-                        "the name of one of `listeners` is expected; else set inter.broker.listener.name",
+                        "the name of a listener in `listeners` is expected; otherwise set \
+                         inter.broker.listener.name",
                     ));
                 }
                 None => {
@@ -409,7 +412,7 @@ fn parse_all(key: &str, texts: &[String]) -> Result<Vec<EndPoint>, ConfigError> 
         };
         if end_points.iter().any(|other| other.name == end_point.name) {
             return refuse(format!(
-                "each name once is expected, {} is there twice",
+                "listener names must be unique, but {} is there twice",
                 end_point.name
             ));
         }
@@ -473,7 +476,7 @@ fn parse_protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtocol>, 
             return Err(ConfigError::invalid(
                 PROTOCOL_MAP,
                 text,
-                format!("each listener once is expected, {name} is there twice"),
+                format!("each listener may be mapped only once, but {name} is there twice"),
             ));
         }
     }

@@ -214,7 +214,7 @@ fn what_cannot_work_is_refused_with_the_reason() {
         "PLAINTEXT://:1",
         Some("OTHER://h:1"),
         DEFAULT_MAP,
-        "OTHER is none",
+        "OTHER is not one of them",
     );
     refused(
         "PLAINTEXT://h:1",

@@ -80,8 +80,9 @@ impl StaticConfig {
         let request_bytes = config.socket_request_max_bytes;
         if batch_bytes > request_bytes && !self.entries().contains_key("socket.request.max.bytes") {
             findings.warnings.push(format!(
-                "message.max.bytes={batch_bytes} cannot be used in full: socket.request.max.bytes is {request_bytes}, \
-                 its default for this much memory. Set that too, or give the broker more memory"
+                "message.max.bytes={batch_bytes} cannot be used in full: socket.request.max.bytes is \
+                 {request_bytes}, its default for this much memory. Raise socket.request.max.bytes too, or give \
+                 the broker more memory"
             ));
         }
     }

@@ -16,7 +16,7 @@ pub(super) fn check_node_id(layers: &Layers<'_>) -> Result<(), ConfigError> {
     let node_id = layers.get::<i32>("node.id")?;
     if broker_id != -1 && broker_id != node_id {
         return Err(ConfigError::Conflict(format!(
-            "node.id={node_id} and broker.id={broker_id} contradict each other: leave broker.id out"
+            "node.id={node_id} and broker.id={broker_id} contradict each other: remove broker.id"
         )));
     }
     Ok(())

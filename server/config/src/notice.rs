@@ -163,7 +163,8 @@ mod tests {
         assert_eq!(
             notices(&[("num.io.threads", "16")]),
             [
-                "num.io.threads has no effect here: one worker a core does both network and request work"
+                "num.io.threads has no effect here: Highwater runs one worker thread per core, which handles both network \
+             I/O and requests"
             ]
         );
         assert_eq!(

@@ -132,7 +132,7 @@ impl Corrections {
                 Some(in_effect) => tracing::warn!(
                     key,
                     in_effect,
-                    "dynamic broker configuration entry acts with another value than the stored one"
+                    "a stored dynamic broker config cannot be used as it is, so a different value is in effect"
                 ),
                 None => tracing::warn!(%key, "dynamic broker configuration entry has no effect"),
             }

@@ -58,7 +58,7 @@ impl Property {
         }
         if let Some(line) = self.broken_line {
             return Some(format!(
-                "the blank after the backslash keeps line {line} from continuing: remove it"
+                "the space after the backslash keeps line {line} from continuing: remove the space"
             ));
         }
         let mistake = if has_comment(value) {

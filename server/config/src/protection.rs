@@ -84,7 +84,8 @@ pub(crate) fn judge_empty_variables(
         let replaced = of_file.iter().rfind(|property| property.key == name);
         if replaced.is_some_and(|property| is_demand(key.name, property.written.trim())) {
             findings.refusals.push(format!(
-                "{variable} is empty, and would switch off {name} of the properties file: remove one of them"
+                "{variable} is empty, and would disable {name}, which is set in the properties file: remove one \
+                 of them"
             ));
         } else {
             findings
@@ -116,14 +117,16 @@ impl Protection<'_> {
             let key = "allow.everyone.if.no.acl.found";
             if value(key).is_some_and(|value| value.eq_ignore_ascii_case("false")) {
                 findings.warnings.push(format!(
-                    "{key} has no effect without {AUTHORIZER}: everybody may do everything"
+                    "{key} has no effect without {AUTHORIZER}: ACLs are not enforced, so every client is \
+                     allowed every operation"
                 ));
             }
         }
         let has_sasl = self.served().any(|it| it.protocol.has_sasl());
         if self.config.quorum.roles.broker && !has_sasl && self.entries.contains_key(MECHANISMS) {
             findings.warnings.push(format!(
-                "{MECHANISMS} has no effect: no listener is SASL_PLAINTEXT or SASL_SSL, so nobody has to log in"
+                "{MECHANISMS} has no effect: no listener is SASL_PLAINTEXT or SASL_SSL, so no client has to \
+                 authenticate with SASL"
             ));
         }
     }
@@ -145,15 +148,17 @@ impl Protection<'_> {
                 key == CLIENT_AUTH && value == "required" && !listener.protocol.has_tls();
             return is_unmet.then(|| {
                 let (listener, protocol) = (&listener.name, listener.protocol);
-                format!("{name} asks for certificates, but the listener {listener} is {protocol}: give it TLS, or remove the key")
+                format!("{name} asks for client certificates, but the listener {listener} is {protocol}: enable TLS on \
+                     that listener, or remove the key")
             });
         }
         let (scope, key) = self.meant(name)?;
         (is_demand(key, value) && !self.is_met(&scope, key, value, is_start)).then(|| {
             let name = keys::without_value(name);
             format!(
-                "{name} has no effect, so the node would be more open than it asks: write {key}, if need be after \
-                 listener.name.LISTENER. with the name of a listener (and of a mechanism) in lower case, or remove it"
+                "{name} has no effect, so the node would be less secure than intended: write {key} instead, or \
+                 remove the setting. To apply it to one listener, use the prefix listener.name.LISTENER. with \
+                 the listener's name (and any SASL mechanism) in lower case"
             )
         })
     }
@@ -171,7 +176,7 @@ impl Protection<'_> {
         let listener = keys::secured_listener(name)?;
         if let Some(mechanism) = mechanism_in(name).filter(|it| !is_mechanism(it)) {
             return Some(format!(
-                "{name} has no effect: no mechanism's name is {mechanism} in lower case"
+                "{name} has no effect: {mechanism} is not the name of a SASL mechanism in lower case"
             ));
         }
         let (_, key) = self.well_formed(name)?;
@@ -289,7 +294,7 @@ impl Protection<'_> {
             let own = format!("listener.name.{}.{CLIENT_AUTH}", listener.name).to_lowercase();
             if listener.protocol == SecurityProtocol::SaslSsl && !self.entries.contains_key(&own) {
                 findings.warnings.push(format!(
-                    "{CLIENT_AUTH} is for SSL listeners, so clients of {} need no certificate: set {own}",
+                    "{CLIENT_AUTH} applies only to SSL listeners, so clients of {} need no certificate: set {own}",
                     listener.name
                 ));
             }
@@ -297,7 +302,7 @@ impl Protection<'_> {
         if self.served().any(|it| it.protocol.has_tls()) {
             return;
         }
-        let text = format!("{CLIENT_AUTH} asks for certificates, but no listener has TLS");
+        let text = format!("{CLIENT_AUTH} asks for client certificates, but no listener has TLS");
         // A listener of the map may be on the nodes that share this file, or be added at run time.
         let map = self.entries.get("listener.security.protocol.map");
         let mut pairs = map.iter().flat_map(|map| map.split(','));
@@ -308,7 +313,9 @@ impl Protection<'_> {
         if may_come || !self.config.quorum.roles.broker {
             findings.warnings.push(text);
         } else {
-            (findings.refusals).push(format!("{text}: give one TLS, or remove the key"));
+            (findings.refusals).push(format!(
+                "{text}: enable TLS on a listener, or remove the key"
+            ));
         }
     }
 
@@ -323,7 +330,8 @@ impl Protection<'_> {
             }
             match JaasFile::read(path) {
                 Ok(file) => Some(format!(
-                    "the section {} of {} has no effect, so the users of KafkaServer would count: write {}.KafkaServer",
+                    "the section {} of {} has no effect, so the users in the KafkaServer section would be \
+                     accepted instead: rename the section to {}.KafkaServer",
                     file.misspelt_section(name)?,
                     path.display(),
                     name.to_lowercase()
@@ -350,7 +358,7 @@ impl Protection<'_> {
                 None => return None,
             };
             Some(format!(
-                "{cause}, so the listener {listener} would take tokens that anybody can write"
+                "{cause}, so the listener {listener} would accept unsigned tokens that anybody can write"
             ))
         })
     }

@@ -104,7 +104,7 @@ fn other_entries_without_effect_are_warned_of() {
         ),
         (
             "listener.name.sasl_ssl.plian.sasl.jaas.config=x",
-            "name is plian",
+            "plian is not the name of a SASL mechanism",
         ),
         (
             "allow.everyone.if.no.acl.found=false",

@@ -128,13 +128,13 @@ impl AllowedPaths {
 
 impl Provider {
     fn get(&self, path: &str, key: &str, variables: Variables<'_>) -> Result<Answer, String> {
-        const NOT_ALLOWED: Answer = Answer::Missing("allowed.paths has no such path");
+        const NOT_ALLOWED: Answer = Answer::Missing("the path is not covered by allowed.paths");
         let or_missing =
             |value: Option<String>, reason| value.map_or(Answer::Missing(reason), Answer::Value);
         Ok(match self {
             Provider::Env(_) if !path.is_empty() => {
                 return Err(
-                    "EnvVarConfigProvider takes a variable's name, without path or default"
+                    "EnvVarConfigProvider accepts only a variable's name, without path or default"
                         .to_owned(),
                 );
             }
@@ -191,18 +191,18 @@ fn resolve(
             Some(provider) => provider
                 .get(path, key, variables)
                 .map_err(|reason| invalid(property, reason))?,
-            None if rest.starts_with('-') => {
-                Answer::Missing("variables of a shell are not expanded")
-            }
-            None => {
-                Answer::Missing("config.providers does not list its provider, or that has no class")
-            }
+            None if rest.starts_with('-') => Answer::Missing("shell variables are not expanded"),
+            None => Answer::Missing(
+                "the provider is not listed in config.providers, or has no class configured",
+            ),
         };
         match answer {
             Answer::Value(value) => resolved.extend([before, &value]),
             Answer::Missing(reason) => {
                 resolved.push_str(piece);
-                property.unresolved = Some(format!("a reference is left as it is: {reason}"));
+                property.unresolved = Some(format!(
+                    "a config provider reference is left unresolved: {reason}"
+                ));
             }
         }
     }

@@ -41,13 +41,14 @@ pub(crate) fn check_listeners(
                 name, host, port, ..
             } = listener;
             return Err(ConfigError::Conflict(format!(
-                "listeners must keep {name}://{host}:{port}: only a restart moves or removes an advertised listener"
+                "listeners must keep {name}://{host}:{port}: changing or removing an advertised listener \
+                 requires a restart"
             )));
         }
     }
     if changed.inter_broker_listener_name != started.inter_broker_listener_name {
         return Err(ConfigError::Conflict(format!(
-            "listeners must keep {} as the listener between brokers",
+            "listeners must keep {} as the inter-broker listener",
             started.inter_broker_listener_name
         )));
     }
@@ -73,8 +74,9 @@ pub(crate) fn check_restrictions(
             && protection.lacks(key, value.trim())
         {
             return Err(ConfigError::Conflict(format!(
-                "the listener {listener} would be more open than the metadata asks, because the stored {key} cannot \
-                 take effect: set that key in this node's settings, with any value that Highwater accepts"
+                "the listener {listener} would be less secure than its dynamic config requires, because the \
+                 stored {key} cannot take effect: set that key in this node's settings, with any value that \
+                 Highwater accepts"
             )));
         }
     }

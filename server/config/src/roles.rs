@@ -94,7 +94,7 @@ impl QuorumConfig {
                     VOTERS,
                     &voters,
                     format!(
-                        "an entry for node.id={node_id} is expected, as process.roles contains controller"
+                        "an entry for node.id={node_id} is expected, because process.roles contains controller"
                     ),
                 ));
             }
@@ -105,7 +105,7 @@ impl QuorumConfig {
                 VOTERS,
                 &voters,
                 format!(
-                    "no entry for node.id={node_id} is expected, as process.roles is only broker"
+                    "there must be no entry for node.id={node_id}, because process.roles is only broker"
                 ),
             ));
         }
@@ -140,7 +140,7 @@ pub fn parse_voters(texts: &[String]) -> Result<Vec<QuorumVoter>, String> {
         };
         if voters.iter().any(|other| other.id == voter.id) {
             return Err(format!(
-                "each id once is expected, {} is there twice",
+                "voter ids must be unique, but {} is there twice",
                 voter.id
             ));
         }

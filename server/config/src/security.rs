@@ -227,7 +227,7 @@ impl<'a> ListenerKeys<'a> {
                 mechanisms.push(self.mechanism(MECHANISMS, &name)?);
             }
             if mechanisms.is_empty() {
-                let reason = format!("the listener {} needs a mechanism", self.name);
+                let reason = format!("the listener {} needs a SASL mechanism", self.name);
                 return Err(ConfigError::invalid(MECHANISMS, "", reason));
             }
         }
@@ -253,7 +253,7 @@ impl<'a> ListenerKeys<'a> {
             let own = self.mechanism(key, &name)?;
             if served.is_some_and(|served| !served.mechanisms.contains(&own)) {
                 let reason = format!(
-                    "one of {MECHANISMS} of the listener {} is expected",
+                    "a mechanism that is listed in {MECHANISMS} for the listener {} is expected",
                     self.name
                 );
                 return Err(ConfigError::invalid(key, &name, reason));

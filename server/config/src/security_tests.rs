@@ -60,7 +60,10 @@ fn mechanisms_that_cannot_work_are_refused_by_name() {
         ("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512"),
     ];
     let error = security(&between).expect_err("refused");
-    assert!(error.contains("one of sasl.enabled.mechanisms"), "{error}");
+    assert!(
+        error.contains("listed in sasl.enabled.mechanisms"),
+        "{error}"
+    );
 }
 
 #[test]

@@ -53,8 +53,9 @@ impl StaticConfig {
         for (key, value) in java_defaults(java, "server") {
             let own = self.entries().get(&key).map(Path::new);
             if key == JAAS_FILE && own.map(Path::file_name) != Some(Path::new(&value).file_name()) {
-                (findings.warnings)
-                    .push(format!("-D{key} has no effect beside the key of that name"));
+                (findings.warnings).push(format!(
+                    "-D{key} has no effect because the configuration key of the same name is set"
+                ));
             }
         }
         if findings.refusals.is_empty() {

@@ -132,7 +132,7 @@ impl StaticConfig {
                 return Err(ConfigError::not_supported(
                     name,
                     text.trim(),
-                    "leave it out",
+                    "remove this setting",
                 ));
             }
         }
@@ -230,7 +230,7 @@ mod tests {
                 .expect_err("refused");
         assert_eq!(
             error.to_string(),
-            "create.topic.policy.class.name=org.example.Policy is not supported yet: leave it out"
+            "create.topic.policy.class.name=org.example.Policy is not supported yet: remove this setting"
         );
         assert!(
             StaticConfig::from_entries([("remote.log.storage.system.enable", "true")]).is_err()

@@ -35,7 +35,8 @@ pub(crate) fn loose_lines(properties: &[Property]) -> LooseLines<'_> {
                 .keys
                 .extend(loose.iter().map(|next| next.key.as_str()));
             found.warnings.push(format!(
-                "{place}: {}: the value ends with its line; a backslash at the end continues it",
+                "{place}: {}: the following lines are not part of the value; to continue a value, put a \
+                 backslash at the end of each line but the last",
                 secret.key
             ));
         }
@@ -79,7 +80,7 @@ pub(crate) fn listener_warnings(entries: &BTreeMap<String, String>) -> Vec<Strin
     let warning = |name: &String| {
         let (listener, key) = keys::find_for_listener(name)?;
         (keys::is_of_security(key.name) && !names.contains(listener)).then(|| {
-            format!("{name} has no effect: no listener's name is {listener} in lower case")
+            format!("{name} has no effect: {listener} is not the name of a listener in lower case")
         })
     };
     entries.keys().filter_map(warning).collect()
@@ -120,7 +121,7 @@ mod tests {
             ))
         };
         assert_eq!(of("client"), "");
-        assert!(of("cleint").contains("no listener's name is cleint"));
+        assert!(of("cleint").contains("cleint is not the name of a listener"));
         assert!(of("CLIENT").contains("in lower case"));
     }
 }

@@ -254,7 +254,7 @@ pub(crate) mod tests {
             ),
             ("assignors=stiky", "sticky is expected"),
             ("assignors=", "sticky is expected"),
-            ("rack.aware.assignment.tags=a,b,a", "none of them twice"),
+            ("rack.aware.assignment.tags=a,b,a", "without duplicates"),
         ] {
             let error = config(&format!("group.streams.{entry}")).expect_err(entry);
             assert!(error.contains(reason), "{entry}: {error}");

@@ -13,7 +13,7 @@ pub use self::writer::{write_bytes, write_length, write_null, write_tagged_field
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The bytes end inside the value.
-    #[error("length is larger than what is left")]
+    #[error("length is larger than the remaining data")]
     Truncated,
     /// A varint has more than five bytes.
     #[error("variable-length integer is too long")]

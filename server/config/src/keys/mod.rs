@@ -137,7 +137,7 @@ mod tests {
         );
         assert_eq!(
             error("log.cleanup.policy", "compact,shrink"),
-            "invalid value 'compact,shrink' for log.cleanup.policy: a list of some of compact, delete is expected"
+            "invalid value 'compact,shrink' for log.cleanup.policy: a list of values from compact, delete is expected"
         );
         assert_eq!(
             error("log.cleaner.min.cleanable.ratio", "1.1"),

@@ -37,7 +37,7 @@ impl ShareConfig {
 fn groups(layers: &Layers<'_>) -> Result<ShareGroupConfig, ConfigError> {
     let assignors: Vec<String> = layers.get(ASSIGNORS)?;
     if assignors != ["simple"] && assignors != [SIMPLE_ASSIGNOR] {
-        let reason = "simple alone is expected, because Java classes cannot be loaded";
+        let reason = "only the assignor simple is expected, because Java classes cannot be loaded";
         return Err(ConfigError::invalid(
             ASSIGNORS,
             &assignors.join(","),

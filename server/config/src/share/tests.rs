@@ -79,8 +79,11 @@ fn the_keys_are_read() {
 #[test]
 fn keys_that_contradict_each_other_and_other_classes_are_named() {
     for (entries, reason) in [
-        ("group.share.assignors=com.example.Mine", "simple alone"),
-        ("group.share.assignors=", "simple alone"),
+        (
+            "group.share.assignors=com.example.Mine",
+            "only the assignor simple",
+        ),
+        ("group.share.assignors=", "only the assignor simple"),
         ("group.share.persister.class.name=a.B", "DefaultState"),
         ("group.share.dlq.manager.class.name=a.B", "DefaultShare"),
         ("share.coordinator.state.topic.compression.codec=5", "to 4"),

@@ -183,7 +183,7 @@ impl Limits {
             }
             (Self::BrokerIds, ConfigValue::List(items)) => {
                 match items.iter().find(|item| !is_broker_id(item)) {
-                    Some(item) => Err(format!("{item} is no broker id")),
+                    Some(item) => Err(format!("{item} is not a broker id")),
                     None => Ok(()),
                 }
             }

@@ -107,45 +107,45 @@ const COMPRESSION_TYPES: &[&str] = &["uncompressed", "zstd", "lz4", "snappy", "g
 topic_keys! {
     with_field {
         "segment.bytes" as segment_bytes: u32 = "1073741824", AtLeast(1 << 20), [synonym("log.segment.bytes")]
-            => "The size from which a new segment file is begun. Retention and compaction work on whole segments.";
+            => "The size at which a log segment is rolled. Retention and compaction work on whole segments.";
         "segment.ms" as segment_ms: i64 = "604800000", AtLeast(1), [synonym("log.roll.ms"), hours("log.roll.hours")]
-            => "The age from which a new segment file is begun although the old one is not full.";
+            => "Age at which a log segment is rolled even if it is not full.";
         "segment.jitter.ms" as segment_jitter_ms: i64 = "0", AtLeast(0), [synonym("log.roll.jitter.ms"), hours("log.roll.jitter.hours")]
-            => "The most that is taken off segment.ms by chance, so that not all segments roll at once.";
+            => "The maximum random jitter subtracted from segment.ms, so that not all segments roll at once.";
         "segment.index.bytes" as segment_index_bytes: u32 = "10485760", AtLeast(4), [synonym("log.index.size.max.bytes")]
-            => "The largest index file of a segment. A full index begins a new segment.";
+            => "The maximum size of a segment's index file. The segment is rolled when an index is full.";
         "flush.messages" as flush_messages: i64 = "9223372036854775807", AtLeast(1), [synonym("log.flush.interval.messages")]
-            => "Force the log to disk after this many records. 1 means before each append is answered.";
+            => "Flush the log to disk (fsync) after this many records. With 1, each append is flushed before it is acknowledged.";
         "flush.ms" as flush_ms: i64 = "9223372036854775807", AtLeast(0), [synonym("log.flush.interval.ms"), synonym("log.flush.scheduler.interval.ms")]
-            => "Force the log to disk when records have waited this long.";
+            => "Flush the log to disk (fsync) when records have been unflushed for this long.";
         "retention.bytes" as retention_bytes: i64 = "-1", Any, [synonym("log.retention.bytes")]
-            => "With the delete policy: the size of a partition from which its oldest segments go. Negative: no limit.";
+            => "With the delete policy, the size above which a partition's oldest segments are deleted. A negative value means no limit.";
         "retention.ms" as retention_ms: i64 = "604800000", AtLeast(-1), [synonym("log.retention.ms"), minutes("log.retention.minutes"), hours("log.retention.hours")]
-            => "With the delete policy: the age from which segments go. -1: no limit.";
+            => "With the delete policy, the age at which segments are deleted. -1 means no limit.";
         "max.message.bytes" as max_message_bytes: usize = "1048588", AtLeast(0), [synonym("message.max.bytes")]
             => "The largest record batch accepted, after compression.";
         "max.decompressed.message.bytes" as max_decompressed_message_bytes: usize = "2147483639", Between(1, 2_147_483_639), [synonym("max.decompressed.message.bytes")]
-            => "The largest record of a compressed batch, once it is decompressed.";
+            => "Maximum decompressed size of one record in a compressed batch.";
         "index.interval.bytes" as index_interval_bytes: u32 = "4096", AtLeast(0), [synonym("log.index.interval.bytes")]
             => "About how many bytes of log lie between two index entries.";
         "delete.retention.ms" as delete_retention_ms: i64 = "86400000", AtLeast(0), [synonym("log.cleaner.delete.retention.ms")]
             => "With the compact policy: how long a tombstone can still be read.";
         "min.compaction.lag.ms" as min_compaction_lag_ms: i64 = "0", AtLeast(0), [synonym("log.cleaner.min.compaction.lag.ms")]
-            => "With the compact policy: how long a record stays uncompacted at least.";
+            => "With the compact policy, the minimum time that a record stays uncompacted.";
         "max.compaction.lag.ms" as max_compaction_lag_ms: i64 = "9223372036854775807", AtLeast(1), [synonym("log.cleaner.max.compaction.lag.ms")]
-            => "With the compact policy: how long a record stays uncompacted at most.";
+            => "With the compact policy, the maximum time that a record stays uncompacted.";
         "file.delete.delay.ms" as file_delete_delay_ms: i64 = "60000", AtLeast(0), [synonym("log.segment.delete.delay.ms")]
             => "How long a deleted segment's file stays on disk under another name.";
         "min.cleanable.dirty.ratio" as min_cleanable_dirty_ratio: f64 = "0.5", Ratio, [synonym("log.cleaner.min.cleanable.ratio")]
-            => "With the compact policy: the share of uncompacted bytes from which the log is compacted.";
+            => "With the compact policy, the minimum ratio of uncompacted (dirty) bytes at which the log is compacted.";
         "cleanup.policy" as cleanup_policy: CleanupPolicy = "delete", EachOneOf(&["compact", "delete"]), [synonym("log.cleanup.policy")]
-            => "delete: old segments go by retention. compact: only the last record of each key stays. Both may be given; with neither, everything stays.";
+            => "With delete, old segments are deleted when they exceed the retention limits. With compact, only the latest record of each key is kept. Both may be given; with neither, all records are kept.";
         "unclean.leader.election.enable" as unclean_leader_election_enable: bool = "false", Any, [synonym("unclean.leader.election.enable")]
-            => "Whether a replica that is not in sync may become leader when no other is left, at the price of records.";
+            => "Whether a replica outside the ISR may be elected leader when no other replica is left. This can lose records.";
         "min.insync.replicas" as min_insync_replicas: i32 = "1", AtLeast(1), [synonym("min.insync.replicas")]
             => "How many replicas must be in sync for acks=all to be accepted.";
         "compression.type" as compression_type: CompressionType = "producer", OneOf(COMPRESSION_TYPES), [synonym("compression.type")]
-            => "The codec batches are stored with; producer keeps the one they came with.";
+            => "Compression codec of stored batches; `producer` keeps the codec that the producer used.";
         "compression.gzip.level" as compression_gzip_level: i32 = "-1", BetweenOr(1, 9, -1), [synonym("compression.gzip.level")]
             => "The level used when the broker compresses with gzip; -1 is the library's default.";
         "compression.lz4.level" as compression_lz4_level: i32 = "9", Between(1, 17), [synonym("compression.lz4.level")]
@@ -153,13 +153,13 @@ topic_keys! {
         "compression.zstd.level" as compression_zstd_level: i32 = "3", Between(-131_072, 22), [synonym("compression.zstd.level")]
             => "The level used when the broker compresses with Zstandard.";
         "preallocate" as preallocate: bool = "false", Any, [synonym("log.preallocate")]
-            => "Whether a new segment's full size is reserved on disk at once.";
+            => "Whether the full size of a new segment file is preallocated on disk.";
         "message.timestamp.type" as message_timestamp_type: MessageTimestampType = "CreateTime", OneOf(&["CreateTime", "LogAppendTime"]), [synonym("log.message.timestamp.type")]
-            => "Whether records keep the producer's time or get the broker's.";
+            => "Whether records keep the producer's timestamp (CreateTime) or get the broker's (LogAppendTime).";
         "message.timestamp.before.max.ms" as message_timestamp_before_max_ms: i64 = "9223372036854775807", AtLeast(0), [synonym("log.message.timestamp.before.max.ms")]
-            => "With CreateTime: how far a record's time may lie before the broker's.";
+            => "With CreateTime, how far a record's timestamp may be behind the broker's clock.";
         "message.timestamp.after.max.ms" as message_timestamp_after_max_ms: i64 = "3600000", AtLeast(0), [synonym("log.message.timestamp.after.max.ms")]
-            => "With CreateTime: how far a record's time may lie after the broker's.";
+            => "With CreateTime, how far a record's timestamp may be ahead of the broker's clock.";
     }
     without_field {
         "leader.replication.throttled.replicas": List = "", ThrottledReplicas, []
@@ -169,17 +169,17 @@ topic_keys! {
         "remote.storage.enable": Boolean = "false", Any, [], only_default NO_TIERED_STORAGE
             => "Whether segments are also kept in tiered storage.";
         "local.retention.ms": Long = "-2", AtLeast(-2), [synonym("log.local.retention.ms")], only_default NO_TIERED_STORAGE
-            => "With tiered storage: how long segments stay on this broker. -2: as retention.ms.";
+            => "With tiered storage: how long segments stay on this broker. -2 means the same as retention.ms.";
         "local.retention.bytes": Long = "-2", AtLeast(-2), [synonym("log.local.retention.bytes")], only_default NO_TIERED_STORAGE
-            => "With tiered storage: how much stays on this broker. -2: as retention.bytes.";
+            => "With tiered storage: how much stays on this broker. -2 means the same as retention.bytes.";
         "remote.log.copy.disable": Boolean = "false", Any, [], only_default NO_TIERED_STORAGE
-            => "Whether tiered storage only serves what it has.";
+            => "Whether copying to tiered storage is disabled. Segments that are already there can still be read.";
         "remote.copy.lag.ms": Long = "0", AtLeast(-1), [synonym("log.remote.copy.lag.ms")], only_default NO_TIERED_STORAGE
             => "With tiered storage: how long a segment waits before it is copied.";
         "remote.copy.lag.bytes": Long = "-1", AtLeast(-1), [synonym("log.remote.copy.lag.bytes")], only_default NO_TIERED_STORAGE
-            => "With tiered storage: how many bytes stay uncopied.";
+            => "With tiered storage: how many bytes are held back from being copied to remote storage.";
         "remote.log.delete.on.disable": Boolean = "false", Any, [], only_default NO_TIERED_STORAGE
-            => "Whether turning tiered storage off deletes what it has.";
+            => "Whether turning tiered storage off deletes the topic's remote segments.";
         "errors.deadletterqueue.group.enable": Boolean = "false", Any, []
             => "Whether share groups may use the topic as their dead letter queue.";
         "highwater.observer.replicas": List = "", BrokerIds, []
@@ -192,7 +192,7 @@ const INTERNAL_SEGMENT_BYTES: TopicConfigKey = TopicConfigKey {
     kind: ConfigType::Int,
     default: None,
     synonyms: &[synonym("internal.log.segment.bytes")],
-    doc: "As segment.bytes, without its lower bound; for tests.",
+    doc: "Same as segment.bytes, without its lower bound; for tests.",
     internal: true,
     limits: AtLeast(1),
     support: Support::Full,

@@ -154,13 +154,14 @@ impl Image<'_> {
             ),
         ] {
             if is_unmet && self.variable(name).is_some() {
-                let text = format!("{name} asks for {lack}, but no listener has it");
+                let text = format!("{name} asks for {lack}, but no listener uses it");
                 let findings = &mut self.outcome.findings;
                 if is_excused || (is_allowed == Some(true) && name != TLS_CLIENT_AUTH) {
                     findings.warnings.push(text);
                 } else {
-                    (findings.refusals)
-                        .push(format!("{text}: give it to one, or remove the variable"));
+                    (findings.refusals).push(format!(
+                        "{text}: enable it on a listener, or remove the variable"
+                    ));
                 }
             }
         }

@@ -104,7 +104,7 @@ impl Image<'_> {
             self.set_default(&key, &value);
             if value == "required" && self.entries[&key].trim() != value {
                 let text = format!(
-                    "{variable} asks for certificates, but {key} does not: remove one of them"
+                    "{variable} asks for client certificates, but {key} does not: remove one of them"
                 );
                 self.outcome.findings.refusals.push(text);
             }
@@ -129,7 +129,8 @@ impl Image<'_> {
                 && self.variable("KAFKA_CFG_ZOOKEEPER_CONNECT").is_some()
             {
                 self.outcome.findings.warnings.push(format!(
-                    "clients of SSL listeners need a certificate, as {TLS_CLIENT_AUTH} is required by default: set it to required or none"
+                    "clients of SSL listeners need a certificate, because {TLS_CLIENT_AUTH} defaults to \
+                     required: set it explicitly to required or none"
                 ));
             }
             self.set_default(CLIENT_AUTH, "required");

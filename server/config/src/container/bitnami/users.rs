@@ -66,8 +66,9 @@ impl Image<'_> {
             self.set_default(JAAS_FILE, &file);
         }
         if self.has_own_file {
-            let text = given
-                .map(|name| format!("{name} has no effect beside a mounted server.properties"));
+            let text = given.map(|name| {
+                format!("{name} has no effect when a server.properties file is mounted")
+            });
             self.outcome.findings.warnings.extend(text);
             return Ok(());
         }
@@ -91,7 +92,7 @@ impl Image<'_> {
         }
         if let Some(name) = given.filter(|_| !listeners.is_empty() && !has_made_entry) {
             let text = format!(
-                "{name} adds no user to PLAIN: the listeners have JAAS entries of their own"
+                "{name} adds no user to SASL/PLAIN, because the listeners have their own JAAS entries"
             );
             self.outcome.findings.warnings.push(text);
         }

@@ -188,7 +188,7 @@ mod tests {
         ]);
         let error = started.err().expect("refused").to_string();
         assert!(
-            error.contains("write sasl_plaintext.KafkaServer"),
+            error.contains("rename the section to sasl_plaintext.KafkaServer"),
             "{error}"
         );
     }

@@ -11,11 +11,13 @@ use highwater_storage::LogManager;
 /// The first users of a cluster.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct AddScram {
-    /// A SCRAM user of a new cluster, as 'SCRAM-SHA-256=[name=alice,password=secret]'; give it to every controller
+    /// Add a SCRAM user to a new cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; pass the same users to
+    /// every controller
     #[arg(long, short = 'S', value_name = "CREDENTIAL")]
     add_scram: Vec<Secret>,
 
-    /// A file with one such user on each line, which keeps the passwords out of `ps`; /dev/stdin reads them from a pipe
+    /// Read SCRAM users from a file, one per line in the format of --add-scram, which keeps the passwords out of `ps`;
+    /// use /dev/stdin to read from a pipe
     #[arg(long, value_name = "FILE")]
     add_scram_file: Option<PathBuf>,
 }
@@ -30,7 +32,7 @@ impl AddScram {
         // An error would repeat the file's name.
         anyhow::ensure!(
             !file.to_string_lossy().contains("=[") || file.exists(),
-            "--add-scram-file takes a file; a user itself goes behind --add-scram"
+            "--add-scram-file expects a file name; to pass a user directly, use --add-scram"
         );
         let (text, given) = (read_text(file)?, all.0.len());
         let lines = numbered_lines(&text).map(|(number, line)| (number, line.trim()));
@@ -41,7 +43,7 @@ impl AddScram {
                     .0,
             );
         }
-        anyhow::ensure!(all.0.len() > given, "{} has no user", file.display());
+        anyhow::ensure!(all.0.len() > given, "{} contains no user", file.display());
         Ok(all)
     }
 }
@@ -64,7 +66,8 @@ pub(super) fn store(
         tracing::warn!("--add-scram has no effect on a node without the controller role");
     } else if logs.has_metadata()? {
         tracing::info!(
-            "--add-scram has no effect after the first start: change users with `highwater configs --entity-type users`"
+            "--add-scram has no effect after the first startup: change users with `highwater configs \
+             --entity-type users`"
         );
     } else {
         credentials.add_to(&dir)?;

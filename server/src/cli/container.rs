@@ -29,7 +29,7 @@ pub(super) fn check(
     let idle = Vec::from_iter(idle.filter(|name| variable(name).is_some()));
     if !idle.is_empty() {
         tracing::info!(
-            "these variables of other images have no effect here: {}",
+            "these variables of other Kafka container images have no effect here: {}",
             idle.join(", ")
         );
     }
@@ -46,7 +46,7 @@ pub(super) fn check(
     }
     if Path::new(INIT_SCRIPTS).exists() {
         tracing::warn!(
-            "the scripts in {INIT_SCRIPTS} are not run; call them in the container's command"
+            "the scripts in {INIT_SCRIPTS} are not run; run them in the container's command"
         );
     }
     // With several directories the node may start without one.

@@ -45,13 +45,13 @@ pub(super) fn of_http(config: &BrokerConfig, index: usize, address: &SocketAddr)
         _ if is_local(address) || !has_security => return None,
         (true, true) => return None,
         (true, false) => "without a login; set http.password",
-        (false, true) => "and its password without TLS; write https:// in http.listeners",
+        (false, true) => "and its password without TLS; use https:// in http.listeners",
         (false, false) => {
-            "without TLS or a login; set http.password and write https:// in http.listeners"
+            "without TLS or a login; set http.password and use https:// in http.listeners"
         }
     };
     Some(format!(
-        "the HTTP port {address} carries the names of topics and groups {advice}, or bind it to 127.0.0.1"
+        "the HTTP port {address} exposes the names of topics and groups {advice}, or bind it to 127.0.0.1"
     ))
 }
 

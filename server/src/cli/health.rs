@@ -22,11 +22,12 @@ pub(super) struct HealthArguments {
     #[command(flatten)]
     settings: SettingsArguments,
 
-    /// Ask also whether the node has caught up since its start, so that the next one may be stopped; needs http.listeners
+    /// Also check that the node has caught up since startup, so that a rolling restart can continue with the next node;
+    /// requires http.listeners
     #[arg(long)]
     caught_up: bool,
 
-    /// How long the answer may take, in milliseconds
+    /// Timeout for the health check, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     timeout_ms: u64,
 }
@@ -62,7 +63,10 @@ fn within(
 async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> {
     let no_key = Settings::new();
     if let Some(http) = config.http_listeners.first() {
-        ensure!(http.port != 0, "http.listeners has no fixed port to ask");
+        ensure!(
+            http.port != 0,
+            "http.listeners has no fixed port for the health check to connect to"
+        );
         let host = loopback_of(&http.host);
         let tls = config.http_security.https.contains(&0).then_some(&no_key);
         // `/health` alone also holds while the node starts.
@@ -74,7 +78,7 @@ async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> 
     }
     ensure!(
         !caught_up,
-        "--caught-up asks the HTTP port, and http.listeners is not set"
+        "--caught-up needs the HTTP port, but http.listeners is not set"
     );
     // One without TLS, or else one that is sure to accept this node's own certificate.
     let tls_of = |name: &str| Some(&config.security.listeners.get(name)?.tls.as_ref()?.0);
@@ -87,8 +91,9 @@ async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> 
                 .has_tls()
                 .then(|| listener.name != config.inter_broker_listener_name)
         });
-    let listener =
-        listener.context("neither http.listeners nor listeners has a fixed port to ask")?;
+    let listener = listener.context(
+        "neither http.listeners nor listeners has a fixed port for the health check to connect to",
+    )?;
     let (host, port, tls) = (
         loopback_of(&listener.host),
         listener.port,
@@ -140,7 +145,7 @@ async fn ask_http(host: &str, port: u16, tls: Option<&Settings>, path: &str) -> 
     match answer.split_whitespace().nth(1) {
         Some("200") => Ok(()),
         Some(status) => bail!("status {status}: {reason}"),
-        None => bail!("what answers there is no HTTP port"),
+        None => bail!("the service on that port did not respond with HTTP"),
     }
 }
 
@@ -158,7 +163,7 @@ async fn ask_listener(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::
     stream.read_exact(&mut answer).await?;
     ensure!(
         answer.starts_with(&[0, 0, 0, 1, 0, 0]),
-        "what answers there is no broker"
+        "the service on that port is not a Kafka broker"
     );
     Ok(())
 }
@@ -203,7 +208,7 @@ mod tests {
             ask_one_that_answers(ill),
             Err("status 503: ill!".to_owned())
         );
-        let other = "what answers there is no HTTP port";
+        let other = "the service on that port did not respond with HTTP";
         assert_eq!(ask_one_that_answers(""), Err(other.to_owned()));
     }
 

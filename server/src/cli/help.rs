@@ -53,7 +53,7 @@ pub(super) fn with_groups(program: clap::Command) -> clap::Command {
     }
     let _ = writeln!(
         list,
-        "{style}Short forms, for the broker on 127.0.0.1:9092 unless -b names another:{style:#}"
+        "{style}Short forms, which connect to 127.0.0.1:9092 unless -b gives another address:{style:#}"
     );
     list.extend(SHORT_FORMS.iter().map(|form| entry(form.name, form.about)));
     list.push('\n');

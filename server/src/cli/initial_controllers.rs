@@ -60,7 +60,7 @@ pub(super) fn format_by_variables(
     if !config.quorum.voters.is_empty() || variable(KRAFT_VERSION).is_some_and(|level| level != "1")
     {
         tracing::warn!(
-            "{INITIAL_CONTROLLERS} has no effect beside controller.quorum.voters or {KRAFT_VERSION}=0"
+            "{INITIAL_CONTROLLERS} has no effect together with controller.quorum.voters or {KRAFT_VERSION}=0"
         );
         return Ok(());
     }
@@ -93,7 +93,7 @@ pub(super) fn format_by_variables(
         .find(|dir| settings.is_metadata_dir(dir))
     {
         store(&initial, dir, cluster_id, config.node_id)?;
-        tracing::info!(dir = %dir.display(), cluster_id, "formatted with the voters of {INITIAL_CONTROLLERS}");
+        tracing::info!(dir = %dir.display(), cluster_id, "formatted the data directory with the voters of {INITIAL_CONTROLLERS}");
     }
     Ok(())
 }

@@ -13,11 +13,11 @@ use super::scripts;
 /// Where the links go, and what they point to.
 #[derive(Debug, Args)]
 pub(super) struct LinkToolsArguments {
-    /// Directory of the links; it is made if it is not there
+    /// Directory in which to create the links; it is created if it does not exist
     #[arg(value_name = "DIRECTORY")]
     directory: PathBuf,
 
-    /// What they point to [default: this program]
+    /// Target of the links [default: this program]
     #[arg(long, value_name = "PROGRAM")]
     to: Option<PathBuf>,
 }
@@ -26,11 +26,13 @@ pub(super) struct LinkToolsArguments {
 pub(super) fn link_tools(arguments: &LinkToolsArguments) -> anyhow::Result<ExitCode> {
     let program = match &arguments.to {
         Some(program) => program.clone(),
-        None => std::env::current_exe().context("cannot tell where this program is")?,
+        None => {
+            std::env::current_exe().context("cannot find the path of the highwater executable")?
+        }
     };
     let directory = &arguments.directory;
     fs::create_dir_all(directory)
-        .with_context(|| format!("cannot make {}", directory.display()))?;
+        .with_context(|| format!("cannot create {}", directory.display()))?;
     for script in scripts::names() {
         link_one(&directory.join(script), &program)?;
     }
@@ -43,10 +45,10 @@ fn link_one(at: &Path, program: &Path) -> anyhow::Result<()> {
         Ok(found) if found.is_symlink() => {
             fs::remove_file(at).with_context(|| format!("cannot replace {}", at.display()))?;
         }
-        Ok(_) => bail!("{} is there and no link", at.display()),
+        Ok(_) => bail!("{} already exists and is not a symbolic link", at.display()),
         Err(_) => {}
     }
-    symlink(program, at).with_context(|| format!("cannot make the link {}", at.display()))
+    symlink(program, at).with_context(|| format!("cannot create the link {}", at.display()))
 }
 
 #[cfg(test)]
@@ -72,7 +74,7 @@ mod tests {
         fs::write(&script, "").expect("written");
         let error = link_tools(&arguments).expect_err("a file").to_string();
         assert!(
-            error.ends_with("kafka-delete-records.sh is there and no link"),
+            error.ends_with("kafka-delete-records.sh already exists and is not a symbolic link"),
             "{error}"
         );
     }

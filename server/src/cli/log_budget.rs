@@ -161,7 +161,10 @@ impl<S: Subscriber> Layer<S> for LogBudget {
         match taken {
             None => _ = LINES_LEFT_OUT.fetch_add(1, Relaxed),
             Some(0) => {}
-            Some(left_out) => tracing::warn!(left_out, "clients cause more lines than are logged"),
+            Some(left_out) => tracing::warn!(
+                left_out,
+                "clients cause more lines than are logged, so the lines above the rate limit were suppressed"
+            ),
         }
         taken.is_some()
     }

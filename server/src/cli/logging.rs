@@ -126,7 +126,7 @@ fn install(filter: LogFilter, format: LogFormat, writer: BoxMakeWriter) -> Resul
     };
     let filtered = tracing_subscriber::registry().with(lines).with(filter);
     let begun = filtered.with(LogBudget::new()).try_init();
-    begun.map_err(|error| format!("cannot begin to log: {error}"))
+    begun.map_err(|error| format!("cannot initialise logging: {error}"))
 }
 
 fn settings(
@@ -152,7 +152,7 @@ fn parse_filter(filter: &str) -> Result<EnvFilter, String> {
         format!("{filter},{CONSENSUS}=off")
     };
     EnvFilter::try_new(expand_library_paths(&directives)).map_err(|error| {
-        format!("invalid log filter '{filter}': info or highwater=debug,warn is expected ({error})")
+        format!("invalid log filter '{filter}': a filter such as info or highwater=debug,warn is expected ({error})")
     })
 }
 

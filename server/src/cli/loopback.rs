@@ -24,7 +24,8 @@ pub(super) fn warn(
     for (given, bound) in config.http_listeners.iter().zip(http) {
         if let Some(cause) = mapped_name(&given.host, bound) {
             tracing::warn!(
-                "other machines cannot reach the HTTP port: {cause}. Leave the host out of http.listeners"
+                "other machines cannot reach the HTTP port: {cause}. Remove the host name from http.listeners \
+                 to listen on all interfaces"
             );
         }
     }
@@ -33,8 +34,8 @@ pub(super) fn warn(
         for listener in &listeners {
             if let Some(cause) = why_unreachable(&config, listener, remote) {
                 tracing::warn!(
-                    "other machines cannot reach the listener {}: {cause}. Leave the host out of listeners, and give this \
-                     machine's name in advertised.listeners",
+                    "other machines cannot reach the listener {}: {cause}. Remove the host from listeners to \
+                     listen on all interfaces, and put this machine's name in advertised.listeners",
                     listener.name
                 );
             }

@@ -55,8 +55,8 @@ const WRONG_ARGUMENTS: u8 = 2;
     name = "highwater",
     version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("HIGHWATER_COMMIT"), ")"),
     about = "A broker that speaks Apache Kafka's wire protocol.",
-    long_about = "A broker that speaks Apache Kafka's wire protocol.\n\nWithout a command it starts: on 127.0.0.1:9092, \
-                  with its data in ./highwater-data.",
+    long_about = "A broker that speaks Apache Kafka's wire protocol.\n\nWithout a command it starts a broker on \
+         127.0.0.1:9092, with its data in ./highwater-data.",
     after_help = "Examples:\n  highwater\n  highwater start server.properties --override log.dirs=/var/lib/highwater\n  \
                   highwater --tls --sasl alice:secret\n  highwater cluster --brokers 3\n  highwater playground\n  \
                   KAFKA_LISTENERS=PLAINTEXT://:9092 highwater start",
@@ -69,30 +69,31 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Start the broker (also without any command)
+    /// Start the broker (the default if no command is given)
     Start(StartArguments),
-    /// Start several brokers on this machine as one cluster, to see replication
+    /// Start several brokers on this machine as one cluster, to try out replication
     Cluster(cluster::ClusterArguments),
-    /// Start brokers for a test: free ports, a temporary folder, faults on demand; ends when stdin closes
+    /// Start a test cluster with free ports, a temporary directory and fault injection; it exits when stdin closes
     TestCluster(test_cluster::TestClusterArguments),
-    /// Ask the node that these settings start whether it works; the exit code is 0 if so
+    /// Check the health of the node that runs with these settings; the exit code is 0 if it is healthy
     Health(health::HealthArguments),
-    /// Make a certificate authority and certificates for the nodes and clients of a cluster
+    /// Generate a certificate authority (CA) and TLS certificates for the nodes and clients of a cluster
     Certs(secure::CertsArguments),
     /// Rebuild the controllers' quorum from the most complete copy of the metadata
     RecoverMetadata(recover_metadata::RecoverArguments),
-    /// Make links with the names of Kafka's scripts (kafka-topics.sh) that are this program's tools
+    /// Create symbolic links, named like Kafka's scripts (kafka-topics.sh), that run this program's tools
     LinkTools(link_tools::LinkToolsArguments),
-    /// Start three brokers and a page on which replication can be seen, broken and repaired
+    /// Start three brokers and a web page on which you can watch, break and repair replication
     Playground(playground::PlaygroundArguments),
     /// Print the documentation of all configuration keys as Markdown
     ConfigDocs,
-    /// Print the given settings as one properties file, for the scripts of the image
+    /// Print the given settings as one properties file, for the scripts of the container image
     #[command(hide = true)]
     PrintSettings(settings::SettingsArguments),
-    /// Print the completions of a shell, also for the names of Kafka's scripts: `source <(highwater completions bash)`
+    /// Print a shell completion script, which also covers the names of Kafka's scripts:
+    /// `source <(highwater completions bash)`
     Completions {
-        /// Which shell
+        /// The shell to print completions for
         shell: clap_complete::Shell,
     },
     #[command(flatten)]
@@ -110,22 +111,23 @@ pub struct StartArguments {
     #[command(flatten)]
     security: secure::SecurityArguments,
 
-    /// Id of the cluster: an empty data directory gets it, one with another id is refused [env: CLUSTER_ID]
+    /// Cluster id with which an empty data directory is formatted; a directory with a different id is rejected
+    /// [env: CLUSTER_ID]
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster_id: Option<String>,
 
     #[command(flatten)]
     add_scram: add_scram::AddScram,
 
-    /// What is logged on stderr, as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: info]
+    /// Filter for the log on stderr, such as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: info]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
 
-    /// How it is logged [env: HIGHWATER_LOG_FORMAT] [default: text]
+    /// Format of the log lines [env: HIGHWATER_LOG_FORMAT] [default: text]
     #[arg(long, value_name = "FORMAT")]
     log_format: Option<LogFormat>,
 
-    /// Stop when stdin ends: for a process that must not leave its brokers behind
+    /// Shut down when stdin closes, so that the broker does not outlive the process that started it
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
 }
@@ -133,9 +135,9 @@ pub struct StartArguments {
 /// Form of the log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum LogFormat {
-    /// Lines for people
+    /// Human-readable lines
     Text,
-    /// One JSON object a line
+    /// One JSON object per line
     Json,
 }
 
@@ -323,7 +325,7 @@ fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, cla
         .find(|pair| pair[0] == "--console" && !Path::new(&pair[1]).exists());
     if let Some(port) = port.and_then(|pair| pair[1].to_str()?.parse::<u16>().ok()) {
         return Err(refuse(format!(
-            "--console takes its port after an equals sign: --console={port}"
+            "--console expects its port after an equals sign: --console={port}"
         )));
     }
     let parsed = definition()
@@ -333,7 +335,7 @@ fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, cla
         let first = arguments.get(1).map(Path::new);
         let first = first.filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
         match first.and_then(|first| Some((first.display(), meant_by(first)?))) {
-            Some((first, hint)) => refuse(format!("'{first}' is no command; {hint}")),
+            Some((first, hint)) => refuse(format!("'{first}' is not a command; {hint}")),
             None => error,
         }
     })
@@ -351,7 +353,7 @@ fn meant_by(word: &Path) -> Option<String> {
     }
     match word.to_str() {
         Some("stop") => Some(
-            "Ctrl-C or SIGTERM stops a broker, and server-stop those that server-start has started"
+            "stop a broker with Ctrl-C or SIGTERM, or with server-stop if server-start has started it"
                 .to_owned(),
         ),
         Some("console") => Some("to start with the console: highwater --console".to_owned()),

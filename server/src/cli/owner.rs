@@ -43,7 +43,8 @@ pub(super) fn leaving_to_owners<T>(dirs: &[PathBuf], work: impl FnOnce() -> T) -
             // Nothing is left to tell it to when stderr is gone.
             let _ = writeln!(
                 io::stderr(),
-                "highwater: cannot give the files in {dir} to that user: {error}. Before it starts the node, run as root: {}",
+                "highwater: cannot give the files in {dir} to that user: {error}. Before that user starts the \
+                 node, run as root: {}",
                 dir.chown_command()
             );
         }

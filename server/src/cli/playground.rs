@@ -25,11 +25,12 @@ const LOG_LINES: usize = 1024;
 /// How the playground is started.
 #[derive(Debug, Clone, Args)]
 pub(super) struct PlaygroundArguments {
-    /// Port of the page; ten more are taken after it. 0: free ones
+    /// Port of the web page; the next ten ports are used too. 0 picks free ports
     #[arg(long, value_name = "PORT", default_value_t = 9640)]
     port: u16,
 
-    /// An empty folder for the data, which is kept; without it a temporary one is used and removed at the end
+    /// An empty directory for the data, which is kept on exit; by default a temporary directory is used and then
+    /// removed
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
 
@@ -41,7 +42,7 @@ pub(super) struct PlaygroundArguments {
     #[arg(long)]
     logs: bool,
 
-    /// Stop when stdin ends: for a process that must not leave the playground behind
+    /// Shut down when stdin closes, so that the playground does not outlive the process that started it
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
 }
@@ -69,10 +70,11 @@ async fn run(arguments: &PlaygroundArguments) -> anyhow::Result<()> {
         let left = left.display();
         print_line(
             "playground",
-            &format!("removed {left}, which a cluster that was killed left"),
+            &format!("removed {left}, which was left behind by a cluster that was killed"),
         );
     }
-    let temporary = TemporaryFolder::make(&parent).context("cannot make a temporary folder")?;
+    let temporary =
+        TemporaryFolder::make(&parent).context("cannot create a temporary directory")?;
     let path = temporary.path().to_owned();
     let ended = play(arguments, page_socket, path.clone(), &mut signals).await;
     if let Err(error) = temporary.remove() {
@@ -131,17 +133,20 @@ async fn serve(playground: &Playground, no_open: bool) -> anyhow::Result<()> {
     if !no_open {
         open_in_browser(url);
     }
-    anyhow::bail!("{}; --logs tells more", cluster.until_failed().await)
+    anyhow::bail!(
+        "{}; run with --logs for details",
+        cluster.until_failed().await
+    )
 }
 
 /// The folder for the data, which is made if it is not there and has to be empty.
 fn prepare_dir(dir: &Path) -> anyhow::Result<PathBuf> {
-    std::fs::create_dir_all(dir).with_context(|| format!("cannot make {}", dir.display()))?;
+    std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let mut entries =
         std::fs::read_dir(dir).with_context(|| format!("cannot read {}", dir.display()))?;
     if entries.next().is_some() {
         anyhow::bail!(
-            "{} is not empty: the playground begins with an empty folder",
+            "{} is not empty: the playground needs an empty directory",
             dir.display()
         );
     }
@@ -164,7 +169,7 @@ mod tests {
         let file = dir.path().join("file");
         std::fs::write(&file, "x").expect("written");
         let error = in_full(&prepare_dir(&file).expect_err("a file"));
-        assert!(error.starts_with("cannot make "), "{error}");
+        assert!(error.starts_with("cannot create "), "{error}");
         assert_eq!(std::fs::read(&file).expect("there still"), b"x");
     }
 }

@@ -15,19 +15,19 @@ use super::wrong_arguments::speaks_of_secrets;
 /// What a configuration is read from.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct SettingsArguments {
-    /// Properties file, as for Apache Kafka; without one everything has its default
+    /// Properties file, as for Apache Kafka; without one, the defaults apply
     #[arg(value_name = "SERVER.PROPERTIES")]
     pub(super) file: Option<PathBuf>,
 
-    /// Set a configuration key; wins over the environment (KAFKA_NODE_ID and so on) and the file
+    /// Set a configuration key; takes precedence over the environment (KAFKA_NODE_ID and so on) and the file
     #[arg(long = "override", value_name = "KEY=VALUE")]
     pub(super) overrides: Vec<String>,
 
     #[command(flatten)]
     shortcuts: Shortcuts,
 
-    /// Take what suits a container where nothing else is said: a server.properties mounted in /mnt/shared/config or
-    /// /etc/highwater, data in /var/lib/highwater, all interfaces
+    /// Use defaults for a container: read a server.properties mounted in /mnt/shared/config or /etc/highwater, keep
+    /// data in /var/lib/highwater, and listen on all interfaces
     #[arg(long)]
     pub(super) container: bool,
 
@@ -74,7 +74,8 @@ impl SettingsArguments {
         };
         anyhow::ensure!(
             !(file.as_deref().is_some_and(is_stray) && speaks_of_secrets(std::env::args_os())),
-            "the argument that stands for the configuration file names none: a value with blanks needs quotes"
+            "an argument was read as the name of the configuration file, but no such file exists: a value with \
+             spaces needs quotes"
         );
         let origin = if self.container {
             Origin::Container
@@ -227,7 +228,7 @@ mod tests {
             .expect("parsed")
             .read([].into_iter())
             .expect("read");
-        let text = "--override log.dirs has no effect beside --data-dir";
+        let text = "--override log.dirs has no effect together with --data-dir";
         assert_eq!(
             settings.notices,
             [ConfigNotice::Suspicious(text.to_owned())]

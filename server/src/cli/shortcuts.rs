@@ -10,11 +10,11 @@ use highwater_config::{BrokerConfig, ConfigNotice, HttpAddress, Sources};
 /// The flags.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct Shortcuts {
-    /// Listen on this port of 127.0.0.1, or with 0 on a free one [default: 9092]
+    /// Listen on this port of 127.0.0.1; 0 picks a free port [default: 9092]
     #[arg(long, value_name = "PORT", conflicts_with = "container")]
     port: Option<u16>,
 
-    /// Folder for the data; wins over log.dirs [default: ./highwater-data]
+    /// Folder for the data; takes precedence over log.dirs [default: ./highwater-data]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
 
@@ -37,7 +37,8 @@ fn allow_console(
 ) -> anyhow::Result<()> {
     ensure!(
         !is_container,
-        "--console is for 127.0.0.1, which a container cannot publish: set KAFKA_HTTP_CONSOLE_ACCESS=write instead"
+        "--console listens on 127.0.0.1, which a container cannot publish: set KAFKA_HTTP_CONSOLE_ACCESS=write \
+         instead"
     );
     if sources.has("http.listeners") {
         ensure!(
@@ -73,7 +74,7 @@ pub(super) fn check_console(config: &BrokerConfig) -> anyhow::Result<()> {
 /// The flag that adds to `create.topics`.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct Topics {
-    /// Create this topic at the start unless it exists, as orders:3 or users:1:1:compact:segment.ms=60000
+    /// Create this topic at startup unless it exists, such as orders:3 or users:1:1:compact:segment.ms=60000
     #[arg(
         long = "topic",
         value_name = "NAME[:PARTITIONS[:REPLICAS]][:KEY=VALUE]"
@@ -125,7 +126,8 @@ impl Shortcuts {
             |text: &&str| !text.contains(',') && !text.contains("${") && text.trim() == *text;
         let text = dir.to_str().filter(is_plain).with_context(|| {
                 format!(
-                    "--data-dir '{}': the name must be UTF-8, without a comma, ${{ or blanks at its ends",
+                    "--data-dir '{}': the name must be UTF-8, must not contain a comma or ${{, and must not \
+                     begin or end with a space",
                     dir.display()
                 )
             })?;
@@ -133,7 +135,8 @@ impl Shortcuts {
         let lost = ["log.dirs", "log.dir"]
             .into_iter()
             .find(|key| is_among(key, overrides));
-        let text = lost.map(|key| format!("--override {key} has no effect beside --data-dir"));
+        let text =
+            lost.map(|key| format!("--override {key} has no effect together with --data-dir"));
         Ok(text.map(ConfigNotice::Suspicious))
     }
 }

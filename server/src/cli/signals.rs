@@ -42,7 +42,8 @@ impl StopSignals {
     /// From now on the end of stdin counts as SIGTERM, once. A process that is frozen when its parent ends is woken for it.
     pub(super) fn watch_stdin(&mut self) {
         if let Err(error) = highwater_host::system::continue_when_parent_ends() {
-            tracing::warn!(%error, "if this process is frozen when its parent ends, it stays so");
+            tracing::warn!(%error, "cannot ask for a wake-up when the parent process exits; if this process is suspended at that time, \
+                 it will not shut down");
         }
         self.stdin = Some(tokio::io::stdin());
     }
@@ -67,7 +68,8 @@ impl StopSignals {
             }
             tracing::info!(
                 signal = received.name,
-                "already stopping; a signal a second after the first ends the broker at once"
+                "already stopping; to make the broker exit immediately, send another signal at least one second \
+                 after the first"
             );
         }
     }

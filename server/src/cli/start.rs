@@ -96,7 +96,8 @@ fn load(arguments: &StartArguments) -> anyhow::Result<(Settings, Option<Secured>
     let is_user = |file: &Path| !file.exists() && file.to_string_lossy().contains(':');
     anyhow::ensure!(
         wanted.is_none() || !file.is_some_and(is_user),
-        "the argument that stands for the configuration file names none: each user needs a --sasl of its own"
+        "an argument was read as the name of the configuration file, but no such file exists: each user needs a \
+         --sasl of its own"
     );
     let mut settings = arguments.settings.read(std::env::vars_os())?;
     let secured = wanted
@@ -111,7 +112,8 @@ fn secure(settings: &mut Settings, wanted: Wanted) -> anyhow::Result<Secured> {
     let open = config.current();
     anyhow::ensure!(
         !wanted.has_tls() || open.quorum.is_quorum_of_one(),
-        "--tls makes an authority for this node alone; for a cluster make certificates with `highwater certs` and set ssl.keystore.location"
+        "--tls generates a CA for this node only; for a cluster, generate certificates with `highwater certs` \
+         and set ssl.keystore.location"
     );
     let dir = open.log_dirs.first().context("log.dirs is empty")?;
     let mut secured = Secured::new(wanted, dir)?;
@@ -121,8 +123,9 @@ fn secure(settings: &mut Settings, wanted: Wanted) -> anyhow::Result<Secured> {
     };
     if added.iter().any(requires_certificate) {
         settings.notices.push(ConfigNotice::Suspicious(
-            "ssl.client.auth beside --tls and --sasl: clients need a certificate as well as a password, unlike on a \
-             SASL_SSL listener of Apache Kafka; client.properties has one"
+            "ssl.client.auth is set together with --tls and --sasl: clients need a certificate as well as a \
+             password, unlike on a SASL_SSL listener of Apache Kafka; client.properties is configured with a \
+             client certificate"
                 .to_owned(),
         ));
     }
@@ -170,8 +173,8 @@ async fn serve(
     }
     for dir in foreign_dirs {
         tracing::warn!(
-            "this node runs as root in the data directory {dir}. After a crash or a kill, that user cannot start it \
-             without `{}`",
+            "this node runs as root in the data directory {dir}. After a crash or a kill, that user cannot \
+             start the node until root runs `{}`",
             dir.chown_command()
         );
     }
@@ -188,7 +191,10 @@ async fn serve(
     // A broker that the controllers do not let in may wait for long.
     let cancelled = async {
         let signal = signals.next().await.name;
-        tracing::info!(signal, "stopping before the broker has come to run");
+        tracing::info!(
+            signal,
+            "stopping before the broker has finished starting up"
+        );
     };
     let started = RunningBroker::start_announced(listeners, dirs, config, cancelled, |broker| {
         pages.show(broker)
@@ -261,7 +267,8 @@ fn log_exposure(
     }
     if config.security.listeners.is_empty() && has_made_certificates(config) {
         tracing::warn!(
-            "this data folder has run with --tls, and now every listener is open: --tls and --sasl are needed at each start"
+            "this data folder has run with --tls, and now no listener has TLS or authentication: --tls and \
+             --sasl are needed at every startup"
         );
     }
     let access = running.broker().config.static_config().console_access();

@@ -30,38 +30,39 @@ const PARENT_INTERVAL: Duration = Duration::from_millis(100);
 /// How the test cluster is started.
 #[derive(Debug, Clone, Args)]
 pub(super) struct TestClusterArguments {
-    /// How many brokers
+    /// Number of brokers
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=i64::from(MAX_BROKERS)))]
     brokers: i32,
 
     #[command(flatten)]
     topics: Topics,
 
-    /// Set a configuration key of every node
+    /// Set a configuration key on every node
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 
-    /// Refuse misspelt settings and error codes, and exit with 1 if a request fault met no request [env: HIGHWATER_STRICT=true]
+    /// Reject misspelt settings and error codes, and exit with code 1 if an injected request fault matched no request
+    /// [env: HIGHWATER_STRICT=true]
     #[arg(long)]
     strict: bool,
 
-    /// Serve TLS, with certificates that are made in the cluster's folder
+    /// Enable TLS, with certificates that are generated in the cluster's directory
     #[arg(long)]
     tls: bool,
 
-    /// Let in only this user, by PLAIN or SCRAM; may be repeated
+    /// Require SASL authentication (PLAIN or SCRAM) and add this user; may be repeated
     #[arg(long, value_name = "USER:PASSWORD")]
     sasl: Vec<String>,
 
-    /// Give each broker a console, on free ports or from this one on
+    /// Serve a web console on each broker, on free ports or on consecutive ports starting at this one
     #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(..=65_400))]
     console: Option<Option<u16>>,
 
-    /// What is logged on stderr, as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: warn]
+    /// Filter for the log on stderr, such as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: warn]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
 
-    /// Go on when stdin ends, as it does at once in the background of a script
+    /// Keep running when stdin closes, which happens immediately when a script starts the command in the background
     #[arg(long)]
     ignore_stdin: bool,
 }
@@ -130,7 +131,7 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     let settings = arguments.settings()?;
     let temporary = std::env::temp_dir();
     let folder = TemporaryFolder::make(&temporary)
-        .with_context(|| format!("cannot make a folder in {}", temporary.display()))?;
+        .with_context(|| format!("cannot create a directory in {}", temporary.display()))?;
     let mut plan = Plan {
         brokers: arguments.brokers,
         data_dir: folder.path().to_owned(),

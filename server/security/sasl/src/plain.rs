@@ -26,7 +26,11 @@ impl PlainServer {
         let [identity, user, password] = parts[..] else {
             let count = parts.len();
             let message = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {count}");
-            return Step::failed(&message, "the message is not one of PLAIN", None);
+            return Step::failed(
+                &message,
+                "the client's message is not a valid SASL/PLAIN message",
+                None,
+            );
         };
         if user.is_empty() {
             let message = "Authentication failed: username not specified";

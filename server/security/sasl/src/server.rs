@@ -176,7 +176,11 @@ impl ServerExchange {
                 step
             }
             (_, State::Failing(failure)) => failure,
-            _ => Step::invalid(self.server.mechanism, "a token after the last", None),
+            _ => Step::invalid(
+                self.server.mechanism,
+                "the client sent a SASL message after the exchange had finished",
+                None,
+            ),
         }
     }
 

@@ -105,7 +105,8 @@ pub(crate) fn class(
         None => Err(SaslError::new(
             key,
             format!(
-                "{name} is not supported, as Java classes cannot be loaded; built in for this mechanism: Kafka's {}",
+                "{name} is not supported, because Java classes cannot be loaded; for this mechanism, Highwater \
+                 has built-in support for Kafka's {}",
                 known.join(", ")
             ),
         )),

@@ -68,7 +68,7 @@ impl Step {
         if principal == "User:*" {
             return Self::failed(
                 "Authentication failed: * is not a valid user name",
-                "the name is the wildcard of ACLs",
+                "the user name * is reserved as the wildcard in ACLs",
                 Some("*"),
             );
         }

@@ -45,7 +45,7 @@ impl UsedCredential {
             } => match credentials.scram(user, *mechanism) {
                 None => Err("the user's credential was deleted"),
                 Some(now) if now.stored_key == *stored_key || self.is_node => Ok(()),
-                Some(_) => Err("the user's password was set anew"),
+                Some(_) => Err("the user's password was changed or set again"),
             },
             Basis::Configured(user, server) => {
                 server.check_configured(user, self.is_node, credentials)

@@ -132,7 +132,7 @@ impl Authority {
         // rcgen keeps one attribute of each kind, and no peer would find such an issuer.
         if issued.certificate.issuer.der != own.subject.der {
             return Err(io::Error::other(format!(
-                "cannot issue as {}: the name has two attributes of one kind",
+                "cannot issue certificates with the CA {}: its name has two attributes of the same type",
                 own.label()
             )));
         }
@@ -170,7 +170,7 @@ fn alternative_name(host: &str) -> io::Result<SanType> {
 }
 
 fn fields(common_name: &str, validity_ms: Range<i64>) -> io::Result<CertificateParams> {
-    let time = |ms| date::from_ms(ms).ok_or_else(|| failed("its dates are out of range"));
+    let time = |ms| date::from_ms(ms).ok_or_else(|| failed("its validity dates are out of range"));
     let mut fields = CertificateParams::default();
     fields.not_before = time(validity_ms.start)?.to_datetime();
     fields.not_after = time(validity_ms.end)?.to_datetime();
@@ -196,5 +196,5 @@ fn key_pair(pkcs8: &[u8]) -> io::Result<KeyPair> {
 }
 
 fn failed(error: impl fmt::Debug) -> io::Error {
-    io::Error::other(format!("cannot make a key or a certificate: {error:?}"))
+    io::Error::other(format!("cannot generate a key or a certificate: {error:?}"))
 }

@@ -166,7 +166,7 @@ pub fn check_handshake(server: &ServerTls, client: &ClientTls) -> Result<(), Han
         let is_done = !accepting.state().is_handshaking() && !connecting.state().is_handshaking();
         if sent + accepting.hand_over(&mut connecting) == 0 && !is_done {
             return Err(HandshakeError::Refused(
-                "the handshake does not end".to_owned(),
+                "the TLS handshake does not complete".to_owned(),
             ));
         }
     }

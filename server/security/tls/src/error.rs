@@ -55,7 +55,7 @@ pub(crate) fn explain(error: &Error) -> String {
     use AlertDescription as Alert;
     use PeerIncompatible as Incompatible;
     let text = match error {
-        Error::NoCertificatesPresented => "the peer showed no certificate, and one is required",
+        Error::NoCertificatesPresented => "the peer presented no certificate, and one is required",
         Error::AlertReceived(Alert::CertificateRequired) => {
             "the peer requires a client certificate (ssl.keystore.location)"
         }

@@ -87,7 +87,7 @@ impl Offer {
             if choice(settings, key, harmless).is_err() {
                 return Err(TlsError::new(
                     key,
-                    "chooses Java code, which cannot run here; remove it",
+                    "selects Java code, which Highwater cannot run; remove this setting",
                 ));
             }
         }
@@ -108,7 +108,7 @@ impl Offer {
         if versions.is_empty() {
             return Err(TlsError::new(
                 SUITES,
-                format!("has no suite for the versions in {PROTOCOLS}"),
+                format!("has no cipher suite for the TLS versions in {PROTOCOLS}"),
             ));
         }
         Ok(Self {
@@ -170,7 +170,10 @@ fn suites(
         let known: Vec<_> = known.iter().map(iana_name).collect();
         TlsError::new(
             SUITES,
-            format!("{cause}; supported are {}", known.join(", ")),
+            format!(
+                "{cause}; the supported cipher suites are {}",
+                known.join(", ")
+            ),
         )
     };
     let (mut suites, mut lacking) = (Vec::new(), Vec::new());
@@ -194,7 +197,7 @@ fn suites(
     }
     if !lacking.is_empty() {
         warnings.push(format!(
-            "{SUITES}: not supported and not offered: {}",
+            "{SUITES}: these cipher suites are not supported and not offered: {}",
             lacking.join(", ")
         ));
     }

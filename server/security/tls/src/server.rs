@@ -75,7 +75,7 @@ impl ServerTls {
         if client_auth.is_some() && trust.is_none() {
             return Err(TlsError::new(
                 TRUST_STORE.location,
-                "is needed with ssl.client.auth, or any certificate of a public authority would log in",
+                "is needed with ssl.client.auth, or any certificate issued by a public CA would be accepted",
             ));
         }
         let flag = |key| Ok(choice(settings, key, &["true", "false"])? == Some("true"));
@@ -97,7 +97,7 @@ impl ServerTls {
         if self.trust.is_some() != next.trust.is_some() {
             return Err(TlsError::new(
                 TRUST_STORE.location,
-                "a running listener cannot gain or lose its trust store",
+                "a truststore cannot be added to or removed from a running listener",
             ));
         }
         [Role::Server, Role::Client]
@@ -115,12 +115,14 @@ impl ServerTls {
             && old.subject.text.to_lowercase() != new.subject.text.to_lowercase()
         {
             format!(
-                "is for {}, not for {}; ssl.allow.dn.changes=true allows that",
+                "is for {}, not for {}; ssl.allow.dn.changes=true allows this change",
                 new.label(),
                 old.label()
             )
         } else if let Some(name) = lost.filter(|_| !self.allows_san_changes) {
-            format!("lacks the alternative name {name}; ssl.allow.san.changes=true allows that")
+            format!(
+                "lacks the alternative name {name}; ssl.allow.san.changes=true allows this change"
+            )
         } else {
             return Ok(());
         };
@@ -224,7 +226,7 @@ impl ServerTls {
         let cause = match self.rules.apply(&certificate.subject.text) {
             None => "has no rule that matches",
             // In an ACL that is everybody.
-            Some(name) if name == "*" => "makes the name * of",
+            Some(name) if name == "*" => "produces the ACL wildcard * as the principal name for",
             name => return Ok(name),
         };
         Err(HandshakeError::Refused(format!(

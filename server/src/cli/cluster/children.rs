@@ -52,7 +52,8 @@ impl Node {
         on_log: impl Fn(&str) + Send + Sync + 'static,
         events: &mpsc::Sender<NodeEvent>,
     ) -> anyhow::Result<Self> {
-        let program = std::env::current_exe().context("cannot find the program's own file")?;
+        let program =
+            std::env::current_exe().context("cannot find the path of the highwater executable")?;
         let variables = std::env::vars_os().map(|(name, _)| name);
         let mut child = command(program, plan, cluster_id, log, variables)
             .spawn()

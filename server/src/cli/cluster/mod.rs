@@ -30,33 +30,34 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How the cluster is started.
 #[derive(Debug, Clone, Args)]
 pub(super) struct ClusterArguments {
-    /// How many brokers; the first 1, 3 or 5 are controllers too
+    /// Number of brokers; the first 1, 3 or 5 are also controllers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     brokers: u16,
 
-    /// Folder for the data folders broker-1, broker-2 ... and their properties files
+    /// Directory for the data directories broker-1, broker-2 ... and their properties files
     #[arg(long, value_name = "DIR", default_value = "./highwater-cluster")]
     data_dir: PathBuf,
 
-    /// Client port of the first broker; each broker takes two ports, the second for controllers
+    /// Client port of the first broker; each broker uses two ports, one for clients and the next for controller traffic
     #[arg(long, value_name = "PORT", default_value_t = 9092, value_parser = clap::value_parser!(u16).range(1..))]
     port: u16,
 
-    /// Set a configuration key of every broker
+    /// Set a configuration key on every broker
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 
     #[command(flatten)]
     topics: Topics,
 
-    /// Serve a console that shows records and makes changes; each further broker takes the next port [default port: 9644]
+    /// Serve a web console that can show records and make changes; each further broker uses the next port [default
+    /// port: 9644]
     #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(1..=65_400))]
     console: Option<Option<u16>>,
 
     #[command(flatten)]
     security: SecurityArguments,
 
-    /// What the brokers log, as info or highwater=debug,warn
+    /// Log filter of the brokers, such as info or highwater=debug,warn
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
 }
@@ -86,7 +87,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     let mut signals = StopSignals::listen()?;
     anyhow::ensure!(
         arguments.console.is_none() || !is_among("http.listeners", &arguments.overrides),
-        "--console chooses http.listeners for each broker: leave out that --override"
+        "--console sets http.listeners for each broker: remove the --override of that key"
     );
     let plan = ClusterPlan {
         first_console_port: arguments.console.map(|port| port.unwrap_or(CONSOLE_PORT)),
@@ -99,7 +100,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     let console_ports = Vec::from_iter((1..=plan.brokers).filter_map(|id| plan.console_port(id)));
     if let Some(port) = plan.ports().find(|port| console_ports.contains(port)) {
         bail!(
-            "port {port} is needed by a broker and by a console: choose others with --console=PORT"
+            "port {port} is needed by a broker and by a console: choose other console ports with --console=PORT"
         );
     }
     let secured = secure_nodes(arguments, &mut nodes)?;
@@ -113,7 +114,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     check_ports(plan.ports(), "--port")?;
     check_ports(console_ports.into_iter(), "--console=PORT")?;
     std::fs::create_dir_all(&plan.data_dir)
-        .with_context(|| format!("cannot make {}", plan.data_dir.display()))?;
+        .with_context(|| format!("cannot create {}", plan.data_dir.display()))?;
     secured.as_ref().map(Secured::write_files).transpose()?;
     let (sender, mut events) = mpsc::channel(64);
     let mut running = BTreeMap::new();
@@ -150,7 +151,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
                     running.remove(&id);
                     report_exit(&nodes, id, status);
                     if running.is_empty() {
-                        print_line("cluster", "no broker is left");
+                        print_line("cluster", "no broker is left running");
                         break ExitCode::from(FAILURE);
                     }
                 }
@@ -173,7 +174,7 @@ fn secure_nodes(
     for node in nodes {
         let entries = parse_properties(node.properties.as_bytes())
             .ok()
-            .context("an --override cannot be read")?;
+            .context("an --override cannot be parsed")?;
         let given = StaticConfig::from_entries(entries)?;
         let added = secured.add_node(given.entries(), &BrokerConfig::from_static(&given)?)?;
         node.properties += "# For --tls and --sasl. The last line of a key counts.\n";

@@ -51,7 +51,7 @@ impl ClusterPlan {
             .and_then(|ports| self.first_port.checked_add(ports))
             .ok_or_else(|| {
                 format!(
-                    "{} brokers from port {} on do not fit below 65536",
+                    "{} brokers starting at port {} would need ports above 65535",
                     self.brokers, self.first_port
                 )
             })?;
@@ -241,7 +241,12 @@ mod tests {
             first_port: 65_530,
             ..plan(3)
         };
-        assert!(beyond.nodes().expect_err("too high").contains("65536"));
+        assert!(
+            beyond
+                .nodes()
+                .expect_err("too high")
+                .contains("above 65535")
+        );
         let wrong = ClusterPlan {
             overrides: vec!["a".to_owned()],
             ..plan(3)

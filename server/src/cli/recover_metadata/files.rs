@@ -84,7 +84,7 @@ pub(super) fn back_up(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     let mut names = (1..u32::MAX).map(|number| dir.join(format!("metadata-backup.{number}")));
     let backup = names
         .find(|path| !path.exists())
-        .context("too many backups")?;
+        .context("too many metadata-backup directories")?;
     fs::create_dir(&backup)?;
     if let Some(properties) = MetaProperties::read(dir)? {
         properties.write(&backup)?;

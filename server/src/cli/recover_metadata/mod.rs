@@ -19,28 +19,32 @@ use super::{failed, in_full, leaving_to_owners, print};
 /// What is rebuilt, and from what.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Stop all nodes first. Nothing is deleted: old metadata move to metadata-backup.N in their data \
-    directory.\n\nExamples:\n  highwater recover-metadata data/1 2=data/2 3=data/3\n  \
-    highwater recover-metadata --from copy-of-1 --lost-data 2,3 /var/lib/highwater   (on each machine)"
+    after_help = "Stop all nodes first. Nothing is deleted: the old metadata is moved to metadata-backup.N in its data \
+         directory.\n\nExamples:\n  \
+         highwater recover-metadata data/1 2=data/2 3=data/3\n  \
+         highwater recover-metadata --from copy-of-1 --lost-data 2,3 /var/lib/highwater   (on each machine)"
 )]
 pub(super) struct RecoverArguments {
-    /// The metadata.log.dir, or else the first of log.dirs, of each node, controllers and brokers; an empty one needs its node.id, as in 2=data/2
+    /// The metadata directory of each controller and broker: its metadata.log.dir, or else the first of its log.dirs.
+    /// Prefix an empty directory with its node.id, as in 2=data/2
     #[arg(value_name = "[ID=]DIR", required = true)]
     dirs: Vec<String>,
 
-    /// Use this copy: a directory with meta.properties and __cluster_metadata-0 [default: the DIR that contains all others]
+    /// Rebuild from this copy of the metadata: a directory with meta.properties and __cluster_metadata-0 [default: the
+    /// DIR whose metadata log includes that of every other DIR]
     #[arg(long, value_name = "DIR")]
     from: Option<PathBuf>,
 
-    /// Brokers whose partitions were emptied or restored too, and must not lead; an emptied DIR is detected
+    /// Brokers whose partition data was also erased or restored from a backup, and which must not become leaders; an
+    /// emptied DIR is detected automatically
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     lost_data: Vec<i32>,
 
-    /// Brokers that still have their partitions although DIR, a metadata.log.dir of its own, was emptied
+    /// Brokers that still have their partition data, because their emptied DIR was a separate metadata.log.dir
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     kept_data: Vec<i32>,
 
-    /// Show the copies and the choice; change nothing
+    /// Show the copies of the metadata and which one would be used, without changing anything
     #[arg(long)]
     dry_run: bool,
 }
@@ -172,7 +176,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
     for id in &arguments.lost_data {
         ensure!(
             source.image.broker(BrokerId(*id)).is_some(),
-            "--lost-data: the source knows no broker {id}"
+            "--lost-data: the source metadata has no broker {id}"
         );
         lost_data.insert(*id);
     }
@@ -198,7 +202,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
             let is_better = copy.contains(source) && !rebuilt.contains(copy);
             ensure!(
                 !is_better,
-                "{} has all that the source has, and more: use it as --from",
+                "{} contains all the metadata of the chosen source, and more: use it as --from",
                 node.dir.display()
             );
         }
@@ -246,7 +250,7 @@ fn describe_loss(source: &Metadata, lost_data: &BTreeSet<i32>) -> String {
 fn most_complete(nodes: &[Node]) -> anyhow::Result<&Node> {
     if let Some(node) = nodes.iter().find(|node| node.metadata.is_err()) {
         bail!(
-            "the copy in {} cannot be read; to go on without it, choose another with --from DIR",
+            "the copy in {} cannot be read; to continue without it, choose another with --from DIR",
             node.dir.display()
         );
     }

@@ -100,7 +100,7 @@ pub(super) fn rebuild(source: &Metadata, lost_data: &BTreeSet<i32>) -> anyhow::R
         .image
         .epoch()
         .checked_add(EPOCH_GAP)
-        .context("the quorum has no epochs left")?;
+        .context("the quorum's leader epoch has reached its maximum value")?;
     let (image, _) =
         ClusterImage::empty(&**source.image.cluster_id()).apply(&records, offset, epoch)?;
     // Independent of the order of the records.

@@ -21,7 +21,7 @@ pub(super) enum NodeScript {
     /// Format and inspect data directories
     #[command(display_order = 220, version, subcommand)]
     Storage(storage::StorageCommand),
-    /// Start a node that server-stop can stop, with -daemon in the background
+    /// Start a node that server-stop can stop; with -daemon it runs in the background
     #[command(display_order = 221, version, arg_required_else_help = true)]
     ServerStart(server_start::ServerStartArguments),
     /// Stop the nodes that server-start has started

@@ -42,7 +42,7 @@ impl PidDir {
             .map_or_else(|| format!("/tmp/highwater-{user}").into(), PathBuf::from);
         create_private(&path, user).with_context(|| {
             let path = path.display();
-            format!("cannot keep pid files in {path} ({DIR_VARIABLE} names another place)")
+            format!("cannot keep pid files in {path} (set {DIR_VARIABLE} to use another directory)")
         })?;
         Ok(Self(path))
     }

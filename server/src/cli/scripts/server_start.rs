@@ -24,7 +24,7 @@ pub(crate) struct ServerStartArguments {
     #[arg(value_name = "SERVER.PROPERTIES")]
     file: PathBuf,
 
-    /// Set a configuration key; wins over the file
+    /// Set a configuration key; takes precedence over the file
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 
@@ -67,16 +67,16 @@ pub(super) fn run(
     if !arguments.detached {
         return Ok(start(settings, || Ok(())));
     }
-    rustix::process::setsid().context("cannot leave the terminal")?;
+    rustix::process::setsid().context("cannot detach from the terminal")?;
     Ok(start(settings, report_to_parent))
 }
 
 fn report_to_parent() -> anyhow::Result<()> {
     // Only now: after a refused start, the output is still that of the node that runs.
     if rustix::fs::fstat(io::stdout())?.st_size > 0 {
-        rustix::fs::ftruncate(io::stdout(), 0).context("cannot empty kafkaServer.out")?;
+        rustix::fs::ftruncate(io::stdout(), 0).context("cannot truncate kafkaServer.out")?;
     }
-    rustix::io::write(io::stdin(), &[0]).context("cannot report to the parent")?;
+    rustix::io::write(io::stdin(), &[0]).context("cannot report to the parent process")?;
     Ok(())
 }
 
@@ -90,7 +90,7 @@ fn spawn_daemon(arguments: &ServerStartArguments, log_dir: &Path) -> anyhow::Res
     };
     let (stdout, stderr) = open().with_context(|| {
         let dir = log_dir.display();
-        format!("cannot write the log to {dir} (LOG_DIR names another place)")
+        format!("cannot write the log to {dir} (set LOG_DIR to use another directory)")
     })?;
     let (mut report, stdin) = UnixStream::pair()?;
     let mut daemon = Command::new(std::env::current_exe()?)

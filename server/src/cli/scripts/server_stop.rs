@@ -17,13 +17,13 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Args)]
-#[command(after_help = "The variable SIGNAL names the signal [default: TERM].")]
+#[command(after_help = "The environment variable SIGNAL sets the signal to send [default: TERM].")]
 pub(crate) struct ServerStopArguments {
-    /// Only the node with this node.id
+    /// Stop only the node with this node.id
     #[arg(long, value_name = "ID")]
     node_id: Option<i32>,
 
-    /// Only the nodes with exactly these process.roles
+    /// Stop only the nodes with exactly these process.roles
     #[arg(long, value_name = "ROLE,...", value_delimiter = ',')]
     process_role: Vec<Role>,
 

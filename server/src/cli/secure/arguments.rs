@@ -15,11 +15,12 @@ pub(in crate::cli) const VARIABLES: [&str; 2] = [TLS_VARIABLE, SASL_VARIABLE];
 /// Security in one flag each.
 #[derive(Clone, Default, Args)]
 pub(in crate::cli) struct SecurityArguments {
-    /// Serve TLS, with certificates that are made in the data folder [env: HIGHWATER_TLS=true]
+    /// Enable TLS, with certificates that are generated in the data directory [env: HIGHWATER_TLS=true]
     #[arg(long)]
     pub(in crate::cli) tls: bool,
 
-    /// Let in only this user, by PLAIN or SCRAM; may be repeated [env: HIGHWATER_SASL, with blanks between users]
+    /// Require SASL authentication (PLAIN or SCRAM) and add this user; may be repeated [env: HIGHWATER_SASL, with
+    /// spaces between users]
     // Not checked by clap, whose errors show the value.
     #[arg(long, value_name = "USER:PASSWORD")]
     pub(in crate::cli) sasl: Vec<String>,
@@ -57,7 +58,9 @@ impl SecurityArguments {
                 None => Ok(""),
                 Some(None) => bail!("the value of {name} is not UTF-8"),
                 Some(Some("")) => {
-                    bail!("{name} is empty: give it a value, or remove it to do without")
+                    bail!(
+                        "{name} is empty: give it a value, or unset it to run without this security feature"
+                    )
                 }
                 Some(Some(text)) => Ok(text),
             }
@@ -129,11 +132,13 @@ impl User {
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c))
         {
-            return Err("a user's name may have letters, digits and . _ - @");
+            return Err("a user's name may have letters, digits and . _ - @ only");
         }
         // No file of client settings could hold them.
         if password.trim() != password || password.contains(char::is_control) {
-            return Err("a password may not have control characters, or blanks at its ends");
+            return Err(
+                "a password must not contain control characters, or begin or end with a space",
+            );
         }
         Ok(User {
             name: name.to_owned(),

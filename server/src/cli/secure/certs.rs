@@ -16,15 +16,16 @@ use super::files::properties;
 /// Which certificates to make.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct CertsArguments {
-    /// Folder for the files. An authority in it is used again, and certificates are kept until they near their end
+    /// Output directory. An existing CA in it is reused, and existing certificates are kept until they are about to
+    /// expire
     #[arg(value_name = "DIR")]
     dir: PathBuf,
 
-    /// A node, by the names and addresses that it is reached by, with commas between them; may be repeated
+    /// Generate a certificate for a node with these comma-separated host names and IP addresses; may be repeated
     #[arg(long = "host", value_name = "HOST[,HOST]")]
     hosts: Vec<String>,
 
-    /// A client, whose principal is User:CN=NAME; may be repeated
+    /// Generate a certificate for a client, whose principal is User:CN=NAME; may be repeated
     #[arg(long = "client", value_name = "NAME", default_value = CLIENT)]
     clients: Vec<String>,
 }
@@ -50,7 +51,7 @@ fn checked_nodes(arguments: &CertsArguments) -> anyhow::Result<Vec<Vec<String>>>
                 .all(|c| c.is_alphanumeric() || "._-@".contains(c));
         ensure!(
             is_plain,
-            "--client: '{name}' may have letters, digits and . _ - @"
+            "--client: '{name}' may have letters, digits and . _ - @ only"
         );
     }
     let mut taken = BTreeSet::from(["ca".to_owned(), "truststore".to_owned()]);
@@ -61,7 +62,8 @@ fn checked_nodes(arguments: &CertsArguments) -> anyhow::Result<Vec<Vec<String>>>
     {
         ensure!(
             taken.insert(name.to_lowercase()),
-            "the name {name} is taken: a node's first host and a client's name each name a file, as ca and truststore do"
+            "the name {name} is taken: files are named after each node's first host and each client, so these \
+             names must be unique and must not be ca or truststore"
         );
     }
     Ok(nodes)
@@ -71,12 +73,11 @@ fn checked_nodes(arguments: &CertsArguments) -> anyhow::Result<Vec<Vec<String>>>
 pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<String> {
     let nodes = checked_nodes(arguments)?;
     let dir = std::path::absolute(&arguments.dir)?;
-    std::fs::create_dir_all(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
+    std::fs::create_dir_all(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let folder = Folder::open(&dir, clock::now_ms())?;
     let mut message = String::new();
     if folder.has_replaced_authority {
-        message +=
-            "The authority was near its end and is new: all nodes and clients need new files.\n";
+        message += "The CA was about to expire and has been replaced: all nodes and clients need the new files.\n";
     }
     for hosts in &nodes {
         let file = folder.broker(&hosts[0], hosts)?;
@@ -112,8 +113,8 @@ pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<S
     };
     clients.write()?;
     Ok(format!(
-        "{message}\n{}\nEach key is also in a .p12 file, whose password is {STORE_PASSWORD}. \
-         Whoever has ca.key can make certificates: no node or client needs it.\n",
+        "{message}\n{}\nEach key is also in a .p12 file, whose password is {STORE_PASSWORD}. Anyone who has \
+         ca.key can issue certificates, and no node or client needs that file.\n",
         clients.settings()
     ))
 }

@@ -68,7 +68,8 @@ impl Secured {
             let folder = Folder::open(&self.dir, clock::now_ms())?;
             if folder.has_replaced_authority {
                 tracing::warn!(
-                    "the certificate authority was near its end and is new: clients need the new ca.pem"
+                    "the certificate authority (CA) was about to expire and has been replaced: clients need the \
+                     new ca.pem"
                 );
             }
             folder.broker(BROKER, &self.hosts)?;

@@ -113,7 +113,8 @@ fn refuse_own_security(
         .next()
     {
         bail!(
-            "--tls and --sasl are for PLAINTEXT listeners, and {name} is none: leave them out, or its settings"
+            "--tls and --sasl are for PLAINTEXT listeners, but {name} uses another protocol: remove either \
+             these flags or the listener's security settings"
         );
     }
     let of_tls = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"];
@@ -132,7 +133,7 @@ fn refuse_own_security(
         {
             ensure!(
                 parts.iter().all(|part| !key.contains(part)),
-                "{flag} takes the place of {key}: leave one of them out"
+                "{flag} takes the place of {key}: remove one of them"
             );
         }
     }
@@ -309,7 +310,7 @@ mod tests {
         assert!(
             secured(false, &["a"], "listeners=SSL://h:1")
                 .unwrap_err()
-                .contains("SSL is none")
+                .contains("SSL uses another protocol")
         );
         let error = secured(true, &[], "ssl.keystore.location=k").unwrap_err();
         assert!(error.starts_with("--tls takes the place of ssl.keystore.location"));

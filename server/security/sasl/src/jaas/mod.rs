@@ -37,7 +37,7 @@ impl JaasEntry {
             let entry = Self::read(first, tokens)?;
             match tokens.next()? {
                 Token::End => Ok(entry),
-                _ => Err(tokens.mistake("only one login module may stand here")),
+                _ => Err(tokens.mistake("only one login module is allowed here")),
             }
         };
         only_entry(&mut tokens).map_err(|mistake| {
@@ -135,7 +135,7 @@ impl JaasEntry {
                 }
                 Token::Sign(_) => {
                     return Err(tokens.mistake(
-                        "an option or a semicolon is expected; a value with signs needs quotes",
+                        "an option or a semicolon is expected; a value with special characters needs quotes",
                     ));
                 }
             };
@@ -243,7 +243,7 @@ impl JaasFile {
                 Token::End => return Ok(Self { sections }),
                 Token::Sign(';') => continue,
                 Token::Text(name) if sections.contains_key(&name) => {
-                    return Err(tokens.mistake("a section of this name came before"));
+                    return Err(tokens.mistake("an earlier section has the same name"));
                 }
                 Token::Text(name) => name,
                 Token::Sign(_) => return Err(tokens.mistake("the name of a section is expected")),
@@ -293,7 +293,7 @@ pub(crate) fn entries(
         Some(unknown) => Err(SaslError::new(
             source,
             format!(
-                "the login module {} is not supported; {mechanism} takes {}",
+                "the login module {} is not supported; {mechanism} requires {}",
                 unknown.module,
                 mechanism.login_module()
             ),

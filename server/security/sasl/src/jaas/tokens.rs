@@ -63,7 +63,7 @@ impl<'a> Tokens<'a> {
                 '/' if self.take_if(|next| next == '*').is_some() => self.skip_comment()?,
                 '"' | '\'' => return self.quoted(first).map(Token::Text),
                 '“' | '”' | '‘' | '’' => {
-                    return Err(self.mistake("a typographic quote stands in place of \""));
+                    return Err(self.mistake("a typographic quote is used in place of \""));
                 }
                 '#' => {
                     return Err(

@@ -68,7 +68,8 @@ impl OAuthClient {
                 Err(SaslError::new(
                     JAAS_CONFIG,
                     format!(
-                        "{prefix}{key} needs a name of letters other than auth, and a value in ASCII"
+                        "{prefix}{key}: a SASL extension's name must consist of letters and must not be auth, \
+                         and its value must be ASCII"
                     ),
                 ))
             }
@@ -91,7 +92,7 @@ impl OAuthClient {
             Source::File(file) => (file.fetch(None, Retries::default()).await).and_then(|bytes| {
                 let token = String::from_utf8_lossy(&bytes).trim().to_owned();
                 (Some(token).filter(|token| message::is_token(token)))
-                    .ok_or_else(|| format!("{file}: it does not hold a token"))
+                    .ok_or_else(|| format!("{file}: the file does not contain a token"))
             }),
         };
         let token = token.map_err(|reason| LoginError(format!("No token from {reason}")))?;

@@ -175,7 +175,7 @@ impl HttpServer {
 
     async fn ask(&self, form: Option<&Form>) -> Result<Vec<u8>, Failure> {
         let stream = (timeout(self.connect_timeout, self.connect()).await)
-            .map_err(|_| passing("no connection in time"))??;
+            .map_err(|_| passing("timed out while connecting"))??;
         let (status, body) = (timeout(self.read_timeout, self.exchange(stream, form)).await)
             .map_err(|_| passing("no answer in time"))??;
         if status.is_success() {
@@ -187,7 +187,10 @@ impl HttpServer {
             .as_str()
             .map(|code| format!(" ({})", for_log(code)));
         Err(Failure {
-            reason: format!("the answer is {status}{}", code.unwrap_or_default()),
+            reason: format!(
+                "the endpoint responded with HTTP status {status}{}",
+                code.unwrap_or_default()
+            ),
             may_pass: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
         })
     }
@@ -267,7 +270,7 @@ async fn read_file(path: PathBuf) -> io::Result<Vec<u8>> {
 }
 
 fn too_large() -> io::Error {
-    io::Error::other(format!("it has more than {MAX_BYTES} bytes"))
+    io::Error::other(format!("the content has more than {MAX_BYTES} bytes"))
 }
 
 fn passing(reason: impl ToString) -> Failure {

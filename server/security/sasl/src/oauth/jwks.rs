@@ -44,9 +44,9 @@ pub(super) struct Unverified {
 impl Jwks {
     /// Leaves out keys of other kinds and uses, as the RFC asks. None may be left: a provider can withdraw them all.
     pub(super) fn read(json: &[u8]) -> Result<Self, String> {
-        let json: Value =
-            serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
-        let listed = (json["keys"].as_array()).ok_or("it has no list named \"keys\"")?;
+        let json: Value = serde_json::from_slice(json)
+            .map_err(|error| format!("the JWKS is not JSON: {error}"))?;
+        let listed = (json["keys"].as_array()).ok_or("the JWKS has no list named \"keys\"")?;
         let keys = listed.iter().filter_map(Key::read);
         Ok(Self(keys.map(Arc::new).collect()))
     }
@@ -74,10 +74,16 @@ impl Jwks {
         let algorithm = jwt.header("alg").unwrap_or_default();
         if !ALGORITHMS.contains(&algorithm) {
             let (shown, taken) = (for_log(algorithm), ALGORITHMS.join(", "));
-            return refused(format!("the algorithm '{shown}' is none of {taken}"), false);
+            return refused(
+                format!("the token's algorithm '{shown}' is not one of {taken}"),
+                false,
+            );
         }
         if jwt.header.contains_key("crit") {
-            return refused("the token has critical extensions".to_owned(), false);
+            return refused(
+                "the token has critical extensions, which are not supported".to_owned(),
+                false,
+            );
         }
         let id = jwt.header("kid");
         let mut named = (self.0.iter())
@@ -85,7 +91,10 @@ impl Jwks {
             .peekable();
         if named.peek().is_none() {
             let id = for_log(id.unwrap_or_default());
-            return refused(format!("the provider's keys have none named '{id}'"), true);
+            return refused(
+                format!("the identity provider's JWKS has no key with the id '{id}'"),
+                true,
+            );
         }
         match named.find(|key| key.has_signed(jwt, algorithm)) {
             Some(key) => Ok(key.clone()),

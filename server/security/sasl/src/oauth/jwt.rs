@@ -70,7 +70,7 @@ impl<'a> Jwt<'a> {
             Some(Value::Array(list)) => list.iter().map(Value::as_str).collect(),
             Some(other) => other.as_str().map(|text| vec![text]),
         };
-        texts.ok_or_else(|| format!("the claim {claim} is neither a text nor a list of texts"))
+        texts.ok_or_else(|| format!("the claim {claim} is neither a string nor a list of strings"))
     }
 
     /// A claim of seconds since 1970, which may have a fraction, in milliseconds.
@@ -78,7 +78,7 @@ impl<'a> Jwt<'a> {
         let time = |value: &Value| {
             let seconds = value.as_f64().filter(|seconds| *seconds >= 0.0);
             (seconds.map(|seconds| (seconds * 1000.0).round() as i64))
-                .ok_or_else(|| format!("the claim {claim} is not a time"))
+                .ok_or_else(|| format!("the claim {claim} is not a timestamp"))
         };
         self.claims.get(claim).map(time).transpose()
     }
@@ -102,7 +102,7 @@ impl<'a> Jwt<'a> {
     pub(super) fn check_past(&self, claim: &str, now_ms: i64, skew_ms: i64) -> Result<(), String> {
         match self.time_ms(claim)? {
             Some(time_ms) if time_ms > now_ms.saturating_add(skew_ms) => Err(format!(
-                "the claim {claim} lies {} s in the future",
+                "the claim {claim} is {} s in the future",
                 (time_ms - now_ms) / 1000
             )),
             _ => Ok(()),

@@ -110,7 +110,7 @@ impl Shared {
         let keys = Jwks::read(&json).map_err(|reason| format!("{}: {reason}", self.endpoint))?;
         if keys.is_empty() {
             tracing::warn!(
-                "{JWKS_URL} lists no signing key of the kinds RSA, P-256, P-384 or Ed25519: no token is taken"
+                "{JWKS_URL} lists no signing key of type RSA, P-256, P-384 or Ed25519, so every token is rejected"
             );
         }
         let keys = Arc::new(keys);
@@ -138,7 +138,7 @@ impl Shared {
             if let Err(reason) = self.fetch().await {
                 tracing::warn!(
                     reason,
-                    "the keys of {JWKS_URL} are not renewed; the old ones stay"
+                    "cannot refresh the signing keys from {JWKS_URL}; the previous keys stay in use"
                 );
                 // A withdrawn key should not count for another whole period.
                 wait = wait.min(6 * PAUSE);

@@ -53,7 +53,10 @@ impl Provider {
         let credential = |key, option| match value(key, option) {
             Some(value) if is_encoded => Ok(form_encoded(value)),
             Some(value) => Ok(value.to_owned()),
-            None => Err(SaslError::new(key, "the token endpoint needs it")),
+            None => Err(SaslError::new(
+                key,
+                "this setting is required for requests to the token endpoint",
+            )),
         };
         let id = credential("sasl.oauthbearer.client.credentials.client.id", "clientId")?;
         let secret = "sasl.oauthbearer.client.credentials.client.secret";
@@ -91,7 +94,7 @@ impl Provider {
                 Err(reason) => {
                     tracing::warn!(
                         reason,
-                        "the token is not renewed; the old one is still valid"
+                        "cannot refresh the OAuth token; the current token is still valid"
                     );
                     let pause_ms =
                         i64::try_from(self.retries.total.as_millis()).unwrap_or(i64::MAX);
@@ -117,7 +120,7 @@ impl Provider {
         let token = (["access_token", "id_token"].iter())
             .filter_map(|name| answer[name].as_str().map(str::trim))
             .find(|token| message::is_token(token))
-            .ok_or_else(|| format!("{}: the answer has no access_token", self.endpoint))?;
+            .ok_or_else(|| format!("{}: the response has no access_token", self.endpoint))?;
         let now_ms = clock::now_ms();
         let by_claim = Jwt::read(token).and_then(|jwt| jwt.time_ms("exp"));
         // A token that tells its life in neither way is used once.

@@ -57,10 +57,11 @@ impl OAuthServer {
     pub(crate) fn warning(&self) -> Option<String> {
         match &self.0 {
             Validator::Unsecured(_) => Some(format!(
-                "OAUTHBEARER takes UNSECURED tokens: ANYBODY CAN LOG IN AS ANY USER. That is for development only; set {JWKS_URL} to take signed tokens"
+                "OAUTHBEARER accepts UNSECURED tokens: ANYBODY CAN LOG IN AS ANY USER. That is for development \
+                 only; set {JWKS_URL} to require signed tokens"
             )),
             Validator::Signed(keys, _) => keys.endpoint().is_unprotected().then(|| {
-                format!("{JWKS_URL} is not https: whoever can answer for it can log in as any user")
+                format!("{JWKS_URL} is not https: anyone who can impersonate that endpoint can log in as any user")
             }),
         }
     }
@@ -87,7 +88,7 @@ impl OAuthServer {
         used_credential: &mut Option<UsedCredential>,
     ) -> (Step, Option<Step>) {
         let Some((identity, token)) = message::read(message) else {
-            let reason = "the message is not one of OAUTHBEARER";
+            let reason = "the client's message is not a valid OAUTHBEARER message";
             return (Step::invalid(Mechanism::OAuthBearer, reason, None), None);
         };
         let bearer = match self.check(token, now_ms, used_credential) {
@@ -147,7 +148,7 @@ impl OAuthServer {
                     let scope = serde_json::Value::from(scope);
                     Err(Refusal {
                         json: format!(r#"{{"status":"insufficient_scope", "scope":{scope}}}"#),
-                        reason: format!("the token lacks a part of the scope {scope}"),
+                        reason: format!("the token lacks part of the required scope {scope}"),
                     })
                 })
             }

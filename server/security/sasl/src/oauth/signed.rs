@@ -38,7 +38,8 @@ impl ClaimRules {
             let waiver = format!("sasl.oauthbearer.allow.unverified.{what}");
             if !settings::flag(settings, &waiver)? && !is_set {
                 let reason = format!(
-                    "it must be set, or tokens that are meant for other services log in; {waiver}=true takes any {what}"
+                    "it must be set, or tokens issued for other services would be accepted; set {waiver}=true \
+                     to accept any {what}"
                 );
                 return Err(SaslError::new(key, reason));
             }
@@ -50,7 +51,9 @@ impl ClaimRules {
         let issuer = jwt.text("iss");
         if self.issuer.is_some() && issuer != self.issuer.as_deref() {
             let issuer = for_log(issuer.unwrap_or_default());
-            return Err(format!("the token's issuer '{issuer}' is not {ISSUER}"));
+            return Err(format!(
+                "the token's issuer '{issuer}' does not match {ISSUER}"
+            ));
         }
         let named = jwt.texts("aud")?;
         let is_named = |audience: &String| named.contains(&audience.as_str());

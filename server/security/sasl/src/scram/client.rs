@@ -89,7 +89,8 @@ impl ScramClient {
         let iterations = first.iterations;
         if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&iterations) {
             return Err(LoginError(format!(
-                "The server asks for {iterations} iterations, not {MIN_ITERATIONS} to {MAX_ITERATIONS}"
+                "The server asks for {iterations} SCRAM iterations, which is outside the allowed range of \
+                 {MIN_ITERATIONS} to {MAX_ITERATIONS}"
             )));
         }
         let salted = self.salted_password(first.salt.clone(), iterations).await?;
@@ -123,8 +124,9 @@ impl ScramClient {
             kept.insert(key, salted.clone());
             salted
         });
-        (deriving.await)
-            .map_err(|error| LoginError(format!("The password was not salted: {error}")))
+        (deriving.await).map_err(|error| {
+            LoginError(format!("Cannot compute the salted SCRAM password: {error}"))
+        })
     }
 }
 

@@ -22,12 +22,11 @@ use crate::used_credential::{Basis, UsedCredential};
 /// How many results of comparing a stored credential with a password are kept.
 const MAX_KEPT_COMPARISONS: usize = 65_536;
 
-const WRONG_STORED_PASSWORD: &str =
-    "wrong password: the one in the metadata counts, not that of --sasl or the JAAS entry";
-const DELETED: &str =
-    "the user was deleted, so the JAAS entry's password no longer counts: set one with `configs`";
-const REPLACED: &str =
-    "the user has another password in the metadata, so that of the JAAS entry no longer counts";
+const WRONG_STORED_PASSWORD: &str = "wrong password: the SCRAM credential in the cluster metadata applies, not the password in --sasl or the \
+     JAAS entry";
+const DELETED: &str = "the user was deleted, so the JAAS entry's password no longer applies: set a new password with the \
+     `configs` command";
+const REPLACED: &str = "the user has a different password in the cluster metadata, so the JAAS entry's password no longer applies";
 
 pub(crate) struct ScramServer {
     algorithm: Algorithm,
@@ -116,7 +115,7 @@ impl ScramServer {
     ) -> (Step, Option<Challenged>) {
         let mechanism = self.algorithm.into();
         let Some(first) = ClientFirst::read(token) else {
-            let reason = "the first message is not one of SCRAM without channel binding";
+            let reason = "the client's first SCRAM message is invalid, or asks for channel binding, which is not supported";
             return (Step::invalid(mechanism, reason, None), None);
         };
         if (first.identity).is_some_and(|identity| identity != first.user) {
@@ -196,11 +195,11 @@ impl ScramServer {
         token: &[u8],
         credentials: &dyn Credentials,
     ) -> Result<Vec<u8>, &'static str> {
-        let last = ClientFinal::read(token).ok_or("the last message is not one of SCRAM")?;
+        let last = ClientFinal::read(token).ok_or("the client's final SCRAM message is invalid")?;
         // librdkafka before 2.6.1 puts its own nonce in front once more. That replays nothing: ours is still there.
         let repeated = last.nonce.strip_prefix(&login.client_nonce);
         if last.nonce != login.nonce && repeated != Some(&login.nonce) {
-            return Err("the nonce is not that of this login");
+            return Err("the nonce does not match this SCRAM exchange");
         }
         let of_jaas = login.made_up.users(&self.passwords).get(&login.user);
         let known = match &login.claim {

@@ -206,7 +206,9 @@ async fn a_client_keeps_its_token_while_it_is_fresh() {
     );
     let error = client.begin().await.unwrap_err().to_string();
     assert!(
-        error.ends_with("/path: the answer is 401 Unauthorized (invalid_client)"),
+        error.ends_with(
+            "/path: the endpoint responded with HTTP status 401 Unauthorized (invalid_client)"
+        ),
         "{error}"
     );
     provider.answer(200, answer(json!({"exp": 1})));

@@ -58,7 +58,10 @@ async fn only_the_right_password_logs_in_and_a_failure_does_not_tell_who_exists(
         );
         assert!(matches!(unknown, Step::Failed { user: Some(user), .. } if user == "b\\n"));
         let (wildcard, _) = attempt(&server, "*", "x").await;
-        assert_eq!(outcome(&wildcard), Err("the name is the wildcard of ACLs"));
+        assert_eq!(
+            outcome(&wildcard),
+            Err("the user name * is reserved as the wildcard in ACLs")
+        );
     }
 }
 
@@ -83,8 +86,7 @@ async fn a_stored_credential_replaces_that_of_the_jaas_entry() {
     let server = server(SCRAM, &[("user_stored", "old")]);
     let (new, _) = attempt(&server, "stored", "new").await;
     let (old, _) = attempt(&server, "stored", "old").await;
-    let reason =
-        "wrong password: the one in the metadata counts, not that of --sasl or the JAAS entry";
+    let reason = "wrong password: the SCRAM credential in the cluster metadata applies, not the password in --sasl or the JAAS entry";
     assert_eq!(
         (outcome(&new), outcome(&old)),
         (Ok("User:stored"), Err(reason))

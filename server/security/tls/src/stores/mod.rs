@@ -80,7 +80,7 @@ impl Source {
             }
             (StoreError::Password, Some(_)) => TlsError::new(
                 password,
-                format!("is wrong for {label}, or that is damaged"),
+                format!("is wrong for {label}, or its content is damaged"),
             ),
         }
     }
@@ -206,7 +206,7 @@ pub(crate) fn parse(
         _ => match decode_text(bytes).unwrap_or_default() {
             text if !text.contains(pem::BEGIN) => other("it is neither JKS nor PKCS#12 nor PEM"),
             _ if password.is_some() => other(&format!(
-                "PEM takes no {password_key}; the password of a key is ssl.key.password"
+                "{password_key} cannot be used with PEM; for an encrypted private key, set ssl.key.password"
             )),
             text => pem::parse(&text),
         },

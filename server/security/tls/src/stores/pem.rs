@@ -20,7 +20,7 @@ fn blocks(text: &str) -> impl Iterator<Item = Result<(&str, &str), StoreError>> 
 fn decode(body: &str) -> Result<Vec<u8>, StoreError> {
     if body.contains("Proc-Type:") {
         return Err(StoreError::Other(
-            "the key is encrypted in OpenSSL's traditional way; convert it with `openssl pkcs8 -topk8`".into(),
+            "the key is encrypted in OpenSSL's traditional format; convert it with `openssl pkcs8 -topk8`".into(),
         ));
     }
     // An environment variable keeps the escapes that a properties file would resolve.

@@ -155,7 +155,7 @@ async fn a_refused_client_is_told_why() {
             (with_key, "CN=bob expired on 1970-01-02", "as expired"),
             (
                 settings(TRUST),
-                "showed no certificate",
+                "presented no certificate",
                 "requires a client certificate",
             ),
         ] {
@@ -206,7 +206,7 @@ async fn a_requested_certificate_may_be_missing_and_a_shown_one_is_mapped() {
     );
     assert_says(
         name(pem("ec.key", "marked-as-ca.pem")).await,
-        "makes the name *",
+        "produces the ACL wildcard *",
     );
 }
 

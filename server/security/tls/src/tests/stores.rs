@@ -118,7 +118,7 @@ fn errors_name_the_key_and_the_cause_and_no_secret() {
         (store("ec.key"), "holds no certificate"),
         (
             store("ca.pem keystore.password=hunter2"),
-            "PEM takes no ssl.keystore.password",
+            "ssl.keystore.password cannot be used with PEM",
         ),
         (store("openssl.p12"), "ssl.keystore.password: is needed"),
         (store("keytool.jks"), "ssl.keystore.password: is needed"),
@@ -144,7 +144,7 @@ fn errors_name_the_key_and_the_cause_and_no_secret() {
         ),
         (
             store("keytool-dsa.p12 keystore.password=secret"),
-            "is none of RSA",
+            "the supported keys are RSA",
         ),
         (pem("rsa-aes.key", "rsa.pem"), "ssl.key.password: is needed"),
         (pem("ec-traditional.key", "ec.pem"), "openssl pkcs8 -topk8"),
@@ -177,7 +177,7 @@ fn errors_name_the_key_and_the_cause_and_no_secret() {
         (with("truststore.location=ec.key"), "holds no certificate"),
         (
             with("provider=Conscrypt"),
-            "ssl.provider: chooses Java code",
+            "ssl.provider: selects Java code",
         ),
         (
             with("enabled.protocols=TLSv1"),
@@ -185,7 +185,7 @@ fn errors_name_the_key_and_the_cause_and_no_secret() {
         ),
         (
             with("cipher.suites=ECDHE-RSA-AES128-GCM-SHA256"),
-            "supported are TLS_AES_256_GCM_SHA384",
+            "supported cipher suites are TLS_AES_256_GCM_SHA384",
         ),
         (
             with("cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA"),
@@ -197,7 +197,7 @@ fn errors_name_the_key_and_the_cause_and_no_secret() {
         ),
         (
             with("cipher.suites=TLS_AES_128_GCM_SHA256 enabled.protocols=TLSv1.2"),
-            "no suite for the versions",
+            "no cipher suite for the TLS versions",
         ),
     ] {
         let result = ServerTls::new(&settings(&words));
@@ -315,6 +315,6 @@ fn a_successor_keeps_subject_and_names_unless_allowed() {
         .unwrap();
     assert_says(
         old.check_successor(&made("a", &["a"], TRUST)),
-        "gain or lose",
+        "added to or removed from",
     );
 }

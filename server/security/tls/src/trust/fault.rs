@@ -76,11 +76,11 @@ impl Fault {
                 format!("is not valid before {}", date::display(certificate.not_before_ms))
             }
             Self::UnknownIssuer => format!(
-                "has an unknown issuer: nothing in the trust store vouches for {}",
+                "has an unknown issuer: the truststore has no CA certificate for {}",
                 name::for_log(&certificate.issuer.text)
             ),
             Self::TooManyIssuers => {
- format!("has more than {} certificates in its path", super::MAX_PATH)
+ format!("has more than {} certificates in its chain", super::MAX_PATH)
 }
             Self::BrokenAlgorithm(name) => format!(
                 "is signed with {name}, which can be forged; sign it again: `{SIGN_AGAIN} -copy_extensions copy -sha256`"
@@ -91,25 +91,26 @@ impl Fault {
                 name::for_log(name)
             ),
             Self::UnsupportedKey(name) => format!(
-                "has a key of {}, which is none of RSA with 1024 to 16384 bits, EC on P-256, P-384 or P-521, Ed25519 \
-                 and Ed448; make a new one: `keytool -genkeypair -keyalg RSA` or `openssl req -newkey rsa:3072`",
+                "has an unsupported key ({}); the supported keys are RSA with 1024 to 16384 bits, EC on P-256, \
+                 P-384 or P-521, Ed25519 and Ed448; generate a new key: `keytool -genkeypair -keyalg RSA` or \
+                 `openssl req -newkey rsa:3072`",
                 name::for_log(name)
             ),
             Self::CriticalExtension(oid) => format!(
-                "has the extension {}, which is critical and unknown, or cannot be read; issue it again without: \
-                 `{SIGN_AGAIN} -extfile FILE`, with the other extensions in FILE",
+                "has the extension {}, which is critical and unknown, or cannot be read; issue it again without \
+                 that extension: `{SIGN_AGAIN} -extfile FILE`, with the other extensions in FILE",
                 name::for_log(oid)
             ),
             Self::NoName => "has neither a subject nor an alternative name".into(),
             Self::NoAuthority => format!(
-                "is not that of an authority; {}",
+                "is not a CA certificate; {}",
                 with("basicConstraints=critical,CA:TRUE")
             ),
             Self::MayNotIssue => format!(
                 "has a key usage without keyCertSign; {}",
                 with("keyUsage=keyCertSign")
             ),
-            Self::PathTooLong => "allows fewer authorities below it (pathlen in basicConstraints)".into(),
+            Self::PathTooLong => "allows fewer intermediate CAs below it than the chain has (pathlen in basicConstraints)".into(),
             Self::Purpose(role) => format!(
                 "has an extended key usage without {}Auth; {}",
                 purpose(role),
@@ -132,7 +133,8 @@ impl Fault {
                 "has nameConstraints that cannot be read, or too many of them".into()
             }
             Self::CriticalPolicyQualifiers => format!(
-                "has critical certificatePolicies with a notice or a link, which nobody is there to read; {}",
+                "has critical certificatePolicies with a notice or a link, which cannot be processed \
+                 automatically; {}",
                 with("certificatePolicies that are not critical")
             ),
             Self::MapsAnyPolicy => "has policyMappings from or to anyPolicy".into(),

@@ -57,7 +57,7 @@ fn check_signature(
 ) -> Result<(), Fault> {
     check_algorithm(certificate)?;
     if refuses_sha1 && certificate.signature_algorithm.digest() == Some(Digest::Sha1) {
-        Err(Fault::BrokenAlgorithm("SHA-1 by a public authority"))
+        Err(Fault::BrokenAlgorithm("SHA-1 by a public CA"))
     } else if certificate.is_signed_by(issuer) {
         Ok(())
     } else {

@@ -25,15 +25,15 @@ pub(crate) struct FormatArguments {
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
 
-    /// This controller is the only voter of a new quorum
+    /// Format this controller as the only voter of a new quorum
     #[arg(long, short, group = "voters")]
     standalone: bool,
 
-    /// The voters of a new quorum, the same on each: id@host:port:directory-id,...
+    /// The voters of a new quorum, the same on every controller: id@host:port:directory-id,...
     #[arg(long, short = 'I', group = "voters", value_name = "LIST", value_parser = InitialControllers::parse_list)]
     initial_controllers: Option<InitialControllers>,
 
-    /// This node joins a quorum that exists
+    /// Format this node to join an existing quorum
     #[arg(long, short = 'N', group = "voters")]
     no_initial_controllers: bool,
 

@@ -9,11 +9,11 @@ use highwater_tools::releases;
 
 #[derive(Debug, Args)]
 pub(super) struct LevelArguments {
-    /// The release of Apache Kafka whose metadata version is wanted; an older one is raised, with a warning
+    /// The Apache Kafka release whose metadata version to use; a version that is too old is raised, with a warning
     #[arg(long, short, value_name = "VERSION")]
     release_version: Option<String>,
 
-    /// The level that a feature must start with
+    /// The initial level of a feature
     #[arg(long, short, value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
 }

@@ -19,9 +19,9 @@ use crate::cli::settings::SettingsArguments;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StorageCommand {
-    /// Print what the data directories of a node belong to
+    /// Print the cluster id and node id that a node's data directories are formatted with
     Info(ConfigFile),
-    /// Give the data directories of a node their cluster id
+    /// Format a node's data directories with a cluster id
     Format {
         #[command(flatten)]
         file: ConfigFile,
@@ -30,11 +30,11 @@ pub(crate) enum StorageCommand {
     },
     /// Print the feature levels that a release of Apache Kafka starts with
     VersionMapping {
-        /// The release
+        /// The Apache Kafka release
         #[arg(long, short, value_name = "VERSION", default_value = releases::LATEST)]
         release_version: String,
     },
-    /// Print what the level of a feature requires
+    /// Print the dependencies of a feature level
     FeatureDependencies {
         /// The feature and its level
         #[arg(long, short, value_name = "FEATURE=LEVEL", required = true)]

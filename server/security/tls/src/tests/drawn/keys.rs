@@ -120,5 +120,5 @@ fn a_public_authority_may_not_sign_with_sha1() {
     let [own, root] =
         [&case.shown[0], &case.trusted[0]].map(|it| Certificate::parse(&it.sign()).unwrap());
     let verdict = Trust::public(vec![root]).check(&own, &[], Role::Server, super::NOW_MS);
-    assert_says(verdict.map_err(|it| it.text), "SHA-1 by a public authority");
+    assert_says(verdict.map_err(|it| it.text), "SHA-1 by a public CA");
 }

@@ -93,7 +93,7 @@ impl Signed {
         let is_refused_as_version_1 = |it: &Certificate| {
             it.predates_extensions
                 && (it.der == anchor.der || it.is_self_issued())
-                && text.contains(&format!("{} is not that of an authority", it.label()))
+                && text.contains(&format!("{} is not a CA certificate", it.label()))
         };
         let has = |names: fn(&Extensions) -> &Vec<GeneralName>| {
             all.iter().any(|it| !names(&it.extensions).is_empty())

@@ -78,7 +78,7 @@ fn the_key_of_one_who_is_no_authority_checks_no_signature() {
     let mut below = draft("admin", Key::Ed25519(3), Some(&client));
     below.signer = Key::Ed25519(4);
     let verdict = judge(vec![below, client], vec![root]);
-    assert_says(verdict, "is not that of an authority");
+    assert_says(verdict, "is not a CA certificate");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::exposure::is_local;
 /// What Debian and Ubuntu map the machine's own name to.
 const OWN_NAME: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
-/// Logs a warning for each such listener and HTTP port. The start does not wait for the name lookups.
+/// Logs a warning for each such listener and HTTP port. Startup does not wait for the name lookups.
 pub(super) fn warn(
     config: Arc<BrokerConfig>,
     listeners: Vec<Arc<Listener>>,
@@ -29,6 +29,7 @@ pub(super) fn warn(
             );
         }
     }
+    let needs_lookups = other_controllers(&config).next().is_some();
     let check = move || {
         let remote = || other_controllers(&config).find(|host| is_elsewhere(host));
         for listener in &listeners {
@@ -41,7 +42,12 @@ pub(super) fn warn(
             }
         }
     };
-    task::spawn_thread("loopback-check", check).map(drop)
+    if needs_lookups {
+        task::spawn_thread("loopback-check", check).map(drop)
+    } else {
+        check();
+        Ok(())
+    }
 }
 
 /// What is wrong with `listener`, if anything. `remote` looks for the host of a controller on another machine.

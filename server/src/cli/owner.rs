@@ -35,9 +35,10 @@ pub(super) struct ForeignDir {
 }
 
 /// Runs `work`, and then gives all files of this user in `dirs` to their directory's owner, even if `work` has failed.
-pub(super) fn leaving_to_owners<T>(dirs: &[PathBuf], work: impl FnOnce() -> T) -> T {
+/// `work` is passed the directories that belong to another user.
+pub(super) fn leaving_to_owners<T>(dirs: &[PathBuf], work: impl FnOnce(&[ForeignDir]) -> T) -> T {
     let foreign = ForeignDir::among(dirs);
-    let result = work();
+    let result = work(&foreign);
     for dir in foreign {
         if let Err(error) = dir.hand_over() {
             // Nothing is left to tell it to when stderr is gone.
@@ -56,7 +57,7 @@ impl ForeignDir {
     /// The owner is that of `meta.properties`. For root it may also be that of the directory or of the nearest one above
     /// that exists, or for a new directory that of another of `dirs`. Any other user who may write there is taken to be
     /// meant to.
-    pub(super) fn among(dirs: &[PathBuf]) -> Vec<Self> {
+    fn among(dirs: &[PathBuf]) -> Vec<Self> {
         let sibling = match dirs.iter().find(|dir| dir.join(IDENTITY).exists()) {
             Some(formatted) => Self::find(formatted, None),
             None => dirs.iter().find_map(|dir| Self::find(dir, None)),

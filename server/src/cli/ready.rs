@@ -112,16 +112,7 @@ pub(super) fn program() -> String {
 /// What a short form needs to reach this node, with a blank before it.
 pub(super) fn connection_options(bootstrap: &str, secured: Option<&Secured>) -> String {
     let file = secured.map(Secured::client_arguments).unwrap_or_default();
-    format!(" -b {}{file}", quoted_addresses(bootstrap))
-}
-
-/// A shell would take the brackets of an IPv6 address for a pattern.
-fn quoted_addresses(addresses: &str) -> String {
-    if addresses.contains('[') {
-        format!("'{addresses}'")
-    } else {
-        addresses.to_owned()
-    }
+    format!(" -b {}{file}", quoted(bootstrap))
 }
 
 /// The file that only the operator can write, and what it must say.
@@ -158,6 +149,12 @@ mod tests {
     use kafka_protocol::protocol::StrBytes;
 
     use super::*;
+
+    #[test]
+    fn addresses_are_quoted_only_if_a_shell_would_change_them() {
+        assert_eq!(connection_options("a-1:1,b.c:2", None), " -b a-1:1,b.c:2");
+        assert_eq!(connection_options("[::1]:9092", None), " -b '[::1]:9092'");
+    }
 
     #[test]
     fn the_message_names_the_real_ports_and_can_be_copied() {

@@ -63,13 +63,16 @@ pub(super) fn start(
         container::check(&config, variable)?;
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
-    leaving_to_owners(&dirs_to_hand_over(&config.current()), || {
+    leaving_to_owners(&dirs_to_hand_over(&config.current()), |foreign_dirs| {
         let runtime = runtime::build()?;
         let code = runtime.block_on(serve(
             arguments,
             config,
-            secured.as_ref(),
-            cluster_id.as_deref(),
+            DirSetup {
+                secured: secured.as_ref(),
+                cluster_id: cluster_id.as_deref(),
+                foreign_dirs,
+            },
             variable,
             began,
             on_opened,
@@ -142,16 +145,29 @@ fn log_notice(notice: &ConfigNotice) {
     }
 }
 
+/// What startup needs to prepare the data directories.
+#[derive(Clone, Copy)]
+struct DirSetup<'a> {
+    /// Writes the files of `--tls` and `--sasl`.
+    secured: Option<&'a Secured>,
+    cluster_id: Option<&'a str>,
+    foreign_dirs: &'a [ForeignDir],
+}
+
 /// Takes the addresses, opens the directories, starts the broker, and stops it when a signal asks for it.
 async fn serve(
     arguments: &StartArguments,
     config: Arc<DynamicConfig>,
-    secured: Option<&Secured>,
-    cluster_id: Option<&str>,
+    setup: DirSetup<'_>,
     variable: impl Fn(&str) -> Option<String>,
     began: Instant,
     on_opened: fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
+    let DirSetup {
+        secured,
+        cluster_id,
+        foreign_dirs,
+    } = setup;
     let mut signals = StopSignals::listen()?;
     if arguments.until_stdin_closes {
         signals.watch_stdin();
@@ -162,7 +178,6 @@ async fn serve(
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;
     let sockets = WebSockets::bind(&current.http_listeners)?;
-    let foreign_dirs = ForeignDir::among(&dirs_to_hand_over(&current));
     format_by_variables(&current, cluster_id, variable)?;
     let dirs = log_dirs::open(current.log_manager(), current.node_id, cluster_id)?;
     if current.quorum.is_quorum_of_one() {

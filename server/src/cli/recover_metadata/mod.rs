@@ -212,7 +212,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
         return Ok(());
     }
     let dirs = Vec::from_iter(nodes.iter().map(|node| node.dir.clone()));
-    leaving_to_owners(&dirs, || replace(&nodes, &rebuilt))?;
+    leaving_to_owners(&dirs, |_| replace(&nodes, &rebuilt))?;
     print(&format!(
         "Rebuilt at end offset {}, epoch {}. Start the nodes once every controller is rebuilt.\n",
         rebuilt.history.end_offset(),

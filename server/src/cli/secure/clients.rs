@@ -27,16 +27,16 @@ fn text(path: PathBuf) -> String {
     path.display().to_string()
 }
 
-/// A path as one word of a shell.
-pub(in crate::cli) fn quoted(path: PathBuf) -> String {
-    let path = text(path);
-    if path
+/// A path or a list of addresses as one shell word.
+pub(in crate::cli) fn quoted(word: impl Into<PathBuf>) -> String {
+    let word = text(word.into());
+    if word
         .chars()
-        .all(|c| c.is_alphanumeric() || "/._-".contains(c))
+        .all(|c| c.is_alphanumeric() || "/._-:,".contains(c))
     {
-        path
+        word
     } else {
-        format!("'{}'", path.replace('\'', "'\\''"))
+        format!("'{}'", word.replace('\'', "'\\''"))
     }
 }
 

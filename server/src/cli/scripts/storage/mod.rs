@@ -66,7 +66,7 @@ pub(super) fn run(command: StorageCommand, out: &mut dyn Write) -> anyhow::Resul
         StorageCommand::Format { file, arguments } => {
             let config = file.load()?;
             let dirs = config.log_manager().all_dirs();
-            leaving_to_owners(&dirs, || format::format(&arguments, &config, out))?;
+            leaving_to_owners(&dirs, |_| format::format(&arguments, &config, out))?;
         }
         StorageCommand::VersionMapping { release_version } => {
             writeln!(out, "{}", releases::version_mapping(&release_version)?)?;

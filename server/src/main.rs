@@ -1,4 +1,8 @@
 //! The `highwater` binary.
+//!
+//! The allocator is jemalloc, because it returns memory to the system after a burst, even while the broker is idle, and
+//! maps address space without reserving memory for it. This file exports jemalloc's options, so that they apply however
+//! the binary is installed. `.cargo/config.toml` only shortens jemalloc's build.
 
 use std::process::ExitCode;
 

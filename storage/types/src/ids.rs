@@ -1,6 +1,8 @@
 //! Partitions, topic ids, and epochs as newtypes.
 //!
-//! Offsets, timestamps (milliseconds) and producer ids stay plain `i64` with speaking names.
+//! Broker ids and epochs have their own types, because they are all `i32` or `i64` and are easily confused. Offsets,
+//! timestamps (milliseconds) and producer ids stay plain `i64` with descriptive names: an offset is recognised by the
+//! ending of its name.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,6 +1,10 @@
 //! Key stores, certificates and TLS streams.
 //!
 //! [`ServerTls`] and [`ClientTls`] are made of Kafka's `ssl.*` settings and turn a connection into a [`TlsStream`].
+//!
+//! Certificates and keys are handled by x509-parser, rcgen, pkcs8 and p12-keystore, and rustls-native-certs loads the
+//! system's CAs. This crate adds only the format handling that none of them offers: JKS, reading PKCS#12 without its
+//! password or with a separate key password, and formatting subjects as Java does, because ACLs compare that text.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

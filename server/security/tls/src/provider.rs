@@ -1,4 +1,8 @@
 //! The cryptography that rustls is given: ring's, with what Java's peers need beyond it.
+//!
+//! rustls on ring needs no OpenSSL. ring was chosen over aws-lc-rs because it builds in 15 CPU seconds instead of 81,
+//! and because aws-lc-rs lacks Ed448, so RustCrypto would still be needed. The drawback is that there is no
+//! post-quantum key exchange.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,6 @@
 //! OAUTHBEARER (RFC 7628): JSON web tokens, unsecured or signed by a provider.
+//!
+//! Signed tokens are verified here with ring, because jsonwebtoken would bring in a second cryptography library.
 
 pub(crate) mod client;
 mod endpoint;

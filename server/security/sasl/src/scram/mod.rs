@@ -1,4 +1,6 @@
 //! SCRAM (RFC 5802) without channel binding.
+//!
+//! It is implemented here on top of ring, because the existing SCRAM crates are either client-only or whole frameworks.
 
 pub(crate) mod client;
 mod keys;

@@ -1,6 +1,8 @@
-//! Keys and signatures: every kind that Java 17 takes, but DSA.
+//! Keys and signatures: every kind that Java 17 accepts, except DSA.
 //!
-//! ring does what it can, since it is several times faster, and RustCrypto's crates do the rest.
+//! RustCrypto's crates provide the key types and digests that ring lacks. Java accepts these, so existing clusters use
+//! them. The crates add about 50 CPU seconds to the build. They verify a P-256 signature in 0.9 ms where ring takes
+//! 0.09 ms, so ring handles everything that it supports.
 
 mod algorithm;
 mod private_key;

@@ -1,4 +1,7 @@
 //! A connection with TLS.
+//!
+//! This module drives rustls through its unbuffered API instead of using tokio-rustls. tokio-rustls uses the buffered
+//! API, which reads 4 KiB at a time and keeps buffers allocated for idle connections.
 
 mod buffer;
 mod session;

@@ -1,4 +1,9 @@
-//! A loaded state with its parked requests and its appends in flight.
+//! The state of a loaded shard, with its parked requests and its appends in flight.
+//!
+//! Offset commits that reach a partition within the same millisecond are *gathered* into one batch, so that a busy
+//! coordinator writes once for many commits. The shard's task writes the batch as soon as the worker thread has served
+//! its other ready connections, so no timer is involved. Any other append writes the gathered commits first, which
+//! keeps the log in the order of the requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -14,10 +19,10 @@ use crate::batches::PARTLY_WRITTEN;
 use crate::log::{Appended, Commit, CoordinatorLog};
 use crate::state_machine::{Effects, Now, ReplyToken, StateMachine};
 
-/// At so many bytes, gathered appends are written without waiting for more.
+/// Gathered appends are written without waiting for more once they exceed this size.
 const MAX_GATHERED_BYTES: usize = 32 << 10;
 
-/// The state may differ from the log.
+/// The outcome of an append is unknown, so the state may differ from the log and the shard must be unloaded.
 pub(crate) struct Diverged;
 
 pub(crate) struct Active<S: StateMachine> {
@@ -32,11 +37,12 @@ pub(crate) struct Active<S: StateMachine> {
     /// Appends that wait for the shard's task, which writes them as one batch.
     gathered: Vec<S::Append>,
     gathered_bytes: usize,
-    /// When the latest append came that could have been gathered.
+    /// When the last append that may share a batch arrived, on the monotonic clock.
     shareable_at_ms: Option<i64>,
-    /// In the order of the log.
+    /// The commits being awaited, in log order, each with what to do once it completes.
     uncommitted: VecDeque<(Option<Commit>, AfterCommit<S>)>,
-    /// Why the last append was refused, if it was. Clients try again many times a second, and one warning is enough.
+    /// The error of the last append, if it was refused. Clients retry many times a second, so a repeated error is
+    /// logged only once.
     refusal: Option<ResponseError>,
 }
 
@@ -46,7 +52,7 @@ enum AfterCommit<S: StateMachine> {
 }
 
 impl<S: StateMachine> Active<S> {
-    /// `loaded` is the commit of the records that `state` was made of.
+    /// Wraps a freshly loaded `state`. `loaded` completes when the records that were replayed into it are committed.
     pub(crate) fn new(
         state: S,
         partition: i32,
@@ -147,8 +153,8 @@ impl<S: StateMachine> Active<S> {
     ) -> Result<(), Diverged> {
         send(&mut self.waiting, effects.replies);
         for append in effects.appends {
-            // Gathering costs a switch of tasks, which pays only while appends come close together.
-            // The first append of a millisecond is written at once, so nothing waits long for a task that is held up.
+            // Gathering costs a task switch, which is worthwhile only while appends arrive close together. The first
+            // append of each millisecond is written at once, so no append waits long if the shard's task is delayed.
             let bytes = self.log.shareable_bytes(&append).filter(|_| {
                 self.shareable_at_ms.replace(now.monotonic_ms) == Some(now.monotonic_ms)
             });
@@ -168,7 +174,8 @@ impl<S: StateMachine> Active<S> {
         Ok(())
     }
 
-    /// Writes the gathered appends as one batch. If the log refuses that, as for its size, each is tried alone.
+    /// Writes the gathered appends as one batch. If the log refuses the batch, for example because it is too large,
+    /// each append is retried separately.
     fn write_gathered(&mut self, now: Now, actions: &mut Vec<S::Action>) -> Result<(), Diverged> {
         self.gathered_bytes = 0;
         let gathered = mem::take(&mut self.gathered);
@@ -242,7 +249,7 @@ impl<S: StateMachine> Active<S> {
         earlier.extend(replies);
     }
 
-    /// Ends every parked request.
+    /// Unloads the state and completes every parked request.
     pub(crate) fn unload(mut self) {
         send(&mut self.waiting, self.state.unload());
     }
@@ -262,7 +269,7 @@ fn log_refusal(topic: &str, partition: i32, error: ResponseError) {
 fn send<R>(waiting: &mut BTreeMap<ReplyToken, oneshot::Sender<R>>, replies: Vec<(ReplyToken, R)>) {
     for (token, reply) in replies {
         if let Some(sender) = waiting.remove(&token) {
-            // A client that is gone does not matter to the state.
+            // Sending fails if the request was abandoned, which does not affect the state.
             let _ = sender.send(reply);
         }
     }

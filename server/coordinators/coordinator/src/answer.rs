@@ -1,4 +1,7 @@
 //! Answers that are ready or parked.
+//!
+//! A request is *parked* when it has been handled but its response waits for an event, such as the high watermark
+//! passing its records. Kafka keeps such requests in its purgatory.
 
 use std::time::Duration;
 
@@ -21,7 +24,7 @@ impl<T: Send + 'static> Answer<T> {
         }
     }
 
-    /// Gives `timed_out` if the answer takes longer than `limit`. What the request began goes on.
+    /// Answers with `timed_out` if the answer takes longer than `limit`. The request's operation is not cancelled.
     pub fn timeout(self, limit: Duration, timed_out: T) -> Self {
         let Answer::Parked(later) = self else {
             return self;
@@ -55,11 +58,11 @@ impl<T: Send + 'static> Answer<T> {
     }
 }
 
-/// The reply to one token, which may be there already.
+/// Receives the reply to one parked request. The reply may already have arrived.
 pub struct Waiting<R>(pub(crate) oneshot::Receiver<R>);
 
 impl<R: Send + 'static> Waiting<R> {
-    /// `finish` gets the reply, or `None` if the shard is unloaded first.
+    /// Converts the reply into an answer. `finish` gets the reply, or `None` if the shard is unloaded first.
     pub fn answer<T>(mut self, finish: impl FnOnce(Option<R>) -> T + Send + 'static) -> Answer<T> {
         match self.0.try_recv() {
             Ok(reply) => Answer::Ready(finish(Some(reply))),

@@ -1,7 +1,7 @@
-//! An append that is too large for one batch is written as several.
+//! Splits an append that is too large for one batch into several batches.
 //!
-//! A state machine names the *units* of an append: runs of records that must be stored together. A successor may load
-//! any number of whole units from the front, so each such beginning has to be a valid state.
+//! A state machine divides an append into *units*: consecutive records that must be stored atomically. After a
+//! failover, the next coordinator may load only the first few units, so every such prefix must be a valid state.
 
 use std::ops::Range;
 
@@ -10,31 +10,31 @@ use kafka_protocol::ResponseError;
 
 use crate::log::Appended;
 
-/// The most that a record takes in a batch besides its key and its value.
+/// The maximum size of a record in a batch, excluding its key and value.
 const RECORD_OVERHEAD_BYTES: usize = 32;
 const BATCH_HEADER_BYTES: usize = 61;
-/// A batch of so many times the limit is refused without being built, however well it might compress.
+/// A batch that exceeds the size limit by this factor is refused without being built, however well it might compress.
 const MAX_COMPRESSION_RATIO: usize = 8;
 
-/// The result of an append that has left a part of its records in the log. No client is sent it.
+/// The internal error for an append that left only some of its records in the log. It is never sent to a client.
 pub(crate) const PARTLY_WRITTEN: ResponseError = ResponseError::Unknown(i16::MIN);
 
-/// One record of an append, as far as cutting is concerned.
+/// What [`cut_into_batches`] needs to know about one record.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordSize {
     /// The size of the record's key and value together.
     pub bytes: usize,
-    /// Whether a batch may begin with it.
+    /// Whether this record is the first of a unit, so that a batch may begin with it.
     pub begins_unit: bool,
 }
 
-/// The records of each batch. If a unit is too large by itself, all stay in one batch, which the log takes or refuses
-/// as a whole.
+/// Returns the range of `records` for each batch. If a single unit is too large, all records stay in one batch, which
+/// the log accepts or refuses as a whole.
 pub fn cut_into_batches(
     records: &[RecordSize],
     max_batch_bytes: usize,
 ) -> Result<Vec<Range<usize>>, ResponseError> {
-    // A codec makes random bytes longer.
+    // Keep an eighth in reserve, because compression makes incompressible data larger.
     let room = (max_batch_bytes - max_batch_bytes / 8).saturating_sub(BATCH_HEADER_BYTES);
     let bytes_of = |records: &[RecordSize]| -> usize {
         let sizes = records.iter();
@@ -62,14 +62,14 @@ pub fn cut_into_batches(
     Ok(batches)
 }
 
-/// A limit with which each of the records fits into a batch.
+/// Returns a batch size limit under which even the largest of `records` fits.
 pub fn room_for_largest(records: &[RecordSize]) -> usize {
     let largest = records.iter().map(|size| size.bytes).max().unwrap_or(0);
     (largest + RECORD_OVERHEAD_BYTES + BATCH_HEADER_BYTES).div_ceil(7) * 8
 }
 
-/// Appends batches as if they were one. Only the first can be refused: a later refusal leaves a part in the log, so
-/// the state is loaded again.
+/// Appends several batches and reports them as one append. Only the first batch can be refused cleanly. Refusing a
+/// later one leaves a partial write in the log, so the state is reloaded.
 pub fn append_batches(
     batches: Vec<Range<usize>>,
     append: &dyn Fn(Range<usize>) -> Result<Appended, ResponseError>,

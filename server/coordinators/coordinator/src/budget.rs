@@ -1,7 +1,8 @@
-//! What the shards of the coordinators may add to [the node's memory](highwater_host::memory).
+//! Limits how much the coordinators' shards may add to [the node's memory](highwater_host::memory).
 //!
-//! A shard counts itself by a walk, which is repeated when the requests that it has admitted are a noticeable part of it.
-//! So the walks cost a constant share of the requests' work, and no error adds up. Loading is never refused.
+//! A shard estimates (*counts*) its memory by walking its whole state. It recounts once the requests admitted since the
+//! last walk make up a noticeable fraction of its size. The walks therefore cost a constant fraction of the requests'
+//! work, and estimation errors do not accumulate. Loading a shard is never refused.
 
 use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
@@ -12,11 +13,12 @@ use highwater_host::memory::{Account, Count, Growth, Tally};
 use kafka_protocol::ResponseError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// What a client is told at the limit. It tries again, so it waits until something has ended or expired.
+/// The error for a request that would exceed the memory limit. It is retriable, so the client keeps retrying until
+/// other state has been deleted or has expired.
 pub const NO_ROOM: ResponseError = ResponseError::CoordinatorNotAvailable;
 
-/// The coarse count of a request or a part of the state: the bytes of each field, and 16 more for padding, pointers and
-/// the nodes of trees. A derived [`Hash`] visits every field, so none can be forgotten.
+/// Estimates the memory of a request or a part of the state: the bytes of each field, and 16 more for padding, pointers
+/// and the nodes of trees. A derived [`Hash`] visits every field, so none can be forgotten.
 pub fn weigh(value: impl Hash) -> usize {
     struct Scale(usize);
     impl Hasher for Scale {
@@ -34,13 +36,14 @@ pub fn weigh(value: impl Hash) -> usize {
     scale.0
 }
 
-/// What the shards of one coordinator share.
+/// The memory budget that all shards of one coordinator share.
 #[derive(Debug, Clone)]
 pub struct StateBudget {
     pub account: Account,
-    /// The memory that one request may take while it is worked on.
+    /// The memory limit for processing one request.
     pub max_weight: usize,
-    /// The most that one operation may [work with](Charge::take_turn), so that its result leaves room for others.
+    /// The limit on the [working memory](Charge::take_turn) of one operation, so that its result leaves room for
+    /// others.
     pub max_working: usize,
     turn: Arc<Semaphore>,
     /// The minute in which a refusal was last logged.
@@ -60,21 +63,21 @@ impl StateBudget {
     }
 }
 
-/// One shard's part of the memory. Without a budget it admits everything.
+/// Tracks one shard's memory against the budget. Without a budget, every request is admitted.
 #[derive(Debug, Default)]
 pub struct Charge {
     budget: Option<(StateBudget, Tally)>,
-    /// The count from when the shard was loaded, or got another part in a takeover.
+    /// The shard's size in bytes when it was loaded, or when its takeover factor last changed.
     loaded: usize,
-    /// What has been admitted since the last count.
+    /// The bytes admitted since the last count.
     added: usize,
     turn: Option<OwnedSemaphorePermit>,
-    /// When to count in any case, because state also expires.
+    /// When to recount even if nothing is added, because expiry also changes the size.
     pub(crate) count_at_ms: Option<i64>,
 }
 
 impl Charge {
-    /// Has the shard count so much against `budget`.
+    /// Records `count` as the shard's current use of `budget`.
     pub fn set(&mut self, budget: &StateBudget, count: Count) {
         let is_first = self.budget.is_none();
         let (_, tally) =
@@ -91,18 +94,19 @@ impl Charge {
         self.budget.as_ref().map(|(budget, _)| budget)
     }
 
-    /// The last count, with what has been admitted since.
+    /// The shard's estimated size: the last count plus the bytes admitted since.
     pub fn estimate(&self) -> usize {
         self.added + (self.budget.as_ref()).map_or(0, |(_, tally)| tally.get().total())
     }
 
-    /// Takes note that a request of this API adds about so many bytes.
+    /// Accounts for a request of `api` that adds about `bytes` to the state.
     ///
     /// # Errors
-    /// The message to go with [`NO_ROOM`], if there is no room for them.
+    /// The message to send with [`NO_ROOM`], if there is not enough memory.
     pub fn admit(&mut self, api: &str, bytes: usize, mut growth: Growth) -> Result<(), String> {
         if let Some(budget) = self.budget().filter(|_| bytes > 0) {
-            // Loading may have taken the state past any mark. The members of its groups must be able to return.
+            // Loading is never refused, so the state may already exceed every memory threshold. Members of the loaded
+            // groups must still be able to rejoin.
             let most = self.loaded + self.loaded / 8 + budget.max_working / 256;
             let may_return = growth >= Growth::Member && self.estimate() + bytes <= most;
             if may_return && !budget.account.has_room(bytes, growth) {
@@ -119,8 +123,9 @@ impl Charge {
         Ok(())
     }
 
-    /// Whether this operation may work with so many bytes, such as for an assignment. Shards take turns at large work. A
-    /// [change](Growth::Change) needs only its turn, so that a group goes on however large the state is.
+    /// Returns whether the current operation may use `bytes` of working memory, for example to compute an assignment.
+    /// Only one shard at a time may run a large operation. A [change](Growth::Change) needs only its turn and no free
+    /// memory, so that an existing group can rebalance however large the state is.
     pub fn take_turn(&mut self, bytes: usize, growth: Growth) -> bool {
         let Some((budget, _)) =
             (self.budget.as_ref()).filter(|(it, _)| bytes > it.max_working / 64)
@@ -132,7 +137,7 @@ impl Charge {
             && (growth == Growth::Change || budget.account.has_room(bytes, Growth::Change))
     }
 
-    /// To be called after each operation. Whether the state is to be counted again.
+    /// Releases the shard's turn and returns whether its state must be recounted. Call this after each operation.
     pub(crate) fn is_due(&mut self, now_ms: i64) -> bool {
         self.turn = None;
         let Some(least) = self.budget().map(|it| it.max_working / 2048) else {
@@ -147,7 +152,7 @@ impl Charge {
     }
 }
 
-/// Gives back the memory of a table that has lost most of its entries.
+/// Frees the memory of a table that has lost most of its entries.
 pub fn shrink<K: Eq + Hash, V>(table: &mut HashMap<K, V>) {
     if table.capacity() > 4 * table.len() + 16 {
         table.shrink_to(2 * table.len());

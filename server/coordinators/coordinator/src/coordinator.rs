@@ -20,14 +20,15 @@ use crate::shard::{Shard, Shared};
 use crate::state_machine::StateMachine;
 use crate::time::{Clock, LoadTimes};
 
-/// The pause before a partition is loaded again in the same epoch; it doubles while loading fails.
+/// The initial backoff before a partition is reloaded in the same leader epoch. It doubles while loading fails.
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// The partition that a group or a transactional id belongs to: Java's `String.hashCode` without its sign, modulo the
-/// number of partitions, so that a data directory of Apache Kafka keeps them.
+/// number of partitions. Apache Kafka uses the same formula, so the groups and ids in its data directories stay in
+/// their partitions.
 pub fn partition_for(key: &str, partitions: i32) -> i32 {
-    // The one value without a positive counterpart counts as 0, as in Kafka.
+    // `i32::MIN` has no absolute value and counts as 0, as in Kafka.
     java_hash(key).checked_abs().unwrap_or(0) % partitions.max(1)
 }
 
@@ -38,10 +39,12 @@ pub fn leader_for(image: &ClusterImage, topic: &str, key: &str) -> Option<Broker
     topic.partition(partition_for(key, partitions))?.leader
 }
 
-/// For each partition that `broker` leads, how many times its state a takeover would add.
+/// Returns the takeover factor of each partition that `broker` leads: the multiple of the partition's state to reserve
+/// in memory for a failover.
 ///
-/// A broker's own share is as many partitions as it is the preferred leader of. When other brokers stop, it gets those of
-/// which it is a follower, and room is kept for up to two more shares. What it leads beyond its share is taken over.
+/// A broker's *share* is the number of partitions for which it is the preferred leader. When other brokers stop, it
+/// takes over partitions that it follows, so memory is reserved for up to two more shares. A partition that it leads
+/// beyond its share has already been taken over. Its factor is -1, because it uses up that reserve.
 fn takeovers(image: &ClusterImage, topic: &str, broker: BrokerId) -> BTreeMap<i32, isize> {
     let is_preferred = |it: &PartitionImage| it.replicas.first() == Some(&broker);
     let partitions = image.topic(topic).into_iter().flat_map(|it| &it.partitions);
@@ -64,7 +67,7 @@ pub struct Coordinator<S: StateMachine> {
     tasks: Handle,
     partitions: AtomicI32,
     has_seen_topic: AtomicBool,
-    /// `None` after the shutdown.
+    /// The shards by partition; `None` after shutdown.
     shards: RwLock<Option<BTreeMap<i32, Arc<Shard<S>>>>>,
     /// One partition is read at a time, which bounds threads and buffers.
     reading: Semaphore,
@@ -74,8 +77,9 @@ pub struct Coordinator<S: StateMachine> {
 impl<S: StateMachine> Coordinator<S> {
     /// A coordinator that leads no partition yet. Must be called within a tokio runtime.
     ///
-    /// The topic has or will be made with `partitions`. `new_state` makes the empty state of a partition in a leader
-    /// epoch. `perform` starts an action without blocking; no lock is held, so it may run operations on the shard.
+    /// `partitions` is the topic's partition count, or the count that it will be created with. `new_state` creates the
+    /// empty state of a partition in a leader epoch. `perform` starts an action without blocking; no lock is held, so
+    /// it may run operations on the shard.
     pub fn new(
         log: Arc<dyn CoordinatorLog<S>>,
         partitions: i32,
@@ -102,7 +106,7 @@ impl<S: StateMachine> Coordinator<S> {
         })
     }
 
-    /// Has the shards that are loaded from now on count against `budget`. Only the first call counts.
+    /// Charges shards that are loaded from now on to `budget`. Only the first call has an effect.
     #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         let mut own = budget.clone();
@@ -115,7 +119,7 @@ impl<S: StateMachine> Coordinator<S> {
         *self.load_times.lock()
     }
 
-    /// Takes note of the number of partitions that the topic has.
+    /// Sets the topic's partition count, which determines the partition of each key.
     pub fn set_partitions(&self, partitions: i32) {
         self.partitions.store(partitions, Ordering::Relaxed);
     }
@@ -150,7 +154,7 @@ impl<S: StateMachine> Coordinator<S> {
             .collect()
     }
 
-    /// Looks at the state of every shard. Fails while one is being loaded, and after the shutdown.
+    /// Calls `look` with the state of every shard. Fails while a shard is loading, and after shutdown.
     pub fn read_all(&self, mut look: impl FnMut(&S)) -> Result<(), ResponseError> {
         for shard in self.shards() {
             match shard.read(&mut look) {
@@ -164,7 +168,7 @@ impl<S: StateMachine> Coordinator<S> {
         Ok(())
     }
 
-    /// Takes up the partitions that `local_broker` leads when the broker starts.
+    /// Loads the partitions that `local_broker` leads at startup.
     pub fn on_start(self: &Arc<Self>, image: &ClusterImage, local_broker: BrokerId) {
         let partitions = image
             .topic(S::TOPIC)
@@ -175,7 +179,7 @@ impl<S: StateMachine> Coordinator<S> {
         }
     }
 
-    /// Follows a change of the metadata, after the replica manager has.
+    /// Loads and unloads partitions after a metadata change. The replica manager must have applied the change first.
     pub fn on_metadata(
         self: &Arc<Self>,
         image: &ClusterImage,
@@ -233,7 +237,7 @@ impl<S: StateMachine> Coordinator<S> {
         }
     }
 
-    /// This broker has become leader of a partition: it is loaded, in the background unless it is empty.
+    /// Loads a partition whose leader this broker has become. Loading runs in the background unless the log is empty.
     pub fn on_elected(self: &Arc<Self>, partition: i32, leader_epoch: i32) {
         let is_newer =
             |old: Option<&Arc<Shard<S>>>| old.is_none_or(|old| old.leader_epoch() < leader_epoch);
@@ -249,7 +253,8 @@ impl<S: StateMachine> Coordinator<S> {
             .spawn(task::boxed(self.clone().serve(shard, is_empty)));
     }
 
-    /// This broker no longer leads a partition: whoever waits is sent to the next leader.
+    /// Unloads a partition that this broker no longer leads. Parked requests fail, so their clients find the new
+    /// leader.
     pub fn on_resigned(&self, partition: i32) {
         let shard = self
             .shards
@@ -261,7 +266,7 @@ impl<S: StateMachine> Coordinator<S> {
         }
     }
 
-    /// Answers all that is parked; nothing is served from now on.
+    /// Answers all parked requests and refuses all later ones.
     pub fn shutdown(&self) {
         let shards = self.shards.write().take();
         for shard in shards.unwrap_or_default().into_values() {
@@ -288,7 +293,7 @@ impl<S: StateMachine> Coordinator<S> {
         Some(shard)
     }
 
-    /// The task of a partition, for one leader epoch.
+    /// Runs a partition's task for one leader epoch: loads the shard, drives it, and reloads it after a failure.
     async fn serve(mut self: Arc<Self>, mut shard: Arc<Shard<S>>, mut is_loaded: bool) {
         let (partition, leader_epoch) = (shard.partition(), shard.leader_epoch());
         let mut backoff = FIRST_BACKOFF;
@@ -297,7 +302,7 @@ impl<S: StateMachine> Coordinator<S> {
                 backoff = FIRST_BACKOFF;
                 shard.drive().await;
             }
-            // The pause must not keep the logs of a stopped broker open.
+            // Hold only weak references during the backoff, so that the logs of a stopped broker can close.
             let (coordinator, ended) = (Arc::downgrade(&self), Arc::downgrade(&shard));
             drop((self, shard));
             tokio::time::sleep(backoff).await;
@@ -314,7 +319,7 @@ impl<S: StateMachine> Coordinator<S> {
         }
     }
 
-    /// A partition that cannot be read to its end is not served.
+    /// Loads the shard and returns whether that succeeded. A partition that cannot be read to its end is not served.
     async fn load(&self, shard: &Arc<Shard<S>>) -> bool {
         let (topic, partition) = (S::TOPIC, shard.partition());
         let loaded = self.try_load(shard).await;

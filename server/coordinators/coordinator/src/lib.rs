@@ -1,10 +1,10 @@
-//! What the coordinators have in common: state that lives in a partition of an internal topic and is
-//! served by that partition's leader.
+//! What the coordinators have in common: state that lives in a partition of an internal topic and is served by that
+//! partition's leader.
 //!
 //! - [`StateMachine`]: the state of one partition, without I/O, clock and randomness;
 //! - [`Shard`]: its lock, parked requests, timers, and appends that wait to be committed;
 //! - [`Coordinator`]: loads and unloads shards as leadership moves;
-//! - [`CoordinatorLog`]: the seam to the log, with [`ReplicatedLog`] behind it.
+//! - [`CoordinatorLog`]: the interface to the log, which coordinators build on [`ReplicatedLog`].
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

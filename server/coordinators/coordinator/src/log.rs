@@ -1,11 +1,11 @@
-//! The seam between a coordinator and the log of its topic.
+//! The interface between a coordinator and the log of its topic.
 
 use futures_util::future::BoxFuture;
 use kafka_protocol::ResponseError;
 
 use crate::state_machine::StateMachine;
 
-/// Completes when records are committed; fails when their fate cannot be known.
+/// Completes when records are committed; fails when the outcome is unknown, as after a leader change.
 pub type Commit = BoxFuture<'static, Result<(), ResponseError>>;
 
 /// The partitions of a coordinator's topic that this broker leads. Errors are those of a produce.
@@ -19,15 +19,16 @@ pub trait CoordinatorLog<S: StateMachine>: Send + Sync + 'static {
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
-    /// About the bytes of an append that may be put off and share a batch with others. Its state must not depend on
-    /// learning of a refusal before other operations run.
+    /// Returns the approximate size of an append that may be delayed to share a batch, or `None` if it must be written
+    /// at once. Other operations may run before the state machine learns that a delayed append was refused, so the
+    /// state must tolerate that.
     #[doc(hidden)]
     fn shareable_bytes(&self, _append: &S::Append) -> Option<usize> {
         None
     }
 
-    /// Appends several that are [shareable](Self::shareable_bytes) as one batch, and returns a result for each. After
-    /// `None` nothing is written.
+    /// Writes several [shareable](Self::shareable_bytes) appends as one batch, and returns a result for each. `None`
+    /// means that nothing was written.
     #[doc(hidden)]
     fn append_shared(
         &self,
@@ -39,17 +40,18 @@ pub trait CoordinatorLog<S: StateMachine>: Send + Sync + 'static {
         None
     }
 
-    /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
+    /// Reads the next chunk from `from_offset`, or from the log start offset if that is higher. May block on disk I/O.
     fn read(
         &self,
         partition: i32,
         from_offset: i64,
     ) -> Result<LoadedChunk<S::Record>, ResponseError>;
 
-    /// Whether there is nothing to read, so that no thread need wait for the disk.
+    /// Whether the log is empty, so that the partition can be loaded without a blocking thread.
     fn is_empty(&self, partition: i32) -> bool;
 
-    /// The commit of all that is in the log now, as leader in `leader_epoch`; `None` if it is committed.
+    /// Returns a future that completes when the log is committed up to its current end, or `None` if it already is.
+    /// This broker must be the leader in `leader_epoch`.
     fn commit_of_end(
         &self,
         partition: i32,
@@ -63,11 +65,11 @@ pub struct Appended {
     pub commit: Option<Commit>,
 }
 
-/// A part of the log.
+/// The records returned by one read of the log, with their offsets.
 #[derive(Debug)]
 pub struct LoadedChunk<R> {
     pub records: Vec<(i64, R)>,
-    /// Where to read on; `None` at the end of the log.
+    /// The offset for the next read; `None` at the end of the log.
     pub next_offset: Option<i64>,
 }
 
@@ -80,8 +82,8 @@ impl<R> Default for LoadedChunk<R> {
     }
 }
 
-/// What a client is sent when a produce to the coordinator's topic failed with `error`: to try again, to look for the
-/// coordinator elsewhere, or that it asked for too much.
+/// Translates the `error` of an append to the coordinator's topic into an error for the client. The result tells the
+/// client to retry, to find the coordinator again, or that its request was too large.
 pub fn coordinator_error(error: ResponseError) -> ResponseError {
     match error {
         ResponseError::UnknownTopicOrPartition
@@ -93,7 +95,7 @@ pub fn coordinator_error(error: ResponseError) -> ResponseError {
         | ResponseError::UnknownLeaderEpoch
         | ResponseError::KafkaStorageError => ResponseError::NotCoordinator,
         ResponseError::CoordinatorNotAvailable | ResponseError::NotCoordinator => error,
-        // Too large for a batch, or a text too long for its field.
+        // The records are too large for a batch, or a string is too long for its field.
         _ => ResponseError::UnknownServerError,
     }
 }

@@ -24,12 +24,12 @@ pub struct ReplicatedLog {
 }
 
 impl ReplicatedLog {
-    /// What to read at a time if no setting says so. Decoded, it takes several times as much.
+    /// The default number of bytes per read while loading. The decoded records need several times as much memory.
     pub fn default_load_bytes() -> usize {
         (highwater_host::process_memory() / 256).min(5 * 1024 * 1024)
     }
 
-    /// Over the hosted partitions of `topic`, which are read `load_buffer_bytes` at a time.
+    /// Creates a log over the hosted partitions of `topic`, which are read `load_buffer_bytes` at a time.
     pub fn new(
         replicas: Arc<ReplicaManager>,
         topic: &'static str,
@@ -47,7 +47,7 @@ impl ReplicatedLog {
         hosted.map_err(|error| error.error_code())
     }
 
-    /// The largest batch that the partition takes.
+    /// The size of the largest batch that the partition accepts.
     #[doc(hidden)]
     pub fn max_batch_bytes(&self, partition: i32) -> Result<usize, ResponseError> {
         let config = self.partition(partition)?.log().config();
@@ -78,8 +78,8 @@ impl ReplicatedLog {
         self.append_as(origin, partition, leader_epoch, batch, check, now_ms)
     }
 
-    /// Appends one record batch whatever `max.message.bytes` is, as the controller does: for what can neither be cut nor
-    /// be done without, and is about as large as a batch that was accepted.
+    /// Appends one record batch regardless of `max.message.bytes`, as the controller does. Use this only for records
+    /// that can be neither split nor dropped, and that are about as large as a batch that was already accepted.
     #[doc(hidden)]
     pub fn append_of_any_size(
         &self,
@@ -111,7 +111,7 @@ impl ReplicatedLog {
                 base_offset: appended.info.base_offset,
                 commit: appended.commit.map(commit),
             }),
-            // After a failed flush the batch is in the log, so this is no refusal.
+            // After a failed flush the batch is in the log, so report a failed commit and not a refusal.
             Err(error) if partition.log().log_end_offset() != end_offset => Ok(Appended {
                 base_offset: end_offset,
                 commit: Some(std::future::ready(Err(error)).boxed()),
@@ -120,7 +120,8 @@ impl ReplicatedLog {
         }
     }
 
-    /// Reads records through `decode`, which passes over one with `None` and ends the loading with an error.
+    /// Reads the next chunk of records through `decode`, which returns `None` to skip a record and an error to fail the
+    /// load.
     pub fn read<R>(
         &self,
         partition: i32,
@@ -184,7 +185,7 @@ impl ReplicatedLog {
         if offset <= partition.log().log_start_offset() {
             return Ok(());
         }
-        // A power cut must not take the records that replace the deleted ones.
+        // Flush first, so that a power failure cannot lose the records that replace the deleted ones.
         let flushed = partition.log().flush();
         flushed.map_err(|error| error.error_code())?;
         let deleted = partition.delete_records(offset);
@@ -198,7 +199,7 @@ impl ReplicatedLog {
         })
     }
 
-    /// The commit of all that is in the log now; `None` if it is committed.
+    /// Returns a future that completes when the log is committed up to its current end, or `None` if it already is.
     pub fn commit_of_end(
         &self,
         partition: i32,

@@ -1,4 +1,8 @@
-//! One partition of a coordinator's topic, from its loading to its end.
+//! A *shard*: one partition of a coordinator's topic, from when it is loaded until it is unloaded.
+//!
+//! Operations run in the request's own task, under the shard's lock. With one replica, a request is therefore answered
+//! without a task switch. The shard's own task wakes only for the high watermark, for timers, and to write appends that
+//! share a batch.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -31,7 +35,8 @@ pub(crate) struct Shared<S: StateMachine> {
     pub(crate) takeovers: Mutex<BTreeMap<i32, isize>>,
 }
 
-/// A partition that this broker leads. Each loading makes a new shard, so a late result never reaches a later state.
+/// A partition that this broker leads. Each load creates a new shard, so a late result of background work never reaches
+/// a state that was loaded afterwards.
 ///
 /// Operations run in the caller's task. They fail with COORDINATOR_LOAD_IN_PROGRESS before the shard is loaded and with
 /// NOT_COORDINATOR after it is unloaded.
@@ -44,11 +49,12 @@ pub struct Shard<S: StateMachine> {
 
 struct Inner<S: StateMachine> {
     phase: Phase<S>,
-    /// Wakes the shard's task: for a commit, an earlier deadline, or the end.
+    /// Wakes the shard's task: for a commit, an earlier deadline, or unloading.
     task: Waker,
     /// The deadline that the task sleeps for.
     armed_ms: Option<i64>,
-    /// Timers run once in a millisecond at most, so one that is always due cannot keep the task running.
+    /// The earliest time for the next timer pass. Timers run at most once per millisecond, so a timer that is always
+    /// due cannot make the task spin.
     next_pass_ms: i64,
     is_unloaded: watch::Sender<bool>,
 }
@@ -90,11 +96,11 @@ impl<S: StateMachine> Shard<S> {
 
     pub async fn unloaded(&self) {
         let mut is_unloaded = aside::lock(&self.inner).is_unloaded.subscribe();
-        // Fails only without a sender, and `self` has it.
+        // `wait_for` fails only if the sender is dropped, and `self` owns the sender.
         let _ = is_unloaded.wait_for(|is_unloaded| *is_unloaded).await;
     }
 
-    /// How many tokens are not answered yet.
+    /// The number of parked requests.
     pub fn waiting_requests(&self) -> usize {
         let mut inner = aside::lock(&self.inner);
         inner
@@ -103,7 +109,7 @@ impl<S: StateMachine> Shard<S> {
             .map_or(0, |active| active.waiting_requests())
     }
 
-    /// Looks at the state.
+    /// Calls `look` with the state, under the shard's lock.
     pub fn read<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, ResponseError> {
         Ok(look(&aside::lock(&self.inner).phase.active()?.state))
     }
@@ -131,7 +137,7 @@ impl<S: StateMachine> Shard<S> {
         Ok(result)
     }
 
-    /// Runs an operation that answers its token, now or later.
+    /// Parks a request under a new token and runs `operation`, which replies to that token now or later.
     pub fn run_with_token<R, E: Into<Effects<S>>>(
         self: &Arc<Self>,
         operation: impl FnOnce(&mut S, ReplyToken, Now) -> (R, E),
@@ -215,7 +221,7 @@ impl<S: StateMachine> Shard<S> {
         }
     }
 
-    /// Ends the shard: requests that wait are answered, and later ones are refused.
+    /// Unloads the shard: requests that wait are answered, and later ones are refused.
     pub(crate) fn unload(&self) {
         aside::lock(&self.inner).unload();
     }
@@ -288,8 +294,8 @@ impl<S: StateMachine> Inner<S> {
         actions
     }
 
-    /// Whether the task has to sleep for an earlier deadline. A later one is left for when it wakes: timeouts that are
-    /// set and cancelled all the time cost nothing then.
+    /// Moves the task's deadline earlier if necessary, and returns whether it did. A later deadline is picked up when
+    /// the task next wakes, so timeouts that are constantly set and cancelled cost nothing.
     fn arm(&mut self) -> bool {
         let Phase::Active(active) = &mut self.phase else {
             return false;

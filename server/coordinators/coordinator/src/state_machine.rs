@@ -1,4 +1,8 @@
-//! What a coordinator's state must offer, and what it may ask for.
+//! The trait that a coordinator's state implements, and the effects that it can request.
+//!
+//! An append has no timeout, because a timeout could only guess whether the records will be committed later. It is
+//! either refused or committed. When the outcome cannot be known, as after a leader change, the partition's state is
+//! dropped and loaded from the log again.
 
 use highwater_host::memory::Count;
 use kafka_protocol::ResponseError;
@@ -14,7 +18,7 @@ pub struct Now {
     pub monotonic_ms: i64,
 }
 
-/// The name of a request that is answered through [`Effects`].
+/// Identifies a parked request that is answered through [`Effects`].
 pub type ReplyToken = u64;
 
 /// The state of one partition in one leader epoch.
@@ -22,13 +26,13 @@ pub type ReplyToken = u64;
 /// An append ends in one of three ways:
 ///
 /// - *Refused*: nothing was written. [`on_appended`](Self::on_appended) gets the error before any other operation runs.
-///   The exception is an append that its log lets wait to share a batch; it is still written before any later one.
+///   The exception is an append that is delayed to share a batch; it is still written before any later one.
 /// - *Committed*: `on_appended` gets the offset, in the order of the log, however long that takes.
 /// - *Unknown*, as when the leadership is lost or only the first of its batches are written: the state is unloaded, and
 ///   loaded again if this broker still leads.
 ///
 /// So a state may change when its records are committed, or already when it asks for the append. In the second case it
-/// undoes the change on a refusal, and answers what it reads through [`Effects::replies_after_commit`].
+/// undoes the change on a refusal, and answers reads through [`Effects::replies_after_commit`].
 pub trait StateMachine: Sized + Send + 'static {
     /// A record as it is read from the log.
     type Record;
@@ -41,24 +45,27 @@ pub trait StateMachine: Sized + Send + 'static {
 
     /// The internal topic.
     const TOPIC: &'static str;
-    /// Whether loading lasts until all that was read is committed, for a state whose actions cannot be taken back.
+    /// Whether the shard stays in the loading state until all replayed records are committed. A state machine needs
+    /// this if its actions cannot be undone.
     const LOADS_UNTIL_COMMITTED: bool;
-    /// Whether keys stay where they are, and nothing more is loaded, once the topic's number of partitions changes.
+    /// Whether the topic's partition count must not change. If it changes anyway, keys keep their old partitions and no
+    /// further partition is loaded.
     const HAS_FIXED_PARTITIONS: bool;
 
     /// Applies one record of the log while loading.
     fn replay(&mut self, offset: i64, record: Self::Record, now: Now);
 
-    /// The log has been replayed to its end.
+    /// Called once the log has been replayed to its end.
     fn on_loaded(&mut self, now: Now) -> Effects<Self>;
 
     /// When [`on_time`](Self::on_time) is due, on the monotonic clock. Asked after every operation.
     fn next_deadline_ms(&self) -> Option<i64>;
 
-    /// Runs every timer that is due. One that is set meanwhile is left for the next call, a millisecond later at least.
+    /// Runs every timer that is due. A timer that is set meanwhile is left for the next call, a millisecond later at
+    /// least.
     fn on_time(&mut self, now: Now) -> Effects<Self>;
 
-    /// Takes the base offset of a committed batch, or the produce error of a refused one
+    /// Handles the result of an append: the base offset of a committed batch, or the produce error of a refused one
     /// (see [`coordinator_error`](crate::coordinator_error)).
     fn on_appended(
         &mut self,
@@ -67,33 +74,33 @@ pub trait StateMachine: Sized + Send + 'static {
         now: Now,
     ) -> Effects<Self>;
 
-    /// Its part of the budget, if it has one.
+    /// The state's memory accounting, if it has any.
     #[doc(hidden)]
     fn charge(&mut self) -> Option<&mut Charge> {
         None
     }
 
-    /// A coarse count of its memory.
+    /// Estimates the state's memory.
     #[doc(hidden)]
     fn count(&self) -> Count {
         Count::default()
     }
 
-    /// Last answers to parked requests. All others end without a reply.
+    /// Returns the final replies to parked requests when the shard is unloaded. Other parked requests get no reply.
     fn unload(self) -> Vec<(ReplyToken, Self::Reply)> {
         Vec::new()
     }
 }
 
-/// What an operation wants done.
+/// The replies, appends and actions that an operation asks its caller to carry out.
 pub struct Effects<S: StateMachine> {
     /// Requests that are answered now.
     pub replies: Vec<(ReplyToken, S::Reply)>,
     /// Batches to append, in order.
     pub appends: Vec<S::Append>,
-    /// Requests that are answered once all that is in the log by now is committed.
+    /// Replies that are sent once the log is committed up to its current end.
     pub replies_after_commit: Vec<(ReplyToken, S::Reply)>,
-    /// Carried out when the shard's lock is released.
+    /// Actions that run after the shard's lock is released.
     pub actions: Vec<S::Action>,
 }
 

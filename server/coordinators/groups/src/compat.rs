@@ -1,4 +1,4 @@
-//! The released items that the coordinator itself has outgrown, in terms of those that it uses.
+//! Public items that are kept for compatibility with released versions, but that the coordinator no longer uses.
 //!
 //! [`GroupRecord`] and [`ReplayedRecord`] cannot get variants for share and Streams groups, and a program's
 //! [`OffsetsLog`] knows only those two. So the coordinator works with [`Record`] and [`RecordLog`], and this module
@@ -36,10 +36,10 @@ pub trait OffsetsLog: Any + Send + Sync {
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
-    /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
+    /// Reads the next chunk from `from_offset`, or from the log start offset if that is higher. May block on disk I/O.
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError>;
 
-    /// Whether there is nothing to read, so that no thread need wait for the disk.
+    /// Whether the log is empty, so that the partition can be loaded without a blocking thread.
     fn is_empty(&self, partition: i32) -> bool;
 
     /// As [`append`](Self::append), for a transaction. A log that keeps no producer state refuses it.
@@ -54,12 +54,13 @@ pub trait OffsetsLog: Any + Send + Sync {
         Err(ResponseError::UnsupportedForMessageFormat)
     }
 
-    /// The largest batch that the partition takes. What is larger is appended as several, if it need not stay together.
+    /// The size of the largest batch that the partition accepts. A larger append is split unless it must be atomic.
     fn max_batch_bytes(&self, _partition: i32) -> Result<usize, ResponseError> {
         Ok(usize::MAX)
     }
 
-    /// The commit of all that is in the log now; `None` if it is committed, as always in a log without replicas.
+    /// Returns a future that completes when the log is committed up to its current end, or `None` if it already is. A
+    /// log without replicas always returns `None`.
     fn commit_of_end(
         &self,
         _partition: i32,
@@ -69,10 +70,10 @@ pub trait OffsetsLog: Any + Send + Sync {
     }
 }
 
-/// A part of the log. Records that cannot be read are logged and left out.
+/// The records returned by one read of the log. Unreadable records are logged and skipped.
 pub type LoadedChunk = highwater_coordinator::LoadedChunk<ReplayedRecord>;
 
-/// A program's own [`OffsetsLog`], as the coordinator needs it.
+/// Adapts an embedding program's [`OffsetsLog`] to the interface that the coordinator uses.
 pub(crate) struct ProgramLog(pub(crate) Arc<dyn OffsetsLog>);
 
 impl RecordLog for ProgramLog {
@@ -173,7 +174,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
     }
 }
 
-/// Decodes a record of the log. Of a share or a Streams group, it tells only that the group begins or ends.
+/// Decodes a record of the log. For a share or Streams group, only the group's creation or deletion is reported.
 fn replayed(
     partition: i32,
     header: &BatchHeader,
@@ -240,7 +241,7 @@ impl GroupShard {
         Self::in_cluster(config, SharedCluster::default())
     }
 
-    /// Members leave. The results are in the order of `members`.
+    /// Removes `members` from the group. The results are in the order of `members`.
     pub fn leave(
         &mut self,
         group_id: &str,
@@ -250,7 +251,7 @@ impl GroupShard {
         self.leave_and_reply(group_id, members, None, now)
     }
 
-    /// Commits offsets. Results that are `Ok` hold once the answer under `token` says so.
+    /// Commits offsets. An `Ok` result is final only once the reply to `token` reports success.
     pub fn commit_offsets(
         &mut self,
         request: &CommitRequest,

@@ -42,7 +42,7 @@ impl GroupType {
     }
 }
 
-/// An empty text, as the metadata of most offsets is, takes no allocation.
+/// Converts `text` to an `Arc<str>`, without allocating if it is empty, as the metadata of most offsets is.
 #[doc(hidden)]
 pub fn shared_text(text: &str) -> Arc<str> {
     if text.is_empty() {
@@ -52,7 +52,7 @@ pub fn shared_text(text: &str) -> Arc<str> {
     }
 }
 
-/// The partitions of each topic, given in the order of their topics.
+/// Groups `partitions` by topic. The input must be sorted by topic.
 pub fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a TopicIdPartition>,
 ) -> Vec<(Uuid, Vec<i32>)> {

@@ -1,16 +1,18 @@
-//! The group coordinator: groups of the classic and of the consumer protocol (KIP-848), the offsets they commit,
-//! share groups (KIP-932) and Streams groups (KIP-1071).
+//! The group coordinator: groups of the classic and of the consumer protocol (KIP-848), the offsets they commit, share
+//! groups (KIP-932) and Streams groups (KIP-1071).
 //!
 //! A group belongs to the partition of `__consumer_offsets` that [`partition_for`] names, and is served by the leader
 //! of that partition. Three layers, each knowing only the one below it:
 //!
-//! - [`runtime`]: [`GroupCoordinator`], which runs requests on the shards that [`highwater_coordinator`] loads and stores;
+//! - [`runtime`]: [`GroupCoordinator`], which runs requests on the shards that [`highwater_coordinator`] loads and
+//!   stores;
 //! - [`state`]: [`GroupShard`], all groups of one partition as a state machine without I/O, clock and randomness. Time
 //!   and names of new members are arguments; replies to parked requests and records to append are return values;
 //! - [`records`]: the keys and values of `__consumer_offsets` in Kafka's own encoding.
 //!
-//! `record_log` is the seam to the log, [`replicated_log`] what is behind it in a broker, and `topic` follows the
-//! cluster's metadata. `compat` has the released items that the coordinator does not use itself, such as [`OffsetsLog`].
+//! `record_log` is the interface to the log, [`replicated_log`] implements it in a broker, and `topic` follows the
+//! cluster's metadata. `compat` has the released items that the coordinator does not use itself, such as
+//! [`OffsetsLog`].
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

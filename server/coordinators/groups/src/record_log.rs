@@ -1,4 +1,4 @@
-//! The seam between the group coordinator and the replicated log of `__consumer_offsets`.
+//! The interface between the group coordinator and the replicated log of `__consumer_offsets`.
 
 use highwater_coordinator::{Appended, Commit, LoadedChunk, coordinator_error};
 use kafka_protocol::ResponseError;
@@ -19,20 +19,20 @@ pub(crate) trait RecordLog: Send + Sync + 'static {
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
-    /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
+    /// Reads the next chunk from `from_offset`, or from the log start offset if that is higher. May block on disk I/O.
     fn read(
         &self,
         partition: i32,
         from_offset: i64,
     ) -> Result<LoadedChunk<LoadedRecord>, ResponseError>;
 
-    /// Whether there is nothing to read, so that no thread need wait for the disk.
+    /// Whether the log is empty, so that the partition can be loaded without a blocking thread.
     fn is_empty(&self, partition: i32) -> bool;
 
-    /// The size of the largest batch that the partition takes.
+    /// The size of the largest batch that the partition accepts.
     fn max_batch_bytes(&self, partition: i32) -> Result<usize, ResponseError>;
 
-    /// The commit of all that is in the log now; `None` if it is committed already.
+    /// Returns a future that completes when the log is committed up to its current end, or `None` if it already is.
     fn commit_of_end(
         &self,
         partition: i32,

@@ -65,10 +65,10 @@ pub struct OffsetCommitValue {
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
     pub leader_epoch: i32,
-    /// The client's own text.
+    /// The metadata string that the client committed with the offset.
     pub metadata: String,
     pub commit_timestamp_ms: i64,
-    /// When it expires, if the client said so.
+    /// When the offset expires, if the client specified a retention time.
     pub expire_timestamp_ms: Option<i64>,
     /// The topic's id, nil if not known.
     pub topic_id: Uuid,
@@ -114,7 +114,7 @@ impl GroupRecord {
         Ok(out.into())
     }
 
-    /// The value's bytes, none for a tombstone. Fails when a string is longer than its field can say.
+    /// The value's bytes, none for a tombstone. Fails when a string is too long for its length prefix.
     pub fn value(&self) -> Result<Option<Bytes>, RecordError> {
         let mut out = Vec::new();
         Ok(self.put_value(&mut out)?.then(|| out.into()))
@@ -174,8 +174,9 @@ impl GroupRecord {
     }
 }
 
-/// The group, if `key` is that of its members, epoch or assignments in the consumer, share or Streams protocol. The
-/// members' heartbeats bring all that back, unlike offsets, a classic group or the list of a share group's partitions.
+/// Returns the group id if `key` belongs to a member, epoch or assignment record of a consumer, share or Streams group.
+/// The members' heartbeats can rebuild those records. They cannot rebuild offsets, a classic group or a share group's
+/// list of partitions.
 pub(crate) fn group_of_membership(key: &[u8]) -> Option<GroupId> {
     let key = &mut Reader::new(key);
     match key.int16().ok()? {
@@ -184,7 +185,8 @@ pub(crate) fn group_of_membership(key: &[u8]) -> Option<GroupId> {
     }
 }
 
-/// The group and its type, if `key` is that of the epoch of a share or a Streams group: the record that makes it exist.
+/// Returns the group id and type if `key` belongs to the epoch record of a share or Streams group. The group exists as
+/// long as that record does.
 pub(crate) fn share_or_streams_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
     let key = &mut Reader::new(key);
     let group_type = match key.int16().ok()? {

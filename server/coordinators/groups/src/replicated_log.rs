@@ -24,7 +24,7 @@ pub struct ReplicatedOffsetsLog {
 }
 
 impl ReplicatedOffsetsLog {
-    /// Over these partitions; batches are compressed as `offsets.topic.compression.codec` says.
+    /// Creates the log over the partitions in `replicas`. `compression` is `offsets.topic.compression.codec`.
     pub fn new(replicas: Arc<ReplicaManager>, compression: Compression) -> Self {
         ReplicatedOffsetsLog {
             log: ReplicatedLog::new(replicas, OFFSETS_TOPIC, ReplicatedLog::default_load_bytes()),
@@ -110,8 +110,8 @@ fn build(
 
 /// Decodes a record of `partition`. Returns `None` for a type of record that this release does not know.
 ///
-/// One that cannot be read ends the loading, as in Kafka. Without it a group would go back to older offsets, or look
-/// unused and lose all of them to expiry. Only a record of a group's membership is passed over, since the early-access
+/// An unreadable record fails the load, as in Kafka. If it were skipped, a group would go back to older offsets, or
+/// look unused and lose all of them to expiry. Only a record of a group's membership is skipped, since the early-access
 /// protocols of Kafka 3.7 to 4.0 wrote those in other formats; that group's offsets then do not expire.
 pub(crate) fn loaded(
     partition: i32,

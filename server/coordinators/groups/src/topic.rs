@@ -9,14 +9,15 @@ use crate::runtime::GroupCoordinator;
 use crate::state::Cluster;
 
 impl GroupCoordinator {
-    /// Takes up the partitions of `__consumer_offsets` that `local_broker` leads when the broker starts.
+    /// Loads the partitions of `__consumer_offsets` that `local_broker` leads at startup.
     pub fn on_start(self: &Arc<Self>, image: &ClusterImage, local_broker: BrokerId) {
         self.set_image(image, true);
         self.shards.on_start(image, local_broker);
     }
 
-    /// Follows a change of the metadata, after the replica manager has: partitions of `__consumer_offsets` that were
-    /// won or lost, the topics and settings of consumer groups, and offsets of topics that are gone.
+    /// Applies a metadata change: loads and unloads partitions of `__consumer_offsets`, updates the topics and settings
+    /// that groups see, and deletes the offsets of deleted topics. The replica manager must have applied the change
+    /// first.
     pub fn on_metadata(
         self: &Arc<Self>,
         image: &ClusterImage,

@@ -17,7 +17,7 @@ pub type TaskOffsets = BTreeMap<TaskId, i64>;
 /// What an application reads and writes. Every list keeps the order in which it was sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Topology {
-    /// The epoch that the application gives it.
+    /// The topology epoch, which the application chooses.
     pub epoch: i32,
     pub subtopologies: Vec<Subtopology>,
 }
@@ -27,9 +27,9 @@ pub struct Topology {
 pub struct Subtopology {
     /// Its id, unique in the topology.
     pub id: SubtopologyId,
-    /// The topics of the user that it reads.
+    /// The user topics that the subtopology reads.
     pub source_topics: Vec<Arc<str>>,
-    /// Patterns for more of them, which no broker supports yet.
+    /// Patterns for further source topics, which no broker supports yet.
     pub source_topic_regex: Vec<Arc<str>>,
     /// The changelogs of its stores.
     pub state_changelog_topics: Vec<TopicInfo>,
@@ -45,26 +45,26 @@ pub struct Subtopology {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicInfo {
     pub name: Arc<str>,
-    /// Its number of partitions; 0 to have it worked out.
+    /// The partition count; 0 lets the coordinator derive it.
     pub partitions: i32,
     /// Its replication factor; 0 for the default.
     pub replication_factor: i16,
-    /// The keys and values of its settings.
+    /// The topic's configuration, as keys and values.
     pub topic_configs: Vec<(Arc<str>, Arc<str>)>,
 }
 
 /// Sources that are joined, as indexes into the lists of their subtopology.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CopartitionGroup {
-    /// Into [`Subtopology::source_topics`].
+    /// Indexes into [`Subtopology::source_topics`].
     pub source_topics: Vec<i16>,
-    /// Into [`Subtopology::source_topic_regex`].
+    /// Indexes into [`Subtopology::source_topic_regex`].
     pub source_topic_regex: Vec<i16>,
-    /// Into [`Subtopology::repartition_source_topics`].
+    /// Indexes into [`Subtopology::repartition_source_topics`].
     pub repartition_source_topics: Vec<i16>,
 }
 
-/// The partitions of each subtopology, given in the order of their subtopologies.
+/// Groups the partitions of `tasks` by subtopology. The input must be sorted by subtopology.
 pub fn by_subtopology<'a>(
     tasks: impl IntoIterator<Item = &'a TaskId>,
 ) -> Vec<(SubtopologyId, Vec<i32>)> {

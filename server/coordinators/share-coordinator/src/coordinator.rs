@@ -20,7 +20,7 @@ use crate::log::ShareLog;
 use crate::operation::{Operation, Outcome, failure};
 use crate::state::{Context, Prune, ShareShard};
 
-/// The text whose hash decides on the partition, which FindCoordinator also takes.
+/// Builds the FindCoordinator key of a share partition. Its hash selects the partition of `__share_group_state`.
 fn coordinator_key(key: &SharePartitionKey) -> String {
     let topic_id = TopicId(key.topic_id);
     format!("{}:{topic_id}:{}", key.group_id, key.partition)
@@ -33,15 +33,15 @@ pub fn coordinator_of(image: &ClusterImage, key: &SharePartitionKey) -> Option<B
 
 #[derive(Clone, Copy, Debug)]
 pub struct ShareCoordinatorMetrics {
-    /// Writes of share partitions that were committed since the start.
+    /// Writes of share partitions that were committed since startup.
     pub writes: u64,
     /// Share partitions that have state here.
     pub share_partitions: usize,
     /// Partitions of `__share_group_state` that are loaded.
     pub partitions: usize,
-    /// The longest loading of a partition.
+    /// The longest time that a partition took to load.
     pub load_time_max: Duration,
-    /// The average loading of a partition.
+    /// The average time that a partition took to load.
     pub load_time_avg: Duration,
 }
 
@@ -49,9 +49,10 @@ pub struct ShareCoordinatorMetrics {
 pub struct ShareCoordinator {
     shards: Arc<Coordinator<ShareShard>>,
     context: Arc<Context>,
-    /// Set before a shard of it is loaded, unlike the published image. A state whose partition is not in here can be
-    /// deleted: each earlier coordinator stopped appending when it applied the election of the next, so it has stored
-    /// nothing for a topic that is newer than this broker's election.
+    /// The latest metadata. Unlike the broker's published image, it is updated before any shard is loaded for it.
+    ///
+    /// It is therefore safe to delete state whose partition is missing here. Each earlier coordinator stopped appending
+    /// when it applied its successor's election, so it stored nothing for a topic created after this broker's election.
     image: Arc<RwLock<Option<Arc<ClusterImage>>>>,
 }
 
@@ -99,19 +100,19 @@ impl ShareCoordinator {
         })
     }
 
-    /// Has its state count against `budget`. To be called before the start.
+    /// Charges the coordinator's state to `budget`. Call this before `on_start`.
     #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
     }
 
-    /// Takes up the partitions that `local_broker` leads when the broker starts. `image` must be current.
+    /// Loads the partitions that `local_broker` leads at startup. `image` must be current.
     pub fn on_start(&self, image: &Arc<ClusterImage>, local_broker: BrokerId) {
         *self.image.write() = Some(Arc::clone(image));
         self.shards.on_start(image, local_broker);
     }
 
-    /// Follows a change of the metadata, after the replica manager has.
+    /// Loads and unloads partitions after a metadata change. The replica manager must have applied the change first.
     pub fn on_metadata(
         &self,
         image: &Arc<ClusterImage>,
@@ -122,13 +123,13 @@ impl ShareCoordinator {
         self.shards.on_metadata(image, delta, local_broker);
         if !delta.deleted_topics.is_empty() {
             for shard in self.shards.shards() {
-                // It fails for a shard that is not loaded, which does the same when it is.
+                // This fails for a shard that is still loading. That shard drops deleted topics when its load finishes.
                 let _ = shard.run(|state, _| ((), state.drop_deleted_topics()));
             }
         }
     }
 
-    /// Answers all that is parked; nothing is served from now on.
+    /// Answers all parked requests and refuses all later ones.
     pub fn shutdown(&self) {
         self.shards.shutdown();
     }

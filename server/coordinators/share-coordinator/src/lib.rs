@@ -3,7 +3,7 @@
 //! A share partition belongs to one partition of `__share_group_state`, whose leader keeps its state.
 //!
 //! - `coordinator`: [`ShareCoordinator`], on the runtime that all coordinators have;
-//! - `operation`: the five calls, and what is wrong with one whatever the state is;
+//! - `operation`: the five calls, and their validation;
 //! - `state`: all share partitions of one partition, without I/O, clock and randomness;
 //! - `log` and `records`: `__share_group_state` in Kafka's own encoding.
 

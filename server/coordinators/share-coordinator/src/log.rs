@@ -13,7 +13,7 @@ use crate::state::{Append, ShareShard};
 pub(crate) struct ShareLog {
     pub(crate) log: ReplicatedLog,
     pub(crate) compression: Compression,
-    /// The partitions and offsets of the records of an unknown type that loads have passed over.
+    /// The partitions and offsets of the records of an unknown type that were skipped during loading.
     pub(crate) unknown: Mutex<BTreeSet<(i32, i64)>>,
 }
 
@@ -50,7 +50,7 @@ impl ShareLog {
             tracing::error!(%error, "a batch of share state cannot be built");
             ResponseError::UnknownServerError
         })?;
-        // A state has a bound of its own, and its snapshot cannot be cut.
+        // Ignore `max.message.bytes`: a state has its own size limit, and a snapshot cannot be split.
         (self.log).append_of_any_size(partition, leader_epoch, &batch, now_ms)
     }
 }
@@ -108,7 +108,7 @@ impl CoordinatorLog<ShareShard> for ShareLog {
                     self.unknown.lock().insert((partition, offset));
                     Ok(None)
                 }
-                // Without the record, what was accepted would be delivered again.
+                // Fail the load. Skipping the record would redeliver records that were already accepted.
                 Err(error) => {
                     tracing::error!(partition, offset, %error, "a record of share state cannot be read");
                     Err(ResponseError::CorruptMessage)

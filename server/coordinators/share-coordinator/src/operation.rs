@@ -17,12 +17,12 @@ pub const NO_STATE: StoredState = StoredState {
     batches: Vec::new(),
 };
 
-/// What is asked about one share partition. [`Persister`](highwater_share::Persister) describes each.
+/// A call to the share coordinator for one share partition. [`Persister`](highwater_share::Persister) describes each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// InitializeShareGroupState.
     Initialize {
-        /// With the epoch that the state has already, the call is a repetition and changes nothing.
+        /// The new state epoch. If it equals the stored epoch, the call is a retry and changes nothing.
         state_epoch: i32,
         /// May be [`UNKNOWN_OFFSET`].
         start_offset: i64,
@@ -40,10 +40,10 @@ pub enum Operation {
     Summary,
 }
 
-/// The state after an [`Operation`]. Only that of a read has the batches.
+/// The state after an [`Operation`]. Only a read returns the batches.
 pub type Outcome = Result<StoredState, Failure>;
 
-/// An error with Kafka's sentence for it, if it is one of a share coordinator.
+/// Pairs `error` with Kafka's message for it, if it is an error that a share coordinator returns.
 pub fn failure(error: ResponseError) -> Failure {
     use ResponseError::*;
     let message = match error {
@@ -77,7 +77,7 @@ pub(crate) fn check_batch_count(batches: &[StateBatch]) -> Result<(), Failure> {
 }
 
 impl Operation {
-    /// Refuses what no state would allow.
+    /// Runs the checks that do not depend on the stored state.
     pub(crate) fn check(&self, key: &SharePartitionKey) -> Result<(), Failure> {
         let not_negative = |name: &str, number: i32| match number {
             0.. => Ok(()),

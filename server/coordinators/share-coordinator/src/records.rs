@@ -12,7 +12,7 @@ const SNAPSHOT: i16 = 0;
 const UPDATE: i16 = 1;
 const VALUE_VERSION: i16 = 0;
 const DELIVERY_COMPLETE_COUNT: u32 = 0;
-/// Key and value of a snapshot, without the group id and the batches.
+/// The size of the key and value of a snapshot, without the group id and the batches.
 const FIXED_BYTES: usize = 72;
 const BATCH_BYTES: usize = 20;
 
@@ -50,12 +50,12 @@ pub(crate) struct Value {
 pub(crate) enum Kind {
     /// The whole state. The times differ if it was written again only so that the log can be pruned.
     Snapshot { create_ms: i64, write_ms: i64 },
-    /// What is merged into the state. Its state epoch is not stored.
+    /// A change that is merged into the state. It does not store the state epoch.
     Update,
 }
 
 impl ShareRecord {
-    /// The most that key and value take.
+    /// An upper bound on the encoded size of the key and value.
     pub(crate) fn size(&self) -> usize {
         let batches = self.value.as_ref().map(|value| value.state.batches.len());
         FIXED_BYTES + self.key.group_id.len() + batches.unwrap_or(0) * BATCH_BYTES

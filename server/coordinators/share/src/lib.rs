@@ -1,8 +1,8 @@
 //! The rules of share groups (KIP-932) on a partition's leader, without I/O, clock, lock or randomness.
 //!
-//! - [`SharePartition`]: which records of one partition are with which member of one group;
+//! - [`SharePartition`]: which records of one partition are acquired by which member of one group;
 //! - [`Sessions`]: the partitions that each member fetches from a broker;
-//! - [`StoredState`] and [`Persister`]: what outlasts the leader, and the calls that keep it.
+//! - [`StoredState`] and [`Persister`]: the state that survives a leader change, and the calls that store it.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

@@ -11,7 +11,7 @@ use crate::stored::{SharePartitionKey, StateSummary, StoredState};
 #[non_exhaustive]
 pub struct Failure {
     pub error: ResponseError,
-    /// The cause, for a person.
+    /// The human-readable cause.
     pub message: String,
 }
 
@@ -27,10 +27,11 @@ pub type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 
 
 /// Stores the state of share partitions, at whichever broker coordinates each.
 ///
-/// A call finds the coordinator and tries again while that moves or loads, and then fails with
-/// COORDINATOR_NOT_AVAILABLE. A change that has failed in this way may still take effect, at any later time.
+/// A call finds the coordinator and retries while the coordinator is moving or loading. If that lasts too long, the
+/// call fails with COORDINATOR_NOT_AVAILABLE. A change that has failed in this way may still take effect, at any later
+/// time.
 pub trait Persister: Send + Sync + 'static {
-    /// Begins the state anew at `start_offset`, unless it has a higher state epoch.
+    /// Resets the state to `start_offset`, unless the stored state epoch is higher.
     fn initialize(
         &self,
         key: &SharePartitionKey,
@@ -41,7 +42,7 @@ pub trait Persister: Send + Sync + 'static {
     /// Returns the state, and fences the leaders of lower epochs.
     fn read(&self, key: &SharePartitionKey, leader_epoch: i32) -> Call<'_, StoredState>;
 
-    /// Has `change` [merged](StoredState::merge) into the state, unless one of its epochs is fenced.
+    /// [Merges](StoredState::merge) `change` into the state, unless its leader epoch or state epoch is fenced.
     fn write(&self, key: &SharePartitionKey, change: StoredState) -> Call<'_, ()>;
 
     /// Removes the state, if there is any.

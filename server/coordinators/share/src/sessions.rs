@@ -1,7 +1,7 @@
 //! Share sessions: the partitions that each member fetches from one broker, and the order of its requests.
 //!
-//! A session has no time-out and is never evicted. It ends when its member closes it, or with the connection that opened
-//! it; what the member still holds is then to be released.
+//! A session has no timeout and is never evicted. It ends when its member closes it, or with the connection that opened
+//! it. The caller must then release the member's acquired records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,9 +17,11 @@ pub const FINAL_EPOCH: i32 = -1;
 /// The memory of a session without its group's id, and that of a partition in it.
 const SESSION_BYTES: usize = 2048;
 const PARTITION_BYTES: usize = 2 * size_of::<SessionPartition>();
-/// A session up to this size is limited only by the number of sessions, so that large ones cannot keep it out.
+/// A session up to this size is exempt from the memory limit, so that large sessions cannot lock it out. The limit on
+/// the number of sessions still applies.
 const SMALL_SESSION_BYTES: usize = 4096;
-/// One session may have this part of the room. Each of its fetches takes many times its memory for a moment.
+/// One session may use the memory limit of all sessions divided by this, because each fetch briefly needs many times
+/// the session's memory.
 const SESSIONS_IN_ROOM: usize = 16;
 
 /// The member that a session belongs to.
@@ -29,7 +31,7 @@ pub struct Member {
     pub group_id: Arc<str>,
     /// The id that the client has chosen.
     pub member_id: Arc<str>,
-    /// Tells a session from the one that it has replaced.
+    /// Distinguishes a session from the one that it has replaced.
     serial: u64,
 }
 
@@ -37,9 +39,10 @@ pub struct Member {
 #[non_exhaustive]
 pub struct SessionPartition {
     pub id: TopicIdPartition,
-    /// Whether the next response has it even without records: it is new in the session, or had an error.
+    /// Whether the next response includes the partition even without records: it is new in the session, or had an
+    /// error.
     pub must_report: bool,
-    /// Whether it was ever reported without an error, and so has existed.
+    /// Whether the partition was ever reported without an error, and so has existed.
     pub was_served: bool,
 }
 
@@ -77,7 +80,7 @@ impl Sessions {
         self.bytes
     }
 
-    /// Whether a member of this group has one.
+    /// Whether a member of this group has a session.
     pub fn has_group(&self, group_id: &str) -> bool {
         self.by_group.contains_key(group_id)
     }
@@ -87,14 +90,15 @@ impl Sessions {
         members.is_some_and(|members| members.contains_key(&member.member_id))
     }
 
-    /// Whether the member still has the session for which it was returned.
+    /// Whether the session that `member` identifies is still open and has not been replaced.
     pub fn is_current(&self, member: &Member) -> bool {
         let members = self.by_group.get(&member.group_id);
         let session = members.and_then(|members| members.get(&member.member_id));
         session.is_some_and(|session| session.member.serial == member.serial)
     }
 
-    /// Opens a session without partitions. It takes the place of one that the member has, which releases nothing.
+    /// Opens a session without partitions. It replaces the member's existing session, if any, without releasing
+    /// records.
     ///
     /// # Errors
     /// SHARE_SESSION_LIMIT_REACHED.
@@ -129,7 +133,7 @@ impl Sessions {
         Ok(member)
     }
 
-    /// Takes a request of an open session. One with [`FINAL_EPOCH`] passes, and is to be followed by
+    /// Checks a request's epoch and advances the session's. [`FINAL_EPOCH`] is always accepted, and must be followed by
     /// [`close`](Self::close).
     ///
     /// # Errors
@@ -150,8 +154,8 @@ impl Sessions {
     /// Adds and removes the partitions that a fetch names, and returns all, in the order in which to try them.
     ///
     /// # Errors
-    /// SHARE_SESSION_LIMIT_REACHED when the session is too large for `room`, the bytes of all sessions. It is to be
-    /// closed then.
+    /// SHARE_SESSION_LIMIT_REACHED when the session is too large for `room`, the memory limit of all sessions. The
+    /// caller must then close the session.
     pub fn update(
         &mut self,
         member: &Member,
@@ -192,9 +196,9 @@ impl Sessions {
         Ok(partitions.clone())
     }
 
-    /// Moves a partition to the back, because it was the first of a response to deliver records and so had the whole
-    /// of the limits. Each of n partitions with available records thus has that place within n responses with records,
-    /// however many empty fetches lie between them.
+    /// Moves a partition to the back of the fetch order after it was the first in a response to deliver records, and so
+    /// could use the full fetch limits. Each of n partitions with available records thus comes first within n non-empty
+    /// responses, however many empty fetches lie between them.
     pub fn on_served_first(&mut self, member: &Member, id: TopicIdPartition) {
         if let Some(session) = find(&mut self.by_group, (&member.group_id, &member.member_id))
             && let Some(index) = session.partitions.iter().position(|it| it.id == id)

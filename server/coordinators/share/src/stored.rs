@@ -7,7 +7,7 @@ use uuid::Uuid;
 /// A start offset that `share.auto.offset.reset` has yet to decide.
 pub const UNKNOWN_OFFSET: i64 = -1;
 
-/// The most batches in a write or a state. Their snapshot fits into a record batch of 1 MiB.
+/// The maximum number of state batches in a write or a state. Their snapshot fits into a record batch of 1 MiB.
 pub const MAX_STATE_BATCHES: usize = 50_000;
 
 /// A topic's id and a partition's index.
@@ -21,19 +21,19 @@ pub struct SharePartitionKey {
     pub partition: i32,
 }
 
-/// Where a record is on its way through a share group. The numbers are those of Kafka's records and requests.
+/// The delivery state of a record in a share group. The numbers are those of Kafka's records and requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(i8)]
 pub enum DeliveryState {
-    /// It waits to be delivered.
+    /// The record waits to be delivered.
     Available = 0,
-    /// It is locked for one member. A leader never stores this.
+    /// The record is locked for one member. A leader never stores this.
     Acquired = 1,
-    /// It was accepted.
+    /// The record was accepted.
     Acknowledged = 2,
-    /// It is given up, and its dead letter is not written yet.
+    /// The record will not be delivered again, and its dead letter is not written yet.
     Archiving = 3,
-    /// It was rejected, was delivered too often, or is no record for consumers.
+    /// The record was rejected, reached the delivery limit, or is not visible to consumers.
     Archived = 4,
 }
 
@@ -62,10 +62,11 @@ pub struct StateBatch {
 }
 
 impl StateBatch {
-    /// Of two batches for an offset, the one with the higher rank is the later.
+    /// Orders batches that cover the same offset: the higher rank is the newer state.
     ///
-    /// Apache Kafka compares the counts first. But a count is not stored at each delivery, so a leader that has loaded
-    /// the state again may accept a record with a lower count than a release that was still on its way has.
+    /// Apache Kafka compares delivery counts first. But the count is not stored at each delivery. So a leader that has
+    /// reloaded the state may accept a record at a lower count than that of a release still in flight, and the
+    /// acceptance must win.
     fn rank(&self) -> (bool, bool, i16, DeliveryState) {
         let is_given_up = self.state == DeliveryState::Archiving;
         let count = self.delivery_count;
@@ -73,25 +74,25 @@ impl StateBatch {
     }
 }
 
-/// The state of a share partition, or a change of it. An offset from the start on that no batch has is available and
-/// has never been delivered.
+/// The state of a share partition, or a change to it. An offset at or above the start offset that is in no batch is
+/// available and has never been delivered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredState {
-    /// Raised when the group coordinator begins the state anew.
+    /// Raised when the group coordinator resets the state.
     pub state_epoch: i32,
     /// The epoch of the partition's leader.
     pub leader_epoch: i32,
-    /// All below it is done with. May be [`UNKNOWN_OFFSET`].
+    /// No record below this offset is delivered again. May be [`UNKNOWN_OFFSET`].
     pub start_offset: i64,
-    /// How many offsets from the start on are final; -1 if that is not known.
+    /// How many offsets at or above the start offset are in a final state; -1 if that is not known.
     pub delivery_complete_count: i32,
-    /// After a merge they are ascending and do not overlap.
+    /// The state batches. After a merge they are ascending and do not overlap.
     pub batches: Vec<StateBatch>,
 }
 
 impl StoredState {
-    /// Takes in the start offset, the count and the batches of `change`, and leaves the epochs as they are.
-    /// The result does not depend on the order in which changes come, nor on how often.
+    /// Merges the start offset, delivery-complete count and batches of `change`, and keeps the epochs. The result is
+    /// the same if changes are reordered or repeated.
     pub fn merge(&mut self, change: &Self) {
         let position = |state: &Self| (state.start_offset, state.delivery_complete_count);
         (self.start_offset, self.delivery_complete_count) = position(self).max(position(change));
@@ -100,7 +101,8 @@ impl StoredState {
     }
 }
 
-/// What is listed of a share partition. One without state has -1 in each field but the state epoch, which is 0.
+/// A share partition's state without its batches. If there is no state, the state epoch is 0 and all other fields are
+/// -1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateSummary {
     /// See [`StoredState::state_epoch`].

@@ -20,7 +20,7 @@ type SharedShard = Arc<Shard<TransactionShard>>;
 
 /// Where new producer ids come from.
 pub trait ProducerIdSource: Send + Sync + 'static {
-    /// An id that no producer has had, or `None` if there is none to be had now.
+    /// Allocates an unused producer id, or returns `None` if none is available now.
     fn allocate(&self) -> BoxFuture<'static, Option<i64>>;
 }
 
@@ -35,13 +35,13 @@ impl MarkerRoom {
         Self(Arc::new(Semaphore::new(Semaphore::MAX_PERMITS)))
     }
 
-    /// To be called before the first marker is sent.
+    /// Limits the memory of the markers in flight to `bytes`. Call this before the first marker is sent.
     pub(crate) fn limit_to(&self, bytes: usize) {
         let excess = (self.0.available_permits()).saturating_sub(bytes / MARKER_BYTES);
         self.0.forget_permits(excess);
     }
 
-    /// Sends the markers of one transaction as room comes free, and reports the results as they come.
+    /// Sends the markers of one transaction as permits become available, and reports the results as they come.
     async fn send_all<P, R>(
         self,
         mut waiting: VecDeque<P>,
@@ -108,7 +108,8 @@ impl Actions {
         }
     }
 
-    /// Where no marker has to be waited for, the transaction is complete before its EndTxn is answered.
+    /// Sends a transaction's markers. If all of them are committed immediately, no task is spawned, and the transaction
+    /// is complete before its EndTxn is answered.
     fn send_markers(
         &self,
         shard: &SharedShard,
@@ -156,9 +157,9 @@ fn spawn_while_loaded(shard: &SharedShard, work: impl Future<Output = ()> + Send
 
 /// Whether the partition needs no further marker of this transaction.
 ///
-/// A partition that knows a later epoch of the producer never takes the marker, so waiting would block the id for good.
-/// One that knows a later coordinator may not have committed that coordinator's marker yet, so the completion is left
-/// to that coordinator.
+/// A partition that knows a later epoch of the producer never accepts the marker, so waiting would block the
+/// transactional id permanently. A partition that knows a later coordinator may not have committed that coordinator's
+/// marker yet, so the completion is left to that coordinator.
 fn is_settled(
     transactional_id: &str,
     partition: &TopicPartition,

@@ -19,7 +19,8 @@ use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState}
 use crate::records::MAX_ID_BYTES;
 use crate::state::{Outcome, Request, TransactionShard};
 
-/// After so long a client is told to ask again. Its id stays pending until the fate of the record is known.
+/// How long a request waits before it gets a retriable error. The transactional id stays pending until the outcome of
+/// the append is known.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The broker that coordinates a transactional id, if there is one.
@@ -33,15 +34,16 @@ pub struct TransactionMetrics {
     pub ids_by_state: Vec<(&'static str, usize)>,
     /// Complete transactions whose record was refused and waits for another try.
     pub append_retries: usize,
-    /// The longest loading of a partition.
+    /// The longest time that a partition took to load.
     pub load_time_max: Duration,
-    /// The average loading of a partition.
+    /// The average time that a partition took to load.
     pub load_time_avg: Duration,
 }
 
 /// Serves transactional ids. Without `__transaction_state` it has no task and no timer.
 ///
-/// A request that meets another transition of its id waits briefly for it, before it gets CONCURRENT_TRANSACTIONS.
+/// A request that arrives during another state transition of its id waits briefly for it, before it gets
+/// CONCURRENT_TRANSACTIONS.
 pub struct TransactionCoordinator {
     shards: Arc<Coordinator<TransactionShard>>,
     feature_level: Arc<AtomicI16>,
@@ -81,7 +83,7 @@ impl TransactionCoordinator {
         })
     }
 
-    /// Has its state count against `budget`. To be called before the start.
+    /// Charges the coordinator's state to `budget`. Call this before `on_start`.
     #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
@@ -89,21 +91,21 @@ impl TransactionCoordinator {
         (self.marker_room).limit_to(budget.account.bound.limit.unwrap_or(default) / 4);
     }
 
-    /// Takes up the partitions that `local_broker` leads when the broker starts.
+    /// Loads the partitions that `local_broker` leads at startup.
     pub fn on_start(&self, image: &ClusterImage, local_broker: BrokerId) {
         self.feature_level
             .store(image.transaction_version(), Ordering::Relaxed);
         self.shards.on_start(image, local_broker);
     }
 
-    /// Follows a change of the metadata, after the replica manager has.
+    /// Loads and unloads partitions after a metadata change. The replica manager must have applied the change first.
     pub fn on_metadata(&self, image: &ClusterImage, delta: &ClusterDelta, local_broker: BrokerId) {
         self.feature_level
             .store(image.transaction_version(), Ordering::Relaxed);
         self.shards.on_metadata(image, delta, local_broker);
     }
 
-    /// Answers all that is parked; nothing is served from now on.
+    /// Answers all parked requests and refuses all later ones.
     pub fn shutdown(&self) {
         self.shards.shutdown();
     }
@@ -185,7 +187,7 @@ impl TransactionCoordinator {
             .ok_or(ResponseError::TransactionalIdNotFound)
     }
 
-    /// Looks at every id, under the lock of its partition. Fails while one is being loaded.
+    /// Calls `look` for every transactional id, under its shard's lock. Fails while a partition is loading.
     pub fn for_each(
         &self,
         look: &mut dyn FnMut(&str, &TransactionMetadata),
@@ -194,7 +196,7 @@ impl TransactionCoordinator {
             .read_all(|state| state.all().for_each(|(id, metadata)| look(id, metadata)))
     }
 
-    /// Counts over the partitions that are loaded.
+    /// Collects the metrics of the loaded partitions.
     pub fn metrics(&self) -> TransactionMetrics {
         let load_times = self.shards.load_times();
         let mut metrics = TransactionMetrics {

@@ -70,7 +70,7 @@ impl CoordinatorLog<TransactionShard> for TransactionLog {
                     tracing::warn!(partition, offset, %error, "passing over a transaction record");
                     Ok(None)
                 }
-                // Going on from an older record could abort what was committed.
+                // Fail the load. Continuing from an older record could abort a transaction that was committed.
                 Err(error) => {
                     tracing::error!(partition, offset, %error, "a transaction record cannot be read");
                     Err(ResponseError::CorruptMessage)

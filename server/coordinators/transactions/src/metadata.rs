@@ -22,7 +22,8 @@ impl ProducerIdAndEpoch {
     /// No producer, as on the wire.
     pub const NONE: Self = Self { id: -1, epoch: -1 };
 
-    /// Whether a client can get no higher epoch: the highest is kept for the markers that fence it.
+    /// Whether the producer id has run out of epochs. The highest epoch is reserved for the markers that fence the
+    /// producer.
     pub(crate) fn is_exhausted(self) -> bool {
         self.epoch >= i16::MAX - 1
     }
@@ -85,7 +86,7 @@ impl TransactionState {
 /// The producer of a transactional id and its latest transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionMetadata {
-    /// Who may write; in a prepared state, what the markers carry.
+    /// The producer id and epoch that may write. In a prepared state, the markers carry them.
     pub producer: ProducerIdAndEpoch,
     /// The producer id that the latest transition replaced.
     pub previous_producer_id: Option<i64>,
@@ -107,7 +108,7 @@ pub struct TransactionMetadata {
 }
 
 impl TransactionMetadata {
-    /// What the client goes on with.
+    /// The producer id and epoch that the client uses next.
     pub(crate) fn next_producer(&self) -> ProducerIdAndEpoch {
         match self.next_producer_id {
             Some(id) => ProducerIdAndEpoch { id, epoch: 0 },

@@ -35,7 +35,7 @@ pub(crate) enum RecordError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TransactionRecord {
     pub(crate) id: TransactionalId,
-    /// `None` forgets the id.
+    /// The id's state, or `None` for a tombstone.
     pub(crate) metadata: Option<TransactionMetadata>,
     /// Whether the value has version 1 even if it needs no tagged field.
     pub(crate) is_flexible: bool,
@@ -64,7 +64,8 @@ impl TransactionRecord {
                 (metadata.transaction_version != 0).then_some(&version[..]),
             ),
         ];
-        // Without its tags a change of the producer id would not survive a failover.
+        // Use the flexible version whenever there are tagged fields, or a change of producer id would not survive a
+        // failover.
         let is_flexible = self.is_flexible || tags.iter().any(|(_, value)| value.is_some());
 
         let mut out = Vec::with_capacity(128);
@@ -177,7 +178,7 @@ fn read_metadata(
         transaction_version: 0,
     };
     if is_flexible {
-        // Apache Kafka also writes a previous id that is the present one.
+        // Apache Kafka may write the current producer id as the previous one. Treat that as absent.
         let other = |other: i64| (other >= 0 && other != id).then_some(other);
         reader.tagged_fields(|tag, mut field| {
             match tag {

@@ -34,16 +34,16 @@ pub type AssignedPartitions = BTreeMap<TopicIdPartition, i32>;
 pub enum ConsumerRecord {
     /// The group's epoch.
     Group(Option<GroupEpoch>),
-    /// The subscribed topics as Apache Kafka stored them until 4.0; only ever deleted. In a share group, which
-    /// partitions have state.
+    /// The subscribed topics as Apache Kafka stored them until 4.0. A consumer group only ever deletes this record. A
+    /// share group uses it to list the partitions that have state.
     PartitionMetadata(Option<Bytes>),
-    /// What a member said about itself.
+    /// A member's subscription and client details.
     Member(MemberId, Option<Arc<Subscription>>),
     /// The epoch of the target assignment.
     TargetMetadata(Option<TargetEpoch>),
-    /// What a member shall own.
+    /// A member's target assignment.
     Target(MemberId, Option<Arc<Partitions>>),
-    /// What a member owns.
+    /// A member's current assignment.
     Current(MemberId, Option<Arc<CurrentAssignment>>),
     /// The topics that a regular expression matched.
     Regex(Arc<str>, Option<Arc<ResolvedRegex>>),
@@ -51,7 +51,7 @@ pub enum ConsumerRecord {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct GroupEpoch {
-    /// Rises with everything that calls for a new assignment.
+    /// The group epoch. Every change that requires a new assignment increments it.
     pub epoch: i32,
     /// The hash of the subscribed topics' ids, partitions and racks (KIP-1101).
     pub metadata_hash: i64,
@@ -61,7 +61,7 @@ pub struct GroupEpoch {
 pub struct TargetEpoch {
     /// The group epoch that the target assignment was made for.
     pub epoch: i32,
-    /// When it was made; 0 lets the next one be made at once (KIP-1263).
+    /// When the assignment was computed; 0 allows the next one immediately (KIP-1263).
     pub timestamp_ms: i64,
 }
 
@@ -79,7 +79,7 @@ pub struct Subscription {
     pub topics: Arc<TopicNames>,
     /// The regular expression subscribed to; empty for none.
     pub regex: Arc<str>,
-    /// How long the member may take to give up partitions.
+    /// How long the member may take to revoke partitions.
     pub rebalance_timeout_ms: i32,
     /// The assignor that the member asks for.
     pub assignor: Option<Arc<str>>,
@@ -92,18 +92,18 @@ pub struct Subscription {
 pub struct ClassicMember {
     /// The member's own session timeout.
     pub session_timeout_ms: i32,
-    /// The names of its assignors with its metadata for each, best first.
+    /// The member's assignors and its metadata for each, in order of preference.
     pub protocols: Vec<(Arc<str>, Bytes)>,
 }
 
-/// How far a member has come towards its target.
+/// The member's progress in reconciling with its target assignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MemberState {
-    /// It has the target of its epoch.
+    /// The member owns the target assignment of its epoch.
     Stable,
-    /// It has to give up partitions before it gets the next epoch.
+    /// The member must revoke partitions before it gets the next epoch.
     UnrevokedPartitions,
-    /// It waits for partitions that others still own.
+    /// The member waits for partitions that other members still own.
     UnreleasedPartitions,
     /// Written by a later release of Apache Kafka.
     Unknown(i8),
@@ -113,13 +113,13 @@ pub enum MemberState {
 pub struct CurrentAssignment {
     /// The member epoch; -2 while a static member is away.
     pub epoch: i32,
-    /// The epoch before, which a member still has if an answer was lost.
+    /// The previous member epoch, which the member still uses if a response was lost.
     pub previous_epoch: i32,
-    /// How far the member has come.
+    /// The member's reconciliation state.
     pub state: MemberState,
-    /// What the member is told to own.
+    /// The partitions currently assigned to the member.
     pub assigned: AssignedPartitions,
-    /// What it owns until it says that it has given it up.
+    /// The partitions that the member must revoke. It owns them until it confirms the revocation.
     pub pending_revocation: AssignedPartitions,
 }
 
@@ -230,7 +230,7 @@ pub(super) fn read_value<T>(
     }
 }
 
-/// An epoch, and a tagged number that is left out when it is 0.
+/// Writes an epoch, and a tagged field that is omitted when it is 0.
 pub(super) fn put_epoch(out: &mut Vec<u8>, epoch: i32, tagged: i64) -> Result<(), RecordError> {
     out.put_i32(epoch);
     put_first_tag(out, (tagged != 0).then_some(&tagged.to_be_bytes()))
@@ -304,7 +304,8 @@ fn put_assigned(out: &mut Vec<u8>, partitions: &AssignedPartitions) -> Result<()
     Ok(())
 }
 
-/// Partitions that were written without an epoch, before Apache Kafka 4.3, get `default_epoch`.
+/// Reads assigned partitions with their epochs. Partitions that were written without an epoch, before Apache Kafka 4.3,
+/// get `default_epoch`.
 fn read_assigned(
     value: &mut Reader<'_>,
     default_epoch: i32,
@@ -351,7 +352,7 @@ impl Subscription {
 }
 
 impl ClassicMember {
-    /// As a tagged, nullable structure: it begins with 1 where null is 0.
+    /// Encodes the member as a nullable struct in a tagged field. The first byte is 1; a null struct would have 0.
     fn encode(&self) -> Result<Vec<u8>, RecordError> {
         let mut out = vec![1];
         out.put_i32(self.session_timeout_ms);

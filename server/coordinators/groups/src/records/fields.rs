@@ -19,10 +19,10 @@ pub enum RecordError {
     InvalidUtf8,
     #[error("a variable-length integer is too long")]
     InvalidVarint,
-    /// A string or an array is longer than its field can say.
+    /// A string or an array is too long for its length prefix.
     #[error("a string or array is too long for its field")]
     TooLong,
-    /// The value has a version that did not exist when this was written.
+    /// The value has a version that this release does not know.
     #[error("unknown value version {0}")]
     UnknownVersion(i16),
 }
@@ -36,7 +36,7 @@ impl From<ReadError> for RecordError {
     }
 }
 
-/// Of the negative lengths, only -1 is null.
+/// Reads a nullable string. A length of -1 means null, and any other negative length is an error.
 pub(crate) fn read_nullable_string(
     reader: &mut Reader<'_>,
     flexible: bool,
@@ -130,7 +130,7 @@ pub(crate) fn put_first_tag(out: &mut Vec<u8>, field: Option<&[u8]>) -> Result<(
     Ok(())
 }
 
-/// Reads the end of a flexible structure: the field with tag 0 through `read`, and past all others.
+/// Reads the tagged fields of a flexible structure. Tag 0 is decoded by `read`, and all other tags are skipped.
 pub(crate) fn read_first_tag<T>(
     reader: &mut Reader<'_>,
     read: impl Fn(&mut Reader<'_>) -> Result<T, RecordError>,
@@ -145,7 +145,7 @@ pub(crate) fn read_first_tag<T>(
     Ok(first)
 }
 
-/// Memory grows with the elements that are read, not with the count that is claimed.
+/// Reads an array. It does not preallocate, so a corrupt element count cannot exhaust memory.
 pub(crate) fn read_array<T, C: FromIterator<T>>(
     reader: &mut Reader<'_>,
     flexible: bool,

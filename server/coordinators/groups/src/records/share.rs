@@ -28,7 +28,7 @@ const TARGET_KEY: i16 = 13;
 const CURRENT_KEY: i16 = 14;
 pub(super) const PARTITION_STATES_KEY: i16 = 15;
 
-/// A member of a share group has no other state.
+/// The stored member state. Members of a share group are always stable.
 const STABLE: i8 = 0;
 
 pub(super) fn put_key(
@@ -143,7 +143,7 @@ fn read_current(value: &mut Reader<'_>) -> Result<Arc<CurrentAssignment>, Record
     )))
 }
 
-/// What a member of a share group has: nothing to revoke, and no epoch for each partition.
+/// Builds the current assignment of a share group member, which has no pending revocations and no per-partition epochs.
 pub(crate) fn current(
     epoch: i32,
     previous_epoch: i32,
@@ -161,10 +161,11 @@ pub(crate) fn current(
 /// Which partitions have state at the share coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PartitionStates {
-    /// An Initialize may be on its way. If the partition is also initialized, it has had a start offset before.
+    /// Partitions for which an Initialize call may be in flight. A partition that is also in `initialized` has had a
+    /// start offset before.
     pub(crate) initializing: Partitions,
     pub(crate) initialized: Partitions,
-    /// Topics whose state may still be there, and does not count.
+    /// Topics whose state is being deleted. The state may still exist, but is no longer valid.
     pub(crate) deleting: BTreeSet<Uuid>,
 }
 
@@ -196,7 +197,8 @@ impl PartitionStates {
         Ok(states.unwrap_or_default())
     }
 
-    /// Only Apache Kafka reads the names of the topics. These, and their partitions, are too few to overflow a length.
+    /// Encodes the value. The topic names are written only because Apache Kafka reads them. Encoding cannot fail,
+    /// because there are too few topics and partitions to overflow a length prefix.
     pub(crate) fn encode<'a>(&self, name_of: impl Fn(Uuid) -> &'a str) -> Bytes {
         const NO_TAGS: u8 = 0;
         let put_length = |out: &mut Vec<u8>, length| write_length(length, Prefix::Compact, out);

@@ -16,13 +16,13 @@ pub(super) use self::codec::{GROUP_KEY, put_key, put_value};
 use super::{ConsumerRecord, Part};
 use crate::topology::{TaskId, Tasks, Topology};
 
-/// A topology epoch that is not there.
+/// Marks an absent topology epoch.
 pub(crate) const NO_EPOCH: i32 = -1;
 
 /// What a record of a Streams group has beyond that of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum StreamsFields {
-    /// Of a tombstone, and of the epoch of the target assignment.
+    /// No extra fields: used for a tombstone and for the epoch of the target assignment.
     Nothing,
     Group(Arc<AssignmentBasis>),
     Topology(Arc<Topology>),
@@ -31,14 +31,15 @@ pub(crate) enum StreamsFields {
     Current(Arc<CurrentTasks>),
 }
 
-/// What a group epoch rests on, besides the members and the topics.
+/// The inputs of a group epoch other than the members and the topics.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct AssignmentBasis {
-    /// The topology's epoch if its topics are all there and fit.
+    /// The topology's epoch if all its topics exist with the right partition counts, otherwise `NO_EPOCH`.
     pub(crate) validated_topology_epoch: i32,
     /// The settings of the assignor.
     pub(crate) settings: BTreeMap<Arc<str>, Arc<str>>,
-    /// The topology epochs whose description a plugin of Apache Kafka has stored, and has refused. They are only kept.
+    /// The topology epochs whose description an Apache Kafka plugin has stored and refused, in that order. Highwater
+    /// preserves them but does not use them.
     pub(crate) description_epochs: [i32; 2],
 }
 
@@ -52,12 +53,12 @@ impl Default for AssignmentBasis {
     }
 }
 
-/// What only a member of a Streams group says about itself.
+/// The member metadata that is specific to Streams groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StreamThread {
-    /// The epoch of the topology that it runs.
+    /// The epoch of the topology that the member runs.
     pub topology_epoch: i32,
-    /// Threads of one process share a state directory.
+    /// The id of the member's process. Threads of one process share a state directory.
     pub process_id: Arc<str>,
     /// `application.server`.
     pub endpoint: Option<Endpoint>,
@@ -81,18 +82,18 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    /// In the order of the records.
+    /// All roles, in the order in which records store them.
     pub(crate) const ALL: [Role; 3] = [Role::Active, Role::Standby, Role::Warmup];
 }
 
 /// The tasks of one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TasksByRole {
-    /// Those that it processes.
+    /// The tasks that the member processes.
     pub active: Tasks,
-    /// Those of which it keeps a copy of the state.
+    /// The tasks for which the member keeps a copy of the state.
     pub standby: Tasks,
-    /// Those whose state it copies in order to take them over.
+    /// The tasks whose state the member is restoring in order to take them over.
     pub warmup: Tasks,
 }
 
@@ -131,11 +132,11 @@ impl TasksByRole {
 /// The tasks that a member owns.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CurrentTasks {
-    /// What it is told to own.
+    /// The tasks currently assigned to the member.
     pub(crate) assigned: TasksByRole,
-    /// What it owns until it says that it has given it up.
+    /// The tasks that the member must revoke. It owns them until it confirms the revocation.
     pub(crate) pending_revocation: TasksByRole,
-    /// For the active tasks of both, the member epoch in which they were assigned.
+    /// The member epoch in which each active task was assigned, including tasks pending revocation.
     pub(crate) active_since: BTreeMap<TaskId, i32>,
 }
 

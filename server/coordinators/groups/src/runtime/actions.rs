@@ -1,4 +1,4 @@
-//! What shards want done outside their lock.
+//! Runs the background work that shards request, outside their locks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use super::machine::Groups;
 use crate::state::{Action, RegexSearch};
 
-/// Searches by regular expression that run at a time, however many groups ask.
+/// The maximum number of concurrent topic searches by regular expression, across all groups.
 const SEARCH_THREADS: usize = 2;
 
 pub(super) struct Actions {
@@ -45,7 +45,7 @@ impl Actions {
         let _turn = self.searching.acquire().await;
         match task::spawn_blocking(move || search.run()).await {
             Ok(matches) => {
-                // The next coordinator of a shard that has ended searches for itself.
+                // This fails if the shard was unloaded. The next coordinator then runs its own search.
                 let _ = shard.run(|groups, now| ((), groups.on_regexes_matched(matches, now)));
             }
             Err(error) if error.is_cancelled() => {}

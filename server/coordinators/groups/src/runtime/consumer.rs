@@ -13,7 +13,7 @@ use crate::state::{
 };
 
 impl GroupCoordinator {
-    /// Sets `group.consumer.*`, at the start and while running.
+    /// Sets `group.consumer.*`, at startup and on a dynamic configuration change.
     pub fn set_consumer_config(&self, config: ConsumerGroupConfig) {
         self.cluster.rcu(|cluster| Cluster {
             config: config.clone(),
@@ -69,7 +69,7 @@ impl GroupCoordinator {
             .read_committed(|groups| groups.describe_consumer_group(group_id))?
     }
 
-    /// How many new epochs of consumer groups were committed since the start.
+    /// How many new epochs of consumer groups were committed since startup.
     pub fn consumer_group_rebalances(&self) -> u64 {
         self.actions.rebalances.load(Ordering::Relaxed)
     }

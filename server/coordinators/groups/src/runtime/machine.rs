@@ -1,4 +1,4 @@
-//! Fits the groups and their log to the shared coordinator runtime.
+//! Adapts the groups and their log to the shared coordinator runtime.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ impl StateMachine for Groups {
     type Action = Action;
 
     const TOPIC: &'static str = OFFSETS_TOPIC;
-    // Members go on consuming while the topic has too few replicas.
+    // Loading does not wait for the commit, so that members keep consuming while the topic has too few replicas.
     const LOADS_UNTIL_COMMITTED: bool = false;
     const HAS_FIXED_PARTITIONS: bool = false;
 
@@ -110,7 +110,7 @@ where
     }
 }
 
-/// Makes batches of appends: it cuts one that is too large, and joins small offset commits.
+/// Turns appends into batches: splits an append that is too large, and combines small offset commits.
 pub(crate) struct GroupLog {
     pub(crate) log: Arc<dyn RecordLog>,
     /// Whether offset commits that arrive together may be appended as one batch.
@@ -138,7 +138,7 @@ impl CoordinatorLog<Groups> for GroupLog {
                 return append_batches(batches, &|batch| write(&units.records[batch]));
             }
         }
-        // One batch keeps the order in which Apache Kafka writes.
+        // An append that fits into one batch keeps Apache Kafka's record order.
         write(&append.all_records())
     }
 
@@ -157,7 +157,7 @@ impl CoordinatorLog<Groups> for GroupLog {
         let records = Vec::from_iter(records.map(RecordRef::Group));
         let batch = (self.log).append(partition, leader_epoch, None, &records, now_ms);
         let mut rest = batch.ok()?;
-        // Commits are awaited in the order of the log, so the first one stands for all.
+        // Commits are awaited in the order of the log, so only the first append needs the batch's commit future.
         let each = appends.iter().map(|append| {
             let base_offset = rest.base_offset;
             rest.base_offset += append.records.len() as i64;

@@ -73,7 +73,7 @@ impl GroupCoordinator {
         })
     }
 
-    /// Has its state count against `budget`. To be called before the start.
+    /// Charges the coordinator's state to `budget`. Call this before `on_start`.
     #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
@@ -83,7 +83,7 @@ impl GroupCoordinator {
         &self.config
     }
 
-    /// Takes note of the number of partitions that `__consumer_offsets` has.
+    /// Sets the partition count of `__consumer_offsets`.
     pub fn set_partitions(&self, partitions: i32) {
         self.shards.set_partitions(partitions);
     }
@@ -93,10 +93,10 @@ impl GroupCoordinator {
         self.shards.partition_for(group_id)
     }
 
-    /// A member id that nobody has: the client's id or instance id and a random part.
+    /// Generates a unique member id from `prefix` (the client id or instance id) and a random UUID.
     pub fn new_member_id(prefix: &str) -> Arc<str> {
         let suffix = format!("-{}", random::uuid());
-        // An id that no record can hold would keep the whole group from being stored.
+        // Truncate the prefix: an id that is too long for a record would prevent the whole group from being stored.
         let mut end = prefix.len().min(MAX_ID_BYTES - suffix.len());
         while !prefix.is_char_boundary(end) {
             end -= 1;
@@ -109,15 +109,17 @@ impl GroupCoordinator {
         self.shards.on_elected(partition, leader_epoch);
     }
 
-    /// This broker no longer leads a partition: whoever waits is sent to the next leader.
+    /// Unloads a partition that this broker no longer leads. Parked requests fail, so their clients find the new
+    /// leader.
     pub fn on_resigned(&self, partition: i32) {
         self.shards.on_resigned(partition);
     }
 
-    /// Topics were deleted, with the ids they had: what groups committed for them goes.
+    /// Deletes the committed offsets of deleted topics. `topics` has the name and id of each.
     pub fn on_topics_deleted(&self, topics: &[(Arc<str>, Uuid)]) {
         for shard in self.shards.shards() {
-            // A partition that is being loaded is found to hold other topic ids when its offsets are fetched.
+            // A shard that is still loading misses this. Its stale offsets are recognised by topic id when they are
+            // fetched.
             let _ = shard.run(|groups, _| ((), groups.on_topics_deleted(topics)));
             let _ = shard.run(|groups, now| ((), groups.forget_deleted_share_topics(now)));
         }
@@ -130,7 +132,7 @@ impl GroupCoordinator {
         shard.run(|groups, now| groups.expire_sessions(&group_id.into(), now))
     }
 
-    /// Answers all that is parked; nothing is served from now on.
+    /// Answers all parked requests and refuses all later ones.
     pub fn shutdown(&self) {
         self.shards.shutdown();
     }
@@ -188,7 +190,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Heartbeat. A partition that is being loaded answers without error: the member's session begins again after it.
+    /// Handles Heartbeat. While the partition is loading, the heartbeat succeeds, because all sessions restart after
+    /// the load.
     pub fn heartbeat(
         &self,
         group_id: &str,
@@ -207,7 +210,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// LeaveGroup: the result for each member, or one for the request, when the departures are committed.
+    /// Handles LeaveGroup. Answers once the removals are committed, with a result per member or one error for the
+    /// request.
     pub fn leave_and_wait(
         &self,
         group_id: &str,
@@ -226,7 +230,8 @@ impl GroupCoordinator {
         })
     }
 
-    /// The partition that a transaction must have before it commits offsets of the group, if it is served here.
+    /// Returns the group's partition of `__consumer_offsets`, which a transaction must add before it commits offsets
+    /// for the group. Fails unless this broker serves that partition.
     pub fn served_partition(&self, group_id: &str) -> Result<i32, ResponseError> {
         let shard = self.shard_of_named(group_id)?;
         shard.read(|_| shard.partition())
@@ -310,7 +315,7 @@ impl GroupCoordinator {
         Duration::from_millis(u64::try_from(self.config.offset_commit_timeout_ms).unwrap_or(0))
     }
 
-    /// Looks at a group's committed offsets; `None` if there is no such group.
+    /// Calls `look` with a group's committed offsets, or with `None` if there is no such group.
     pub fn with_offsets<R>(
         &self,
         group_id: &str,
@@ -320,9 +325,9 @@ impl GroupCoordinator {
             .read(|groups| look(groups.group(group_id).map(Group::offsets)))
     }
 
-    /// OffsetFetch: looks at a group's committed offsets, and at the partitions whose offset an open transaction may
-    /// still change. The sender may name itself as a member of a consumer group, and must then have that member's epoch.
-    /// Fails with COORDINATOR_LOAD_IN_PROGRESS until the records that were loaded are committed.
+    /// OffsetFetch: calls `look` with a group's committed offsets, and the partitions whose offset an open transaction
+    /// may still change. The sender may name itself as a member of a consumer group, and must then have that member's
+    /// epoch. Fails with COORDINATOR_LOAD_IN_PROGRESS until the records that were loaded are committed.
     pub fn fetch_offsets<R>(
         &self,
         group_id: &str,

@@ -21,10 +21,10 @@ use crate::state::{
     ConsumerGroupDescription, ConsumerHeartbeat, GroupReply, HeartbeatReply, Intent, Refusal,
 };
 
-/// How often, and how long apart, an administrator's request looks whether the group's running round has ended.
+/// How many times, and at what interval, an admin request checks whether the group's running round has finished.
 const TURN_LOOKS: u32 = 100;
 const TURN_PAUSE: Duration = Duration::from_millis(50);
-/// How long such a request waits for its own round: less than clients wait for an answer.
+/// How long an admin request waits for its own round. It is shorter than the clients' request timeout.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The result of each partition that a call was made for.
@@ -32,12 +32,12 @@ type Results = BTreeMap<TopicIdPartition, Result<(), Failure>>;
 
 #[doc(hidden)]
 impl GroupCoordinator {
-    /// Lets share groups be served, with their state where this keeps it. Only the first call counts.
+    /// Enables share groups, whose state `persister` stores. Only the first call has an effect.
     pub fn set_share_persister(&self, persister: Arc<dyn Persister>) {
         self.persister.get_or_init(|| persister);
     }
 
-    /// Sets `group.share.*`, at the start and while running.
+    /// Sets `group.share.*`, at startup and on a dynamic configuration change.
     pub fn set_share_config(&self, config: ShareGroupConfig) {
         self.share.config.store(Arc::new(config));
     }
@@ -48,7 +48,7 @@ impl GroupCoordinator {
         self.persister.get().is_some() && self.cluster.load().image.share_version() >= 1
     }
 
-    /// ShareGroupHeartbeat. The fields that it lacks are not set in `request`.
+    /// Handles ShareGroupHeartbeat. Fields that only ConsumerGroupHeartbeat has are unset in `request`.
     pub fn share_heartbeat(
         &self,
         request: &ConsumerHeartbeat,
@@ -64,7 +64,7 @@ impl GroupCoordinator {
                 (groups.is_round_due(group_id, now), effects)
             })?;
             if is_round_due {
-                // A later heartbeat finds what this round leaves undone.
+                // The result is ignored: a later heartbeat starts another round for anything left undone.
                 let round = self.runner(group_id, Intent::Follow)?;
                 self.actions
                     .tasks
@@ -100,7 +100,7 @@ impl GroupCoordinator {
         self.administer(group_id, Intent::Alter(start_offsets))
     }
 
-    /// DeleteShareGroupOffsets, for topics that exist. One that the group does not know has no results.
+    /// DeleteShareGroupOffsets, for topics that exist. A topic that the group does not know has no results.
     pub fn delete_share_offsets(
         &self,
         group_id: &GroupId,
@@ -109,7 +109,7 @@ impl GroupCoordinator {
         self.administer(group_id, Intent::DeleteOffsets(topics))
     }
 
-    /// How many new epochs of share groups were committed since the start.
+    /// How many new epochs of share groups were committed since startup.
     pub fn share_group_rebalances(&self) -> u64 {
         self.share.rebalances.load(Ordering::Relaxed)
     }
@@ -122,7 +122,7 @@ impl GroupCoordinator {
         deleted.map(|result| result.map(drop).map_err(|refusal| refusal.error))
     }
 
-    /// The round has a task of its own, so it ends even if its client does not wait.
+    /// Runs an admin request as a round. The round has its own task, so it finishes even if the client stops waiting.
     fn administer(&self, group_id: &GroupId, intent: Intent) -> Answer<Result<Results, Refusal>> {
         let task = match self.runner(group_id, intent) {
             Ok(runner) => self.actions.tasks.spawn(task::boxed(runner.run_in_turn())),
@@ -155,7 +155,7 @@ struct RoundRunner {
 }
 
 impl RoundRunner {
-    /// Waits for the group's running round, and runs a second one if the first has found a higher state epoch.
+    /// Runs this round once the group's current round has finished, and retries once if a higher state epoch fenced it.
     async fn run_in_turn(self) -> Result<Results, Refusal> {
         let is_fenced = |result: &Result<(), Failure>| matches!(result, Err(failure) if failure.error == ResponseError::FencedStateEpoch);
         for _ in 0..TURN_LOOKS {

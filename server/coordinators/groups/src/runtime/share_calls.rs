@@ -1,4 +1,4 @@
-//! Makes the calls of a share group's round.
+//! Sends the share coordinator calls of one round of a share group.
 
 use futures_util::future::join_all;
 use highwater_share::{Failure, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
@@ -67,7 +67,8 @@ impl Round {
         if call == Call::Delete {
             return persister.delete(&key).await.map(|()| Ended::AsExpected);
         }
-        // State that an earlier group of this id has left may have any epoch, and an equal one would be kept.
+        // Read the stored epoch first. State left by an earlier group with this id may have any epoch, and an
+        // Initialize with an equal epoch would leave that state unchanged.
         let stored = persister.summary(&key).await?;
         let start_offset = match call {
             Call::Check if is_missing(&stored) => return Ok(Ended::NoState),

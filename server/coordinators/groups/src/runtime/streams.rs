@@ -15,7 +15,7 @@ use crate::state::{
 
 #[doc(hidden)]
 impl GroupCoordinator {
-    /// Sets `group.streams.*`, at the start and while running.
+    /// Sets `group.streams.*`, at startup and on a dynamic configuration change.
     pub fn set_streams_config(&self, config: StreamsConfig) {
         self.streams.config.store(Arc::new(config));
     }
@@ -58,7 +58,7 @@ impl GroupCoordinator {
             .read_committed(|groups| groups.describe_streams_group(group_id))?
     }
 
-    /// How many new epochs of Streams groups were committed since the start.
+    /// How many new epochs of Streams groups were committed since startup.
     pub fn streams_group_rebalances(&self) -> u64 {
         self.streams.rebalances.load(Ordering::Relaxed)
     }

@@ -22,7 +22,7 @@ use crate::records::GroupRecord;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedGroup {
     pub group_id: GroupId,
-    /// The protocol that it follows.
+    /// The protocol that the group uses.
     pub group_type: GroupType,
     /// The protocol type, empty for a simple group.
     pub protocol_type: Arc<str>,
@@ -198,7 +198,7 @@ impl GroupShard {
         }
     }
 
-    /// Deletes groups without members. Results that are `Ok` hold once the answer under `token` says so.
+    /// Deletes groups without members. An `Ok` result is final only once the reply to `token` reports success.
     pub fn delete_groups(
         &mut self,
         group_ids: &[GroupId],
@@ -244,7 +244,7 @@ impl GroupShard {
         offsets: Vec<GroupRecord>,
         effects: &mut Effects,
     ) -> Changed {
-        // No deadline begins, and no time is stored.
+        // Any time will do, because a deletion sets no deadline and stores no timestamp.
         let any_time = Now {
             wall_ms: 0,
             monotonic_ms: 0,

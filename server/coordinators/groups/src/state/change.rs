@@ -1,8 +1,8 @@
 //! Changes of a group that apply when their records are appended, and are undone if the append is refused.
 //!
-//! These are all changes of a consumer, a share or a Streams group, and the end and the replacement of a classic group.
-//! A refusal comes before any other operation runs, so only the last change of a group is ever undone. An append whose
-//! fate is unknown ends the shard.
+//! These are all changes of a consumer, a share or a Streams group, and the deletion and replacement of a classic
+//! group. A refusal comes before any other operation runs, so only the last change of a group is ever undone. If the
+//! outcome of an append is unknown, the shard is unloaded.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -21,11 +21,12 @@ use super::timers::Now;
 use crate::ids::{GroupId, GroupType, MemberId};
 use crate::records::{ConsumerRecord, GroupRecord, Part, Record, RecordRef};
 
-/// The error for a batch or a text that is too long for the log. Unlike the log's other refusals, a retry meets it again.
+/// The error for a batch or a string that is too large for the log. Unlike other append errors, it recurs on a retry.
 pub(super) const TOO_LARGE: ResponseError = ResponseError::UnknownServerError;
 
-/// The records of one commit, or the protocols of one member, before compression. Either has to fit into one batch, so
-/// `max.message.bytes` is the usual limit; this one bounds the memory and the time before that is found out.
+/// The size limit for the records of one commit, or the protocols of one member, before compression. Either has to fit
+/// into one batch, so `max.message.bytes` is the usual limit; this limit bounds the memory and time spent before the
+/// log refuses the batch.
 pub(super) const MAX_REQUEST_BYTES: usize = 8 << 20;
 
 /// An operation on one group id. It ends in [`append`](Self::append), [`refuse`](Self::refuse) or [`end`](Self::end).
@@ -38,29 +39,33 @@ pub(super) struct Change<'a> {
     pub(super) id: GroupId,
     /// Consumer, share or Streams.
     pub(super) group_type: GroupType,
-    /// Out of the shard while it changes; without any record if there is no such group of that type.
+    /// The group, which is moved out of the shard during the change. It is empty if no group of this id and type
+    /// exists.
     pub(super) group: Box<ConsumerGroup>,
     records: Vec<Record>,
     undo: Vec<Part>,
     notes: Vec<String>,
     /// Whether the group did not exist before.
     pub(super) is_new: bool,
-    /// The memory of the values that were put, and of those that they have replaced.
+    /// The memory of the values that this change has added and replaced.
     pub(super) added_bytes: usize,
     pub(super) removed_bytes: usize,
-    /// Whether the budget has already granted the difference.
+    /// Whether the budget has already granted the memory that this change adds.
     pub(super) is_admitted: bool,
-    /// Under this key a refusal is [remembered](super::memory::Refused).
+    /// The hash of the heartbeat that caused this change, under which a refusal is
+    /// [remembered](super::memory::Refused).
     pub(super) heartbeat: Option<u64>,
 }
 
 impl Change<'_> {
-    /// In a Streams group, the record keeps the other fields that its key has.
+    /// Applies `record` to the group and queues it for the append. In a Streams group, the Streams fields stored under
+    /// the record's key are preserved.
     pub(super) fn put(&mut self, record: ConsumerRecord) {
         self.put_part(self.part(record, None));
     }
 
-    /// A record with the fields that a Streams group has under its key, or for the member `instead`.
+    /// Wraps `record` as a part. In a Streams group, this adds the Streams fields stored under the record's key, or the
+    /// fields of the member `instead` if one is given.
     pub(super) fn part(&self, record: ConsumerRecord, instead: Option<&MemberId>) -> Part {
         let streams = (self.group_type == GroupType::Streams)
             .then(|| self.group.stored.streams().fields_for(&record, instead));
@@ -93,7 +98,7 @@ impl Change<'_> {
         &self.undo
     }
 
-    /// A line for the log, written only if the change is committed.
+    /// Adds a line for the broker's log, which is written only if the change is committed.
     pub(super) fn note(&mut self, note: String) {
         self.notes.push(note);
     }
@@ -104,7 +109,8 @@ impl Change<'_> {
             .extend(tombstones.into_iter().map(Record::Group));
     }
 
-    /// Ends the classic group, if there is one; its offsets stay. Whoever waits in it is told to join again.
+    /// Deletes the classic group, if there is one, but keeps its offsets. Parked requests get REBALANCE_IN_PROGRESS, so
+    /// their members rejoin.
     pub(super) fn remove_classic_group(&mut self) {
         let error = ResponseError::RebalanceInProgress;
         if let Some(mut group) = self.shard.take_classic_group(&self.id) {
@@ -155,7 +161,7 @@ impl Change<'_> {
         });
     }
 
-    /// Takes everything back and replies at once.
+    /// Undoes the change and sends `reply` immediately.
     pub(super) fn refuse(self, token: ReplyToken, reply: GroupReply) {
         let now = self.now;
         self.end_with(|shard, effects, changed| {
@@ -189,7 +195,7 @@ impl GroupShard {
         }
     }
 
-    /// The consumer, share or Streams group of this id, with all that was appended.
+    /// The consumer, share or Streams group of this id, including uncommitted changes.
     pub(super) fn appended(&self, group_id: &str) -> Option<(GroupType, &ConsumerGroup)> {
         match self.shares.appended.get(group_id) {
             Some(group) => Some((GroupType::Share, group)),
@@ -210,7 +216,8 @@ impl GroupShard {
         self.change_of(GroupType::Consumer, group_id, now, effects)
     }
 
-    /// Consumer and Streams groups lie together, so the change is of the type that such a group has, if it exists.
+    /// Begins a change of a group of `group_type`. Consumer and Streams groups share one map, so if either exists under
+    /// this id, the change gets that group's type.
     pub(super) fn change_of<'a>(
         &'a mut self,
         group_type: GroupType,
@@ -244,7 +251,7 @@ impl GroupShard {
         }
     }
 
-    /// Readers see the change from now on.
+    /// Applies a committed change to the committed copy of the state, which makes it visible to readers.
     pub(super) fn on_change_committed(&mut self, changed: Changed, effects: &mut Effects) {
         for note in changed.notes {
             tracing::info!(group = &*changed.id, "{note}");
@@ -281,7 +288,7 @@ impl GroupShard {
         }
     }
 
-    /// Takes a change back. Requests that are parked in a classic group that the change has made get `error`.
+    /// Undoes a change. If the change created a classic group, the requests parked in that group get `error`.
     pub(super) fn undo(
         &mut self,
         changed: Changed,
@@ -351,7 +358,7 @@ impl GroupShard {
         }
     }
 
-    /// Takes a classic group out, without its timers. Its offsets stay behind as a simple group.
+    /// Removes a classic group from the shard and cancels its timers. Its offsets remain as a simple group.
     pub(super) fn take_classic_group(&mut self, group_id: &str) -> Option<Group> {
         let mut group = self.groups.remove(group_id)?;
         for (deadline_ms, key) in group.timers() {
@@ -366,7 +373,7 @@ impl GroupShard {
         Some(group)
     }
 
-    /// Puts a classic group in, with the offsets that are there and with its timers.
+    /// Inserts a classic group into the shard, gives it the offsets stored under its id, and schedules its timers.
     fn put_classic_group(&mut self, mut group: Group, now: Now, effects: &mut Effects) {
         let id = group.id.clone();
         let simple = self.groups.remove(&id);
@@ -378,7 +385,8 @@ impl GroupShard {
         self.with_group(&id, now, effects, Group::resume);
     }
 
-    /// A simple group whose offsets are gone goes with the tombstone of the group that had them.
+    /// Removes the simple group of this id if it has no offsets left. Called for the tombstone of the group that owned
+    /// them.
     pub(super) fn drop_if_vacant(&mut self, group_id: &str) {
         if self.groups.get(group_id).is_some_and(Group::is_vacant) {
             self.groups.remove(group_id);

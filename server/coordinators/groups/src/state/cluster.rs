@@ -12,7 +12,7 @@ use crate::ids::GroupId;
 /// The latest [`Cluster`], shared by all shards. An operation reads it once.
 pub type SharedCluster = Arc<ArcSwap<Cluster>>;
 
-/// The surroundings of the groups at one moment.
+/// A snapshot of the cluster metadata and settings that groups depend on.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     /// The metadata.
@@ -39,7 +39,7 @@ impl Cluster {
         self.config.is_enabled && self.image.feature_level(GROUP_VERSION_FEATURE) >= 1
     }
 
-    /// The broker's times for consumer groups, with what this group has set for itself.
+    /// The broker's timeouts and intervals for consumer groups, with this group's overrides applied.
     pub(super) fn timing(&self, group_id: &GroupId) -> GroupTiming {
         let own = self.image.configs(&ConfigResource {
             resource_type: ResourceType::Group,

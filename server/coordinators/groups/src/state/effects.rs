@@ -32,11 +32,11 @@ pub struct Changed {
     /// Consumer, share or Streams.
     pub(super) group_type: GroupType,
     pub(super) records: Vec<Record>,
-    /// What the records have replaced, in their order. Applied last first, it undoes the change.
+    /// The values that the records replaced, in record order. Applying them in reverse undoes the change.
     pub(super) undo: Vec<Part>,
     /// Lines for the broker's log, written once the change is committed.
     pub(super) notes: Vec<String>,
-    /// The heartbeat that has made it, as a key of [`Refused`](super::memory::Refused).
+    /// The heartbeat that caused the change, as a key of [`Refused`](super::memory::Refused).
     pub(super) heartbeat: Option<u64>,
 }
 
@@ -46,14 +46,14 @@ impl Changed {
     }
 }
 
-/// What an operation wants done.
+/// The replies, appends and actions that an operation asks its caller to carry out.
 #[derive(Debug, Default)]
 pub struct Effects {
     /// Requests that are answered now.
     pub replies: Vec<(ReplyToken, GroupReply)>,
     /// Batches to append, in order.
     pub appends: Vec<Append>,
-    /// Requests that are answered once all that is in the log by now is committed.
+    /// Replies that are sent once the log is committed up to its current end.
     pub replies_after_commit: Vec<(ReplyToken, GroupReply)>,
     /// Work outside the shard.
     pub actions: Vec<Action>,
@@ -62,7 +62,8 @@ pub struct Effects {
 /// Work outside the shard.
 #[derive(Debug)]
 pub enum Action {
-    /// To be run in the background; the result goes to [`GroupShard::on_regexes_matched`](super::GroupShard::on_regexes_matched).
+    /// A topic search to run in the background; the result goes to
+    /// [`GroupShard::on_regexes_matched`](super::GroupShard::on_regexes_matched).
     Search(RegexSearch),
     /// A new epoch of a consumer group is committed.
     CountRebalance,
@@ -91,7 +92,8 @@ impl Effects {
         (Err(error), self)
     }
 
-    /// Appends offsets and their tombstones, which count when they are committed. Without records the request is answered at once.
+    /// Appends offsets and their tombstones, which take effect when they are committed. Without records the request is
+    /// answered at once.
     pub(super) fn apply(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
         self.apply_uncopied(records, token);
         if let Some(append) = self.appends.last_mut() {
@@ -138,16 +140,17 @@ impl Append {
 #[derive(Debug)]
 pub struct Append {
     pub records: Vec<GroupRecord>,
-    /// What happens once they are committed or have failed; given back through [`GroupShard::on_appended`](super::GroupShard::on_appended).
+    /// What happens once the records are committed or have failed; passed back through
+    /// [`GroupShard::on_appended`](super::GroupShard::on_appended).
     pub then: AfterAppend,
 }
 
 /// What happens once a batch is committed or has failed.
 #[derive(Debug)]
 pub enum AfterAppend {
-    /// Nothing depends on it.
+    /// Nothing depends on the append.
     Nothing,
-    /// A leader's assignment is handed out, unless the group has moved on.
+    /// The leader's assignment is sent to the members, unless another rebalance has begun.
     Assign {
         group: GroupId,
         generation: i32,
@@ -155,7 +158,7 @@ pub enum AfterAppend {
     },
     /// A static member that came back into a stable group gets its old assignment.
     StaticRejoin(Box<StaticRejoin>),
-    /// Groups have changed already: readers see it, or it is undone. Then the request is answered.
+    /// The changes, which are already applied, become visible to readers or are undone. Then the request is answered.
     Changes {
         /// What was done to each group.
         changes: Vec<Changed>,
@@ -172,7 +175,7 @@ pub enum AfterAppend {
     Transactional {
         /// The request that waits.
         token: ReplyToken,
-        /// Whose offsets, or which marker.
+        /// The producer that commits the offsets, or the transaction marker.
         batch: TransactionalBatch,
         records: Vec<GroupRecord>,
     },

@@ -1,10 +1,15 @@
-//! Offsets and groups that nobody uses any more.
+//! Expiry of unused offsets and groups.
 //!
-//! Kafka's rule: the offsets of a group with a protocol type are kept from the moment it became Empty; while it is
-//! Stable, only those of topics that no consumer subscribes to run out, from the commit; during a rebalance none do. A
-//! simple group's offsets are kept from their commit, and so are those of a consumer or a Streams group for topics that
-//! it does not consume. An Empty group without offsets goes with the last of them.
-//! A pending offset keeps its group and the committed offset of its partition, whose tombstone would drop it too.
+//! As in Kafka, the start of an offset's retention period depends on its group:
+//!
+//! - In an Empty classic group with a protocol type, retention starts when the group became Empty.
+//! - In a Stable classic group, only offsets of unsubscribed topics expire, counted from their commit.
+//! - While a classic group rebalances, no offset expires.
+//! - In a simple group, which has only offsets, retention starts at the commit.
+//! - In a consumer or Streams group, offsets of topics that it does not consume expire, counted from their commit.
+//!
+//! An Empty group is deleted with its last offset. A pending offset keeps its group alive. It also keeps the committed
+//! offset of its partition, because that offset's tombstone would delete the pending offset too.
 
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
@@ -63,7 +68,7 @@ impl GroupShard {
 }
 
 impl Group {
-    /// No member, and no member id that was handed out.
+    /// Whether the group has no members and is not waiting for a new member to join with its assigned id.
     pub(super) fn is_unused(&self) -> bool {
         self.state == GroupState::Empty && self.pending_joins.is_empty()
     }

@@ -1,4 +1,4 @@
-//! One group: who is in it, and what each change of its members means for the counts kept about them.
+//! A classic group: its members, and the counters that are updated when they change.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -49,14 +49,14 @@ pub struct CommittedOffset {
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
     pub leader_epoch: i32,
-    /// The client's own text.
+    /// The metadata string that the client committed with the offset.
     pub metadata: Arc<str>,
     pub commit_timestamp_ms: i64,
-    /// When it expires, if the client said so.
+    /// When the offset expires, if the client specified a retention time.
     pub expire_timestamp_ms: Option<i64>,
     /// The topic's id, nil if not known.
     pub topic_id: Uuid,
-    /// The place of its record in `__consumer_offsets`: of two commits the later one holds.
+    /// The offset of this commit's record in `__consumer_offsets`. Of two commits, the later record wins.
     pub record_offset: i64,
 }
 
@@ -178,8 +178,8 @@ impl Group {
         self.members.insert(member.id.clone(), member);
     }
 
-    /// Takes a member out, with its timer; the next member in order leads if it led. Its parked requests are given
-    /// back unanswered.
+    /// Removes a member and cancels its timer. If it was the leader, the first remaining member becomes leader. The
+    /// caller must answer the returned member's parked requests.
     pub(super) fn remove(&mut self, timers: &mut TimerQueue, member_id: &str) -> Option<Member> {
         let member = self.members.remove(member_id)?;
         if let Some(at_ms) = member.timer_at_ms {
@@ -227,8 +227,8 @@ impl Group {
         self.count_protocols(&protocols, 1);
     }
 
-    /// Parks a JoinGroup. One of the same member that was parked already belongs to a connection given up, and is sent
-    /// away so that no request stays unanswered.
+    /// Parks a JoinGroup. If the member already has one parked, that came from an abandoned connection. It gets
+    /// REBALANCE_IN_PROGRESS, so that no request stays unanswered.
     pub(super) fn park_join(&mut self, step: &mut Step<'_>, member_id: &str, token: ReplyToken) {
         if let Some(member) = self.members.get_mut(member_id) {
             match member.awaiting_join.replace(token) {
@@ -289,7 +289,7 @@ impl Group {
             })
     }
 
-    /// The protocol that every member supports and most like best; of equals the first by name.
+    /// Selects the protocol that most members prefer among those that all support. A tie goes to the first by name.
     pub(super) fn select_protocol(&self) -> Option<Arc<str>> {
         let mut votes: BTreeMap<&str, usize> = self
             .supported_protocols
@@ -307,7 +307,7 @@ impl Group {
         Some(Arc::from(*winner))
     }
 
-    /// Checks that a request comes from who is in the group.
+    /// Checks that the member id and instance id of a request belong to a current member.
     pub(super) fn validate_member(
         &self,
         member_id: &str,
@@ -364,7 +364,7 @@ impl Group {
         }
     }
 
-    /// Begins a member's session again. The timer is touched only when it is too late.
+    /// Renews a member's session. The timer is rescheduled only if it would fire after the new deadline.
     pub(super) fn reschedule_heartbeat(
         &mut self,
         step: &mut Step<'_>,
@@ -389,7 +389,7 @@ impl Group {
         step.timers.schedule(deadline_ms, key);
     }
 
-    /// Begins a member's session again with its own session timeout.
+    /// Renews a member's session with its own session timeout.
     pub(super) fn touch(&mut self, step: &mut Step<'_>, member_id: &str) {
         if let Some(member) = self.members.get(member_id) {
             let timeout_ms = i64::from(member.session_timeout_ms);

@@ -45,7 +45,7 @@ pub struct JoinRequest {
 }
 
 impl GroupShard {
-    /// A member joins. The answer comes under `token`, for most requests when the join phase ends.
+    /// Handles JoinGroup. The reply to `token` is usually sent when the join phase ends.
     pub fn join(&mut self, request: JoinRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let group_id = request.group_id.clone();
@@ -119,7 +119,8 @@ impl GroupShard {
         self.with_group(&group_id, now, effects, |group, step| {
             group.join(step, request, token);
         });
-        // A member id in a group that is undone would send its client round and round without a pause.
+        // Hold the reply until the new group is committed. If the group were undone, its member id would be unknown,
+        // and the client would rejoin in a loop without backoff.
         let reply = effects.replies.pop_if(|(answered, _)| *answered == token);
         effects.append_changes(vec![created], reply);
     }
@@ -148,7 +149,7 @@ impl Group {
             self.join_new_member(step, request, token);
         } else if self.pending_joins.contains_key(&member_id) {
             if request.instance_id.is_some() {
-                // Ids that are waited for belong to dynamic members.
+                // Only dynamic members are given an id with MEMBER_ID_REQUIRED.
                 let error = ResponseError::UnknownMemberId;
                 step.effects
                     .join(token, JoinReply::error(error, &member_id));
@@ -289,8 +290,8 @@ impl Group {
         self.park_join(step, member_id, token);
     }
 
-    /// A static member came back without its member id: it gets a new one, whoever uses the old one is fenced, and the
-    /// group goes on as it is if the chosen protocol stays.
+    /// Handles a static member that rejoins without its member id. It gets a new id, and the old id is fenced. A stable
+    /// group does not rebalance unless the selected protocol changes.
     fn replace_static_member(
         &mut self,
         step: &mut Step<'_>,
@@ -351,7 +352,7 @@ impl Group {
         }
     }
 
-    /// The new id of a static member is on disk, or could not be put there.
+    /// Answers a rejoined static member once its new id is committed, or restores the old id if the append failed.
     pub(super) fn on_static_rejoin_appended(
         &mut self,
         step: &mut Step<'_>,
@@ -384,7 +385,7 @@ impl Group {
             self.touch(step, &rejoin.old.id);
             return;
         }
-        // Its timer may have fired while it waited.
+        // Renew the session, because the member's timer may have fired while its JoinGroup was parked.
         self.touch(step, &rejoin.member_id);
         self.answer_join(step.effects, &rejoin.member_id, |group| {
             let mut reply = group.current_join_reply(&rejoin.member_id);
@@ -400,7 +401,7 @@ impl Group {
     }
 }
 
-/// Notifies whoever waits under a static member's old id that it was replaced.
+/// Answers the requests parked under a static member's old id with FENCED_INSTANCE_ID.
 fn fence(effects: &mut Effects, old: &Member) {
     let error = ResponseError::FencedInstanceId;
     if let Some(token) = old.awaiting_join {
@@ -411,7 +412,7 @@ fn fence(effects: &mut Effects, old: &Member) {
     }
 }
 
-/// Answers what a member that is no longer in the group has parked.
+/// Answers the parked requests of a removed member with UNKNOWN_MEMBER_ID.
 pub(super) fn answer_removed(effects: &mut Effects, member: Member) {
     let error = ResponseError::UnknownMemberId;
     if let Some(token) = member.awaiting_join {

@@ -12,7 +12,7 @@ use crate::ids::MemberId;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MemberProtocol {
     pub name: Arc<str>,
-    /// Opaque to the broker, but for the topics in the subscription of a consumer.
+    /// Opaque to the broker, except for the topics in the subscription of a consumer.
     pub metadata: Bytes,
 }
 
@@ -30,12 +30,13 @@ pub struct Member {
     pub(super) awaiting_join: Option<ReplyToken>,
     /// The SyncGroup that waits for the leader's assignment.
     pub(super) awaiting_sync: Option<ReplyToken>,
-    /// Added in this rebalance: its JoinGroup is its only sign of life, so waiting does not keep it alive for ever.
+    /// Whether the member was added in this rebalance. A new member's parked JoinGroup does not count as a heartbeat,
+    /// so a client that has gone away is eventually removed.
     pub(super) is_new: bool,
     /// When the session ends.
     pub(super) heartbeat_deadline_ms: i64,
-    /// Where the member's timer is: at or before the deadline, or nowhere. A heartbeat only moves the deadline; the
-    /// timer follows when it fires.
+    /// When the member's timer fires, if it is set: at or before the deadline. A heartbeat only moves the deadline, and
+    /// the timer is rescheduled when it fires.
     pub(super) timer_at_ms: Option<i64>,
 }
 
@@ -63,7 +64,7 @@ impl Member {
             .unwrap_or_default()
     }
 
-    /// The candidate that the member likes best.
+    /// The member's preferred protocol among `candidates`.
     pub(super) fn vote<'a>(&self, candidates: &BTreeMap<&'a str, usize>) -> Option<&'a str> {
         self.protocols.iter().find_map(|protocol| {
             candidates
@@ -72,7 +73,7 @@ impl Member {
         })
     }
 
-    /// Whether waiting for the broker counts as a heartbeat.
+    /// Whether the member has a parked request that keeps its session alive.
     pub(super) fn has_satisfied_heartbeat(&self) -> bool {
         !self.is_new && (self.awaiting_join.is_some() || self.awaiting_sync.is_some())
     }

@@ -1,4 +1,4 @@
-//! Heartbeat, LeaveGroup, and members that fall silent.
+//! Heartbeat, LeaveGroup, and session timeouts.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub struct LeavingMember {
     pub member_id: MemberId,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,
-    /// Why, for the log.
+    /// The client's reason for leaving, which is logged.
     pub reason: Arc<str>,
 }
 
@@ -45,8 +45,8 @@ impl GroupShard {
         .unwrap_or(Err(ResponseError::UnknownMemberId))
     }
 
-    /// LeaveGroup. The results are in the order of `members`. Those that are `Ok` hold once the answer under
-    /// `token` says so.
+    /// LeaveGroup. The results are in the order of `members`. An `Ok` result is final only once the reply to `token`
+    /// reports success.
     pub fn leave_and_reply(
         &mut self,
         group_id: &str,
@@ -112,7 +112,8 @@ impl Group {
         results
     }
 
-    /// During the delay of a first rebalance, a group that everybody left need not wait for its end.
+    /// Completes the join phase if possible. A group that all members have left skips the rest of the initial rebalance
+    /// delay.
     fn complete_join_after_leave(&mut self, step: &mut Step<'_>) {
         if self.members.is_empty() {
             self.complete_join_after_removal(step);
@@ -149,7 +150,7 @@ impl Group {
         Ok(())
     }
 
-    /// A session may be over; if the member was heard of meanwhile, its timer is set again.
+    /// Removes a member whose session has timed out, or reschedules the timer if the member has sent a heartbeat since.
     pub(super) fn on_heartbeat_timer(&mut self, step: &mut Step<'_>, member_id: &str) {
         if self.pending_joins.remove(member_id).is_some() {
             tracing::debug!(

@@ -1,5 +1,5 @@
-//! The coarse count of a shard's memory, what requests add to it, and whether [there is room](highwater_coordinator::Charge)
-//! for that.
+//! Estimates a shard's memory and what each request adds, and checks that against the
+//! [budget](highwater_coordinator::Charge).
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
@@ -20,23 +20,25 @@ use crate::records::ConsumerRecord;
 /// What [`weigh`] misses: a group's own struct, and the first nodes of the trees that its members bring.
 const GROUP_BYTES: usize = 1024;
 const MEMBERS_BYTES: usize = 3072;
-/// A node of a topic's tree of offsets. It has room for eleven, and ascending partitions leave six in each.
+/// The size of one B-tree node of a topic's offsets. A node holds eleven entries, or six when partitions are inserted
+/// in ascending order.
 const NODE_BYTES: usize = 1024;
 /// A [`Change`] that adds less is not refused, unless it adds a member.
 const SMALL_BYTES: usize = 1024;
-/// An offset's tombstone repeats the id of its group, and the tombstones of a whole shard may be made at once.
+/// The copies of the group id to reserve per offset. Each tombstone repeats the id, and the tombstones of a whole shard
+/// may be built at once.
 const ID_COPIES: usize = 2;
-/// A list of all groups repeats the id and the protocol type of each.
+/// The copies of each group's id and protocol type to reserve for listing all groups.
 const LIST_COPIES: usize = 3;
 /// How many refused heartbeats a shard remembers.
 const MAX_REFUSED: usize = 1024;
 
-/// Heartbeats whose changes were refused, by a hash of all that decides on those changes. A client repeats such a
-/// heartbeat, and each time would have a whole assignment made and taken back. The value is the memory that the change
-/// lacked, or `None` if it was too large for the log.
+/// Heartbeats whose changes were refused, keyed by a hash of the inputs of those changes. Clients retry such
+/// heartbeats, and without this cache each retry would compute a whole assignment and then undo it. The value is the
+/// memory that the change lacked, or `None` if it was too large for the log.
 pub(super) type Refused = HashMap<u64, Option<(usize, Growth)>>;
 
-/// The most that a classic member takes in its leader's response.
+/// The maximum size of a classic member in the leader's JoinGroup response.
 fn listed_bytes(protocols: &[MemberProtocol], texts: [&str; 2]) -> usize {
     let largest = protocols.iter().map(|it| it.metadata.len()).max();
     largest.unwrap_or(0) + texts[0].len() + texts[1].len()
@@ -60,7 +62,7 @@ impl GroupShard {
             count.held += members + weigh(&group.subscribed_topics);
             count.copies +=
                 LIST_COPIES * (group.id.len() + group.protocol_type.as_deref().map_or(0, str::len));
-            // The end of a rebalance makes the hashes of the subscribed topics, and cannot be refused.
+            // Reserve memory for hashing the subscribed topics at the end of the rebalance, which cannot be refused.
             count.copies +=
                 2 * members * usize::from(group.state == GroupState::PreparingRebalance);
         }
@@ -73,7 +75,8 @@ impl GroupShard {
         count
     }
 
-    /// `known` if the group exists. One that has offsets is idle, and not new.
+    /// Returns `known` if the group exists, and `Growth::New` otherwise. A group that has only offsets counts as
+    /// existing.
     fn growth_of_group(&self, id: &str, known: Growth) -> Growth {
         let exists = self.groups.contains_key(id) || self.consumers.contains_key(id);
         if exists { known } else { Growth::New }
@@ -140,7 +143,8 @@ impl Change<'_> {
                     let admitted = self.shard.charge.admit(api, bytes, growth);
                     admitted.map_err(|text| self.refuse_again(request, no_room(text)))?;
                     self.shard.refused.remove(&key);
-                    // After the work, a measurement would include the change, and so count it twice.
+                    // Skip the second check after `work`: measured memory would then include the change and count it
+                    // twice.
                     self.is_admitted = true;
                 }
                 None => {}
@@ -209,7 +213,7 @@ impl GroupShard {
             None => (protocols + weigh((texts, &request.group_id)), Growth::New),
         };
         if let Some((group, budget)) = group.zip(self.charge.budget()) {
-            // A description of the group, and its record, take three times that.
+            // Describing the group or writing its record needs three times the size of the subscriptions.
             let most = budget.max_weight / 3 * 2;
             let others = (group.members.values()).filter(|it| it.id != request.member_id);
             let others = others.map(|it| listed_bytes(&it.protocols, [&it.client_id, &it.id]));
@@ -275,7 +279,7 @@ impl GroupShard {
         self.charge.admit(api, bytes, growth).or(Err(NO_ROOM))
     }
 
-    /// Gives back the memory of the tables whose entries have ended.
+    /// Shrinks the hash tables that have lost most of their entries.
     pub(super) fn shrink(&mut self) {
         shrink(&mut self.groups);
         shrink(&mut self.outgoing);

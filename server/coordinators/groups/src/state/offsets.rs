@@ -16,7 +16,7 @@ use super::timers::Now;
 use crate::ids::GroupId;
 use crate::records::{GroupRecord, OffsetCommitValue};
 
-/// About what the record of an offset takes besides its texts.
+/// The approximate size of an offset record, excluding its strings.
 const FIXED_OFFSET_BYTES: usize = 60;
 
 /// An OffsetCommit or TxnOffsetCommit request, for partitions that exist.
@@ -31,7 +31,7 @@ pub struct CommitRequest {
     pub generation: i32,
     /// How long the offsets are kept, if the client says so (versions 2 to 4).
     pub retention_ms: Option<i64>,
-    /// The error for an unknown group with a generation: it changed in version 9.
+    /// The error for a commit with a generation to an unknown group. The error code changed in version 9.
     pub unknown_group_error: ResponseError,
     pub offsets: Vec<OffsetToCommit>,
 }
@@ -45,13 +45,13 @@ pub struct OffsetToCommit {
     pub offset: i64,
     /// The leader epoch of the last consumed record, -1 if not known.
     pub leader_epoch: i32,
-    /// The client's own text.
+    /// The metadata string that the client committed with the offset.
     pub metadata: Arc<str>,
 }
 
 impl GroupShard {
-    /// OffsetCommit. Results that are `Ok` hold once the answer under `token` says so. The records are not copied into
-    /// the append's `then`: the caller moves them there with [`Append::fill_then`] once they are written.
+    /// OffsetCommit. An `Ok` result is final only once the reply to `token` reports success. The records are not copied
+    /// into the append's `then`: the caller moves them there with [`Append::fill_then`] once they are written.
     pub(crate) fn commit_offsets_uncopied(
         &mut self,
         request: &CommitRequest,
@@ -75,7 +75,8 @@ impl GroupShard {
         (outcome, effects)
     }
 
-    /// Each record repeats the names of its group and its topic, so a small request can stand for gigabytes.
+    /// Checks the size of a commit's records. Each repeats the group id and topic name, so a small request can expand
+    /// to gigabytes.
     pub(super) fn validate_size(
         &mut self,
         request: &CommitRequest,
@@ -92,7 +93,7 @@ impl GroupShard {
         self.admit_commit(request, is_transactional)
     }
 
-    /// The verdict on a commit to a group that is not a classic one.
+    /// Validates a commit to a consumer, share or Streams group. Returns `None` for a classic or unknown group.
     pub(super) fn validate_for_other_types(
         &self,
         request: &CommitRequest,
@@ -164,7 +165,8 @@ impl GroupShard {
             .chain(self.pending.all(group_id))
     }
 
-    /// Deletes offsets of partitions that exist. A result that is `Ok` holds once the answer under `token` says so.
+    /// Deletes offsets of partitions that exist. An `Ok` result is final only once the reply to `token` reports
+    /// success.
     pub fn delete_offsets(
         &mut self,
         group_id: &str,
@@ -206,11 +208,13 @@ impl GroupShard {
         effects
     }
 
-    /// Looks only at the committed offsets of these topics, and at what is pending.
+    /// Builds the tombstones for the offsets of deleted topics. Only those topics' offsets and the pending offsets are
+    /// scanned.
     fn tombstones_of_topics<'a>(&'a self, topics: &[(Arc<str>, Uuid)]) -> Vec<GroupRecord> {
         let deleted: BTreeMap<&str, Uuid> =
             topics.iter().map(|(name, id)| (&**name, *id)).collect();
-        // A tombstone drops all offsets of its partition, so all must be of the deleted topic.
+        // A tombstone deletes both the committed and the pending offsets of its partition, so write it only if all of
+        // them belong to the deleted topic.
         let mut is_gone = BTreeMap::new();
         let mut note = |group_id: &'a GroupId, (topic, partition, topic_id): OffsetKey<'a>| {
             if let Some(deleted_id) = deleted.get(topic) {
@@ -239,8 +243,8 @@ impl GroupShard {
 }
 
 impl Append {
-    /// About the size of the records, if they are the offsets of an OffsetCommit. The state takes those only when they
-    /// are committed, so a late refusal has nothing to undo.
+    /// The approximate size of the records, if they are the offsets of an OffsetCommit. The state applies those only
+    /// when they are committed, so a late refusal has nothing to undo.
     pub(crate) fn shareable_bytes(&self) -> Option<usize> {
         let bytes = self.records.iter().map(|record| match record {
             GroupRecord::OffsetCommit {
@@ -258,17 +262,19 @@ impl Append {
 }
 
 impl CommitRequest {
-    /// Whether it names no generation, member or instance.
+    /// Whether the request has no generation, member id or instance id.
     pub(super) fn is_anonymous(&self) -> bool {
         self.generation < 0 && self.member_id.is_empty() && self.instance_id.is_none()
     }
 
-    /// Whether the client knows STALE_MEMBER_EPOCH, which came with GROUP_ID_NOT_FOUND for an unknown group.
+    /// Whether the client knows STALE_MEMBER_EPOCH, which was added in the same request version as GROUP_ID_NOT_FOUND
+    /// for an unknown group.
     pub(super) fn knows_member_epochs(&self) -> bool {
         self.unknown_group_error == ResponseError::GroupIdNotFound
     }
 
-    /// Without a generation, the group comes to be when its first offset is on disk.
+    /// Validates a commit to an unknown group. It is accepted only without a generation, and creates the group once its
+    /// first offset is committed.
     pub(super) fn validate_without_group(&self) -> Result<(), ResponseError> {
         if self.generation < 0 {
             Ok(())
@@ -314,7 +320,8 @@ impl OffsetToCommit {
     fn record(&self, request: &CommitRequest, now: Now) -> GroupRecord {
         let expires_at = |retention_ms: i64| now.wall_ms.saturating_add(retention_ms);
         let expire_timestamp_ms = request.retention_ms.map(expires_at);
-        // The record of an offset with an expiry has no room for either; the live state must not know more than it.
+        // The record version with an expiry time has no leader epoch or topic id. Drop both, so that memory matches the
+        // log.
         let (leader_epoch, topic_id) = match expire_timestamp_ms {
             Some(_) => (-1, Uuid::nil()),
             None => (self.leader_epoch, self.topic_id),

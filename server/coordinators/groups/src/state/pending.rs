@@ -1,4 +1,4 @@
-//! Offsets that are in the log and do not count yet: their transaction is open, or their batch is not committed.
+//! Offsets that are in the log and not yet in effect: their transaction is open, or their batch is not committed.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -16,10 +16,10 @@ pub(super) type OffsetKey<'a> = (&'a str, i32, Uuid);
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct PendingOffsets {
-    /// By group and producer id.
+    /// The offsets of open transactions, by group and producer id.
     in_transaction: HashMap<GroupId, BTreeMap<i64, TopicOffsets>>,
     groups_by_producer: HashMap<i64, BTreeSet<GroupId>>,
-    /// A tombstone that is decided on now lands behind these.
+    /// Batches that are not committed yet. A tombstone appended now follows them in the log, and so deletes them too.
     in_flight: HashMap<GroupId, BTreeMap<ReplyToken, InFlight>>,
 }
 
@@ -93,7 +93,7 @@ impl PendingOffsets {
         groups.into_iter().flatten().filter_map(take).collect()
     }
 
-    /// Groups with pending offsets; one may come twice, and one that has nothing else may not exist yet.
+    /// The groups with pending offsets. Ids may repeat, and a group that has only pending offsets may not exist yet.
     pub(super) fn groups(&self) -> impl Iterator<Item = &GroupId> {
         self.in_flight.keys().chain(self.in_transaction.keys())
     }
@@ -150,7 +150,8 @@ pub(super) fn partitions_of<'a>(
         .collect()
 }
 
-/// Of two offsets the one later in the log holds, whenever their transactions end: compaction keeps that one too.
+/// Inserts offsets. Of two offsets for a partition, the later record in the log wins, regardless of when their
+/// transactions end, because compaction keeps that record too.
 pub(super) fn put(
     offsets: &mut TopicOffsets,
     topic: &str,

@@ -6,7 +6,8 @@ use highwater_storage::TxnCheck;
 pub struct TransactionalProducer {
     pub producer_id: i64,
     pub producer_epoch: i16,
-    /// From the verification; with it the log refuses the offsets if the transaction has ended since.
+    /// The result of verifying the transaction. The log uses it to refuse the offsets if the transaction has ended
+    /// since.
     pub check: TxnCheck,
 }
 

@@ -12,13 +12,15 @@ use super::timers::{InitialDelay, JoinTimer, TimerKey};
 const MIN_REPEATED_WAIT_MS: i64 = 1_000;
 
 impl Group {
-    /// A stored group with members is loaded as Stable. One that a downgrade leaves with unassigned partitions is stored
-    /// without the time of its state, so that the next coordinator rebalances it too.
+    /// Marks a downgraded group with unassigned partitions as needing a rebalance. A stored group with members is
+    /// always loaded as Stable, so the mark is a missing state timestamp, which makes the next coordinator rebalance it
+    /// too.
     pub(super) fn mark_as_unbalanced(&mut self) {
         self.state_timestamp_ms = None;
     }
 
-    /// The group was loaded or put back: sessions begin again, and a rebalance that is owed begins.
+    /// Restarts the sessions of a group that was loaded or restored by an undo, and starts a rebalance if one is
+    /// needed.
     pub(super) fn resume(&mut self, step: &mut Step<'_>) {
         let member_ids: Vec<_> = self.members.keys().cloned().collect();
         for member_id in member_ids {
@@ -34,7 +36,7 @@ impl Group {
         }
     }
 
-    /// Begins a rebalance, or looks whether the one that runs can end.
+    /// Starts a rebalance, or completes the join phase of the running one if all members have joined.
     pub(super) fn rebalance_or_complete_join(&mut self, step: &mut Step<'_>, reason: &str) {
         if self.state == GroupState::PreparingRebalance {
             self.maybe_complete_join(step);
@@ -43,7 +45,7 @@ impl Group {
         }
     }
 
-    /// Ends the join phase if everybody has joined. The first rebalance of an empty group ends by its delay alone.
+    /// Ends the join phase if all members have joined. The first rebalance of an empty group waits for its full delay.
     pub(super) fn maybe_complete_join(&mut self, step: &mut Step<'_>) {
         let initial = self.previous_state == Some(GroupState::Empty);
         if self.state == GroupState::PreparingRebalance && !initial && self.has_all_members_joined()
@@ -136,7 +138,7 @@ impl Group {
         }
     }
 
-    /// Waits once more when a member came during the delay, but no longer than the rebalance timeout in all.
+    /// Extends the initial delay if a member joined during it, up to the rebalance timeout in total.
     fn on_initial_delay_passed(&mut self, step: &mut Step<'_>, initial: InitialDelay) {
         if self.new_member_added && initial.remaining_ms != 0 {
             self.new_member_added = false;
@@ -154,8 +156,8 @@ impl Group {
         }
     }
 
-    /// Ends the join phase: dynamic members that did not come back are out, a leader is chosen among those who did, and
-    /// every member is notified.
+    /// Ends the join phase: removes dynamic members that did not rejoin, elects a leader among the members that did,
+    /// and answers every JoinGroup.
     pub(super) fn complete_join(&mut self, step: &mut Step<'_>) {
         self.cancel_join_timer(step);
         let missing: Vec<_> = self
@@ -261,7 +263,7 @@ impl Group {
         self.transition_to(next, step.now.wall_ms);
     }
 
-    /// The answer to a member's JoinGroup in the present generation; the leader's names all members.
+    /// The JoinGroup response for a member in the current generation. The leader's response lists all members.
     pub(super) fn current_join_reply(&self, member_id: &str) -> JoinReply {
         let members = if self.is_leader(member_id) {
             self.join_members()

@@ -1,4 +1,4 @@
-//! Applying records, when the partition is loaded and when a batch of one's own is committed.
+//! Applying records, when the partition is loaded and when a batch that this coordinator appended is committed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use crate::records::{
 /// A record of the log as the loader finds it.
 #[derive(Clone, Debug)]
 pub enum ReplayedRecord {
-    /// A record that holds at once.
+    /// A record that takes effect immediately.
     Plain(GroupRecord),
-    /// A record of a transaction, which holds once the transaction is committed.
+    /// A record of a transaction, which takes effect once the transaction is committed.
     Transactional {
         /// The transaction's producer.
         producer_id: i64,
@@ -33,7 +33,7 @@ pub enum ReplayedRecord {
         producer_id: i64,
         committed: bool,
     },
-    /// A share or a Streams group begins or ends.
+    /// A share or a Streams group was created or deleted.
     UnservedGroup {
         group: GroupId,
         /// Its type; `None` if it was deleted.
@@ -44,7 +44,7 @@ pub enum ReplayedRecord {
 /// A record of any type of group as the loader finds it.
 #[derive(Clone, Debug)]
 pub(crate) enum LoadedRecord {
-    /// A record that holds at once.
+    /// A record that takes effect immediately.
     Plain(Record),
     /// A transaction's record or marker, or any record of a log that knows no share and Streams groups.
     Replayed(ReplayedRecord),
@@ -67,8 +67,9 @@ impl GroupShard {
         }
     }
 
-    /// Loads a part of a group. An id belongs to the type of group of its latest record, because a release that skipped
-    /// a type wrote no tombstones for it. A tombstone deletes nothing in a group of another type.
+    /// Loads one record of a group. The latest record decides the group's type, because an older release that ignored a
+    /// group type could reuse the id without writing tombstones. A tombstone deletes nothing in a group of another
+    /// type.
     fn load_part(&mut self, group_type: GroupType, group_id: &GroupId, part: Part) {
         let loaded_type = match self.committed.get(group_id) {
             Some(group) => Some(group.group_type()),
@@ -136,7 +137,7 @@ impl GroupShard {
         }
     }
 
-    /// The log has been replayed: sessions begin again, and offsets are checked for expiry from now on.
+    /// Finishes loading: restarts the members' sessions and schedules offset expiry.
     pub fn on_loaded(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
         for group in self.groups.values_mut() {
@@ -167,7 +168,7 @@ impl GroupShard {
         effects
     }
 
-    /// Applies the offsets of one's own batch that is now committed.
+    /// Applies the offsets of a batch that this coordinator appended, once the batch is committed.
     pub(super) fn apply_committed(
         &mut self,
         base_offset: i64,

@@ -21,7 +21,7 @@ pub enum GroupReply {
 }
 
 impl GroupReply {
-    /// What is sent in its place when the records that it rests on were refused.
+    /// Converts the reply into an error reply, for when the records that it depends on were refused.
     pub(super) fn failed(self, error: ResponseError) -> Self {
         match self {
             GroupReply::Join(_) => GroupReply::Join(JoinReply::error(error, "")),

@@ -25,18 +25,18 @@ use crate::records::GroupRecord;
 pub struct GroupShard {
     pub(super) config: Arc<GroupConfig>,
     pub(super) cluster: SharedCluster,
-    /// Classic groups; and as simple ones, the offsets of all other groups.
+    /// The classic groups. The offsets of all other groups are stored here too, as simple groups.
     pub(super) groups: HashMap<GroupId, Group>,
     /// Classic groups whose tombstone is not committed yet, oldest first: readers still see them.
     pub(super) outgoing: HashMap<GroupId, VecDeque<Group>>,
-    /// Consumer and Streams groups with all that was appended.
+    /// Consumer and Streams groups, including uncommitted changes.
     pub(super) consumers: HashMap<GroupId, Box<ConsumerGroup>>,
-    /// Consumer and Streams groups as far as they are committed.
+    /// The committed state of consumer and Streams groups.
     pub(super) committed: HashMap<GroupId, StoredGroup>,
     pub(super) shares: ShareGroups,
     pub(super) streams: Arc<StreamsCommon>,
-    /// The share and Streams groups of a log that gives only their ids. Apache Kafka could not load a consumer group of
-    /// the same id.
+    /// Share and Streams groups of which the log reports only the id. These ids are reserved, because Apache Kafka
+    /// could not load a consumer group with the same id.
     pub(super) unserved: HashMap<GroupId, GroupType>,
     /// The groups with a record in the log that could not be read. They may be in use, so their offsets do not expire.
     pub(super) in_doubt: HashSet<GroupId>,
@@ -85,7 +85,7 @@ impl GroupShard {
         self.groups.get(group_id)
     }
 
-    /// Whether the id belongs to a consumer group, by all that was appended.
+    /// Whether the id belongs to a consumer group, including uncommitted changes.
     pub(super) fn is_consumer_group(&self, group_id: &str) -> bool {
         let group = self.consumers.get(group_id);
         group.is_some_and(|group| !group.stored.is_streams())
@@ -114,7 +114,7 @@ impl GroupShard {
         Some(step(group, &mut context))
     }
 
-    /// Runs every timer that is due, but none that is set meanwhile.
+    /// Runs every timer that is due. A timer that is set during this call waits for the next call.
     pub fn on_time(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
         let mut members = BTreeMap::<_, Vec<_>>::new();
@@ -166,7 +166,7 @@ impl GroupShard {
         (classic.unwrap_or(0) + consumers, effects)
     }
 
-    /// Takes the result of an append: the base offset of the committed batch, or the error it failed with.
+    /// Handles the result of an append: the base offset of the committed batch, or the error it failed with.
     pub fn on_appended(
         &mut self,
         then: AfterAppend,

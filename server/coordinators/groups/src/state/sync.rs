@@ -1,4 +1,4 @@
-//! SyncGroup: the leader brings the assignment, every member fetches its part.
+//! SyncGroup: the leader submits the assignment, and every member fetches its part.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,8 +31,7 @@ pub struct SyncRequest {
 }
 
 impl GroupShard {
-    /// A member asks for its assignment; the leader brings all. The answer comes under `token`, for most members when
-    /// the leader's assignment is committed.
+    /// Handles SyncGroup. The reply to `token` is usually sent when the leader's assignment is committed.
     pub fn sync(&mut self, request: SyncRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let group_id = request.group_id.clone();
@@ -93,7 +92,8 @@ impl Group {
             GroupState::CompletingRebalance => {
                 self.park_sync(step, &request.member_id, token);
                 self.on_sync_received(step, &request.member_id);
-                // Members get the first assignment. A second one would be what the next coordinator loads.
+                // Store only the leader's first assignment. Members receive the first, but the next coordinator would
+                // load the last.
                 if self.is_leader(&request.member_id) && !self.is_storing_assignment {
                     self.is_storing_assignment = true;
                     self.append_assignment(step, request.assignments);
@@ -111,7 +111,7 @@ impl Group {
         let Some(member) = self.members.get_mut(member_id) else {
             return;
         };
-        // A SyncGroup that was parked already belongs to a connection given up.
+        // A SyncGroup that is already parked came from an abandoned connection.
         if let Some(old) = member.awaiting_sync.replace(token) {
             let error = ResponseError::RebalanceInProgress;
             step.effects.sync(old, SyncReply::error(error));
@@ -144,7 +144,7 @@ impl Group {
         step.effects.append(vec![record], then);
     }
 
-    /// The leader's assignment is on disk, or could not be put there.
+    /// Sends the leader's assignment to the members once it is committed, or starts a rebalance if the append failed.
     pub(super) fn on_assignment_appended(
         &mut self,
         step: &mut Step<'_>,
@@ -152,7 +152,7 @@ impl Group {
         mut assignments: BTreeMap<MemberId, Bytes>,
         result: Result<i64, ResponseError>,
     ) {
-        // A group that was deleted and made again counts the same generations, with other members.
+        // A group that was deleted and recreated reuses generation numbers, so compare the members too.
         let is_same_group = assignments.keys().any(|id| self.members.contains_key(id));
         if self.state != GroupState::CompletingRebalance
             || self.generation != generation
@@ -209,7 +209,7 @@ impl Group {
         }
     }
 
-    /// Members that never asked for their assignment hold it back from the others no longer.
+    /// Removes the members that sent no SyncGroup in time, and rebalances so that other members get their partitions.
     pub(super) fn on_sync_timer(&mut self, step: &mut Step<'_>) {
         self.sync_deadline_ms = None;
         if self.pending_syncs.is_empty() {

@@ -10,7 +10,7 @@ use crate::ids::{GroupId, MemberId};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct JoinTimer {
     pub(super) deadline_ms: i64,
-    /// For the first rebalance of an empty group, which goes on waiting while members keep coming.
+    /// Set in the first rebalance of an empty group, which is extended while new members keep joining.
     pub(super) initial: Option<InitialDelay>,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct InitialDelay {
     pub(super) remaining_ms: i64,
 }
 
-/// When to look at a session that ends at `deadline_ms`. Heartbeats usually move that deadline, so the timers of many
+/// When to check a session that ends at `deadline_ms`. Heartbeats usually move that deadline, so the timers of many
 /// members fire early and together, in one wake-up. Only a member that stays silent gets a timer at its deadline.
 pub(super) fn on_grid_before(deadline_ms: i64, now_ms: i64) -> i64 {
     const GRID_MS: i64 = 8192;
@@ -41,7 +41,7 @@ pub enum TimerKey {
     Heartbeat { group: GroupId, member: MemberId },
     /// The join phase of a rebalance ends.
     Join { group: GroupId },
-    /// Members had their time to ask for the assignment.
+    /// The deadline for members to send SyncGroup has passed.
     Sync { group: GroupId },
     /// Offsets are checked for expiry.
     ExpireOffsets,
@@ -49,12 +49,12 @@ pub enum TimerKey {
     ConsumerMember { group: GroupId, member: MemberId },
 }
 
-/// Deadlines on the monotonic clock. Who sets one knows where it is, so that it can be taken out again: nothing
-/// stays behind for a member that left.
+/// Deadlines on the monotonic clock. A timer's owner remembers the deadline in order to cancel it, so a member that
+/// leaves has no timer left in the queue.
 #[derive(Debug, Default)]
 pub(super) struct TimerQueue {
     entries: BTreeSet<(i64, TimerKey)>,
-    /// What the pass that runs has yet to fire.
+    /// The timers that the current pass has not fired yet.
     due: BTreeSet<(i64, TimerKey)>,
 }
 

@@ -13,7 +13,7 @@ use super::timers::Now;
 use crate::records::GroupRecord;
 
 impl GroupShard {
-    /// Commits offsets in a transaction. Results that are `Ok` hold once the answer under `token` says so.
+    /// Commits offsets in a transaction. An `Ok` result is final only once the reply to `token` reports success.
     pub fn commit_transactional_offsets(
         &mut self,
         request: &CommitRequest,
@@ -50,7 +50,8 @@ impl GroupShard {
         (outcome, effects)
     }
 
-    /// Ends a transaction, whatever its groups are doing. Its offsets count or go when the marker is committed.
+    /// Appends a transaction marker, regardless of the state of the groups. The transaction's offsets take effect or
+    /// are discarded when the marker is committed.
     pub fn write_marker(&self, marker: TransactionMarker, token: ReplyToken) -> Effects {
         let mut effects = Effects::default();
         let then = AfterAppend::Transactional {

@@ -1,15 +1,19 @@
-//! Where an append may be cut if it is too large for one batch.
+//! Where an append may be split if it is too large for one batch.
 //!
-//! | stays together | may be cut |
+//! The next coordinator may load only the batches before a split, so an append is split only where those form a valid
+//! state. The state machines therefore need not know the size limit. An append that fits stays one batch, in Kafka's
+//! record order.
+//!
+//! | stays together | may be split |
 //! |---|---|
-//! | the offsets of one commit | tombstones of offsets, which go before that of their group |
-//! | a group's change of type, and its end | the changes of different groups |
-//! | the removal or replacement of one member | the removal of several |
+//! | the offsets of one commit | tombstones of offsets, which precede the group's tombstone |
+//! | a group's change of type, and its deletion | the changes of different groups |
+//! | the removal or replacement of one member | the removal of several members |
 //! | | the targets of an assignment, whose epoch is written last |
 //! | | the results of regular expressions |
 //!
-//! A change that is cut begins with its new group epoch. A successor that loads only a part of it therefore finds an
-//! assignment due, and makes one for the members and subscriptions that it has.
+//! A change that is split begins with its new group epoch. A coordinator that loads only a part of it therefore finds
+//! an assignment due, and makes one for the members and subscriptions that it has.
 
 use highwater_coordinator::RecordSize;
 use kafka_protocol::ResponseError;
@@ -17,7 +21,7 @@ use kafka_protocol::ResponseError;
 use super::effects::{AfterAppend, Append};
 use crate::records::{ConsumerRecord, GroupRecord, RecordRef};
 
-/// The records of an append in the order for several batches, and their sizes.
+/// The records of an append and their sizes, reordered for splitting into several batches.
 #[derive(Default)]
 pub(crate) struct Units<'a> {
     pub(crate) records: Vec<RecordRef<'a>>,

@@ -41,7 +41,7 @@ impl Entry {
         self.state.merge(&value.state);
     }
 
-    /// Begins the state anew. Leaders that were fenced stay so.
+    /// Resets the state to `start_offset`. The leader epoch is kept, so fenced leaders stay fenced.
     pub(super) fn reset(&mut self, state_epoch: i32, start_offset: i64) {
         self.state = StoredState {
             state_epoch,
@@ -64,7 +64,8 @@ impl Entry {
         let mut merged = self.state.clone();
         merged.merge(change);
         check_batch_count(&merged.batches)?;
-        // Kafka takes the start offset and the count of an update as they are, so they are the merged ones.
+        // Kafka replays an update's start offset and delivery-complete count without merging, so write the merged
+        // values.
         let mut update = without_batches(&merged);
         update.merge(change);
         let kafka_would_differ = [&self.state, &update]
@@ -82,13 +83,13 @@ impl Entry {
         })
     }
 
-    /// The record of the whole state, after a change.
+    /// Builds a snapshot record after a change.
     pub(super) fn snapshot(&mut self, now_ms: i64) -> Value {
         self.create_ms = now_ms;
         self.cold_snapshot(now_ms)
     }
 
-    /// The record of the whole state, so that its earlier records can be deleted.
+    /// Builds a snapshot record of the unchanged state, so that its earlier records can be pruned.
     pub(super) fn cold_snapshot(&mut self, now_ms: i64) -> Value {
         self.snapshot_epoch = self.snapshot_epoch.wrapping_add(1);
         self.updates = 0;
@@ -102,7 +103,7 @@ impl Entry {
         }
     }
 
-    /// The log lacks something of this state, so the next record has to be all of it.
+    /// Forces the next record to be a snapshot, because the log is missing part of this state.
     pub(super) fn require_snapshot(&mut self) {
         self.updates = i32::MAX;
     }
@@ -115,8 +116,8 @@ pub(super) fn without_batches(state: &StoredState) -> StoredState {
     }
 }
 
-/// Whether Apache Kafka would prefer one of `batches` to what `merged` has for its offsets. It goes by the delivery
-/// count first, where [`StoredState::merge`] never takes a final state back.
+/// Whether Apache Kafka would prefer one of `batches` to what `merged` has for its offsets. Kafka compares the delivery
+/// count first, whereas [`StoredState::merge`] never reverts a final state.
 fn outranks_in_kafka(batches: &[StateBatch], merged: &[StateBatch]) -> bool {
     let rank = |batch: &StateBatch| (batch.delivery_count, batch.state);
     batches.iter().any(|batch| {

@@ -1,7 +1,7 @@
 //! The share partitions of one partition of `__share_group_state`.
 //!
 //! - `entry`: the state of one share partition, and the record for each change of it;
-//! - `shard`: who may change it, when that is answered, and the pruning of the log.
+//! - `shard`: fencing, the timing of replies, and the pruning of the log.
 
 mod entry;
 mod shard;

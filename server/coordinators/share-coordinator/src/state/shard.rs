@@ -1,8 +1,8 @@
-//! Who may change the state of a share partition, when that is answered, and the pruning of the log.
+//! Runs the calls for share partitions, fences stale callers, and prunes the log.
 //!
 //! A state changes as soon as its record is handed to the log, so that writes need not wait for each other. Every call
-//! but the summary writes a record, also one that changes nothing, and is answered when that is committed. So a
-//! coordinator that was deposed without knowing it can confirm nothing.
+//! but the summary writes a record, even if it changes nothing, and is answered when that is committed. So a
+//! coordinator that has lost leadership without knowing it can confirm nothing.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -33,12 +33,13 @@ pub(crate) struct Context {
     pub(crate) exists: Box<dyn Fn(&SharePartitionKey) -> bool + Send + Sync>,
     /// Counts the writes that were committed.
     pub(crate) writes: AtomicU64,
-    /// A group has partitions in every shard, and each record and request brings its own copy of the id.
+    /// Interned group ids. A group has partitions in every shard, and each record and request brings its own copy of
+    /// the id.
     pub(crate) group_ids: Mutex<HashSet<Arc<str>>>,
 }
 
 impl Context {
-    /// The key as it is kept: with the one copy of its group's id.
+    /// Returns `key` with its group id interned, for storing in a table.
     fn kept(&self, key: &SharePartitionKey) -> SharePartitionKey {
         let mut ids = self.group_ids.lock();
         let group_id = ids.get(&key.group_id).cloned().unwrap_or_else(|| {
@@ -56,7 +57,7 @@ impl Context {
     }
 }
 
-/// One record, and who waits for it.
+/// One record to append, and the request that waits for it.
 pub(crate) struct Append {
     pub(crate) record: ShareRecord,
     token: Option<ReplyToken>,
@@ -64,11 +65,11 @@ pub(crate) struct Append {
 }
 
 enum Purpose {
-    /// If it is refused, the change stays in memory and reaches the log with the next snapshot. That is allowed, since
-    /// a writer cannot tell a refusal from a lost answer.
+    /// A leader's write. If the append is refused, the change stays in memory and reaches the log with the next
+    /// snapshot. That is allowed, since a writer cannot tell a refusal from a lost answer.
     Write,
     ColdSnapshot,
-    /// A change of the epochs, or a deletion. Later calls are judged by it, so a refusal restores the entry.
+    /// A change of the epochs, or a deletion. Later calls are validated against it, so a refusal restores the entry.
     Fence {
         before: Option<Entry>,
         is_read: bool,
@@ -76,7 +77,7 @@ enum Purpose {
 }
 
 impl Append {
-    /// Whether later calls may run before the log has taken it.
+    /// Whether this append may be delayed to share a batch, so that later calls run before it is written.
     pub(crate) fn is_shareable(&self) -> bool {
         !matches!(self.purpose, Purpose::Fence { .. })
     }
@@ -86,7 +87,7 @@ impl Append {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Prune(pub(crate) i64);
 
-/// What the committed records say of a share partition.
+/// The committed state of a share partition.
 struct Committed {
     summary: StoredState,
     snapshot_offset: i64,
@@ -94,12 +95,13 @@ struct Committed {
 
 pub(crate) struct ShareShard {
     context: Arc<Context>,
-    /// With the changes that are not committed yet.
+    /// The state of each share partition, including uncommitted changes.
     entries: BTreeMap<SharePartitionKey, Entry>,
     committed: BTreeMap<SharePartitionKey, Committed>,
     /// The offset after the last committed record.
     end_offset: i64,
-    /// A share partition is cold if its snapshot is below this: the end at the previous round of cold snapshots.
+    /// The end offset at the previous round of cold snapshots. A share partition is *cold* if its latest snapshot is
+    /// older.
     cold_below: i64,
     snapshots_due_ms: Option<i64>,
     prune_due_ms: Option<i64>,
@@ -183,7 +185,8 @@ impl ShareShard {
             self.admit("InitializeShareGroupState", bytes, Growth::New)?;
         }
         let entry = self.entry(key);
-        // Apache Kafka also begins anew at the same epoch, so a repetition that comes late forgets acknowledgements.
+        // Reset only for a higher epoch. Apache Kafka also resets at an equal epoch, so a late retry loses
+        // acknowledgements there.
         if stored_epoch < Some(state_epoch) {
             entry.reset(state_epoch, start_offset);
         }
@@ -224,8 +227,7 @@ impl ShareShard {
             )?;
         }
         let entry = self.entry_for_leader(key, change.leader_epoch, "Write")?;
-        // A higher state epoch is fenced too: it is that of a deleted state, whose group has since begun its epochs
-        // anew.
+        // A higher state epoch is fenced too: it belongs to deleted state, whose group has since restarted its epochs.
         if change.state_epoch != entry.state.state_epoch {
             return Err(failure(ResponseError::FencedStateEpoch));
         }
@@ -300,14 +302,15 @@ impl ShareShard {
         self.snapshots_due_ms.get_or_insert(due_ms);
     }
 
-    /// The timers run only after the log has changed, so an idle shard has none.
+    /// Schedules snapshots and pruning. This happens only after the log has changed, so an idle shard has no timers.
     fn schedule(&mut self, now: Now) {
         self.schedule_snapshots(now);
         let due_ms = now.monotonic_ms + self.context.config.prune_interval_ms;
         self.prune_due_ms.get_or_insert(due_ms);
     }
 
-    /// Takes note of a committed record. The caller has the summary, because an update lacks the state epoch.
+    /// Applies a committed record to `committed`. The caller supplies the summary, because an update lacks the state
+    /// epoch.
     fn commit(&mut self, offset: i64, key: &SharePartitionKey, value: Option<(Kind, StoredState)>) {
         self.end_offset = offset + 1;
         match value {

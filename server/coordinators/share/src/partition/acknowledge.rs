@@ -1,4 +1,4 @@
-//! What a member says of the records that it holds.
+//! Acknowledgements: a member accepts, releases, rejects or renews the records that it has acquired.
 
 use kafka_protocol::ResponseError;
 
@@ -7,7 +7,7 @@ use super::{Limits, SharePartition, count, lower};
 use crate::persister::Failure;
 use crate::stored::DeliveryState;
 
-/// The offset has no record for consumers: it is a marker's, or compaction has removed the record.
+/// The offset has no record for consumers: it holds a transaction marker, or compaction has removed the record.
 const GAP: i8 = 0;
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
@@ -52,7 +52,7 @@ impl Acknowledgement {
         Ok(())
     }
 
-    /// The first and last offset and the type of each stretch that has one type.
+    /// Splits the range into consecutive offsets of one acknowledge type, as (first offset, last offset, type).
     fn stretches(&self) -> impl Iterator<Item = (i64, i64, i8)> {
         let mut first_offset = self.first_offset;
         let alike = self.types.chunk_by(|one, next| one == next);
@@ -70,9 +70,10 @@ impl Acknowledgement {
 }
 
 impl SharePartition {
-    /// Takes all of a member's acknowledgements, or none. Their [form](Acknowledgement::check_form) is right.
+    /// Applies all of a member's acknowledgements, or none. The caller must have checked their
+    /// [form](Acknowledgement::check_form).
     ///
-    /// Returns whether the answer depends on the next write that [begins](Self::begin_write).
+    /// Returns whether the response must wait for the next write that [begins](Self::begin_write).
     ///
     /// # Errors
     /// INVALID_RECORD_STATE for an offset that the member does not hold, INVALID_REQUEST for one beyond the window.
@@ -86,7 +87,8 @@ impl SharePartition {
         self.end_locks(limits, now_ms);
         self.check_holds(member_id, acknowledgements, limits)?;
         let start_offset = self.start_offset();
-        // An offset below the start is confirmed as done with, which the next leader must then know too.
+        // Acknowledging an offset below the start offset succeeds. The start offset must be stored first, or the next
+        // leader could deliver that record again.
         let unstored = self.stored_start_offset..start_offset;
         let mut needs_write = !unstored.is_empty()
             && (acknowledgements.iter())

@@ -1,7 +1,7 @@
 //! Which records a fetch gets.
 //!
-//! The log is read between [`SharePartition::wanted`] and [`SharePartition::acquire`], while other members go on. Only
-//! the bounds of its batches matter: no batch is looked into.
+//! The log is read between [`SharePartition::wanted`] and [`SharePartition::acquire`], while other members keep
+//! fetching and acknowledging. Only the offset ranges of the batches are used, so no batch is decoded.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::stored::{DeliveryState, MAX_STATE_BATCHES};
 /// What a fetch asks of one partition.
 #[derive(Clone, Copy, Debug)]
 pub struct Demand {
-    /// How many records. Unless `is_record_limit`, that is rounded up to the end of a batch.
+    /// The maximum number of records to acquire. Unless `is_record_limit`, that is rounded up to the end of a batch.
     pub max_records: i64,
     /// Unless `is_record_limit`, a new range ends with the batch that brings it to this size.
     pub batch_size: i64,
@@ -27,7 +27,7 @@ pub struct LogBatch {
     pub first_offset: i64,
     /// Its last offset, inclusive.
     pub last_offset: i64,
-    /// Whether it is of an aborted transaction, and the group reads only what is committed.
+    /// Whether the batch belongs to an aborted transaction and the group's isolation level is `read_committed`.
     pub is_aborted: bool,
 }
 
@@ -46,15 +46,15 @@ pub struct Acquired {
 struct Taking {
     acquired: Vec<Acquired>,
     records: i64,
-    /// The [range](Run::range) of the last of them.
+    /// The [range](Run::range) of the records acquired last.
     range: Option<(i64, i64)>,
-    /// Set if they are suspects: their count before this delivery.
+    /// If the acquired records are suspects (see `admits`), their delivery count before this delivery.
     suspects: Option<i16>,
 }
 
 impl SharePartition {
-    /// The last offset that may be delivered. Each offset up to it can come to differ from its neighbours, and the state
-    /// must still be one that can be stored. Only a batch of very many records reaches that far.
+    /// The last offset that may be delivered. In the worst case each offset needs its own state batch, and at most
+    /// `MAX_STATE_BATCHES` can be stored. Only a record batch with very many records reaches this limit.
     fn last_deliverable(&self) -> i64 {
         (self.window.start_offset()).saturating_add(MAX_STATE_BATCHES as i64 - 1)
     }
@@ -84,8 +84,8 @@ impl SharePartition {
         wanted.map(|(first, last)| first..=last)
     }
 
-    /// Locks available records for a member. `batches` is what a read from `fetch_offset` has returned, or its
-    /// beginning. Available offsets that turn out to be compacted away or aborted are archived.
+    /// Locks available records for a member. `batches` is what a read from `fetch_offset` has returned, or a prefix of
+    /// that. Available offsets that turn out to be compacted away or aborted are archived.
     pub fn acquire(
         &mut self,
         member_id: &Arc<str>,
@@ -107,7 +107,7 @@ impl SharePartition {
             let is_new = found.is_none();
             let (first_offset, run) = match found {
                 Some((first_offset, run)) => (first_offset, run.clone()),
-                // A fetch that began beyond the end would leave a hole.
+                // Stop if the window is full. A fetch that began beyond the window's end would leave a hole in it.
                 None if room <= 0 || offset > self.window.end_offset() => break,
                 None => (self.window.end_offset(), Run::new(0, i64::MAX - 1)),
             };
@@ -122,7 +122,7 @@ impl SharePartition {
                     (batch.first_offset - 1).min(run.last_offset)
                 };
                 self.archive(first_offset, last_offset, Run::is_available);
-                // However long, a gap is one range of the state.
+                // A gap of any length needs only one state batch.
                 last_deliverable = last_deliverable.saturating_add(last_offset - first_offset);
                 offset = last_offset + 1;
                 continue;
@@ -210,8 +210,9 @@ impl SharePartition {
 impl Taking {
     /// How many records of an available run may be added, if any, when `left` more are asked for.
     ///
-    /// Records that have had half of their deliveries are *suspects*: one of them may be what makes consumers fail.
-    /// They go out by themselves, half as many each time, and alone the last time, so that it takes no other with it.
+    /// Records that have had half of their deliveries are *suspects*: one of them may be a poison record that makes
+    /// consumers fail. Suspects are delivered separately from other records, half as many on each attempt and singly on
+    /// the last, so that a poison record does not push others over the delivery limit.
     fn admits(&mut self, run: &Run, left: i64, demand: Demand, limits: &Limits) -> Option<i64> {
         let (count, limit) = (run.delivery_count, limits.delivery_count_limit);
         let threshold = ((limit + 1) / 2).max(2);

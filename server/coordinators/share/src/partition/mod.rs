@@ -1,8 +1,10 @@
-//! One partition as one share group reads it: which records are with whom, and what has to be stored.
+//! A share partition on its leader: which member has acquired which records, and what has to be stored.
 //!
-//! A delivery is not stored, so a new leader delivers again what was acquired. An acknowledgement takes effect only
-//! when it is stored. What the leader decides by itself, such as the end of a lock, takes effect at once and is stored
-//! afterwards: if that is lost, a record is only delivered once more.
+//! As in Apache Kafka, deliveries are not stored, because each fetch would then wait for a round of replication. As a
+//! result, a new leader knows no locks and redelivers the records that were acquired.
+//!
+//! An acknowledgement takes effect only once it is stored. The leader's own decisions, such as the expiry of a lock,
+//! take effect immediately and are stored afterwards. If that write is lost, a record is merely delivered once more.
 
 mod acknowledge;
 mod acquire;
@@ -20,10 +22,10 @@ pub use acquire::{Acquired, Demand, LogBatch};
 use self::window::{Run, Storing, Window};
 use crate::stored::DeliveryState;
 
-/// A lock that ends at this time was ended with its member's session.
+/// The expiry time that marks a lock as released because its member's session closed.
 const WITH_SESSION_MS: i64 = i64::MIN;
 
-/// The settings of the group, as of one event.
+/// The group's settings at the time of one operation.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// `share.record.lock.duration.ms`.
@@ -34,7 +36,7 @@ pub struct Limits {
     pub max_record_locks: i64,
     /// `share.renew.acknowledge.enable`.
     pub is_renew_enabled: bool,
-    /// Whether records that are given up get a dead letter.
+    /// Whether records that are rejected or reach the delivery limit are written to a dead-letter topic.
     pub has_dead_letters: bool,
 }
 
@@ -48,7 +50,7 @@ impl Limits {
         }
     }
 
-    /// The state of a record that comes back from its member.
+    /// The next state of a record that is released or whose lock expires.
     fn released(&self, delivery_count: i16) -> DeliveryState {
         if delivery_count < self.delivery_count_limit {
             DeliveryState::Available
@@ -62,7 +64,7 @@ impl Limits {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Tally {
-    /// Acquired, each time.
+    /// Deliveries, including redeliveries.
     pub delivered: u64,
     /// Acknowledged as accepted.
     pub accepted: u64,
@@ -70,11 +72,11 @@ pub struct Tally {
     pub released: u64,
     /// Acknowledged as rejected.
     pub rejected: u64,
-    /// Given a new lock.
+    /// Records whose lock was renewed.
     pub renewed: u64,
-    /// Whose lock ran out.
+    /// Records whose lock expired.
     pub locks_expired: u64,
-    /// Given up after their last delivery.
+    /// Records that reached the delivery limit.
     pub over_limit: u64,
 }
 
@@ -104,13 +106,13 @@ pub struct GivenUp {
 }
 
 impl GivenUp {
-    /// How many offsets they are.
+    /// The number of offsets in the range.
     pub fn count(&self) -> u64 {
         self.last_offset.abs_diff(self.first_offset) + 1
     }
 }
 
-/// The state of a share partition on its leader. Times are those of a clock that never jumps.
+/// The state of a share partition on its leader. Times are on the monotonic clock.
 #[derive(Debug)]
 pub struct SharePartition {
     state_epoch: i32,
@@ -121,7 +123,7 @@ pub struct SharePartition {
     /// The start offset of the write that is under way.
     sent_start_offset: Option<i64>,
     is_write_due: bool,
-    /// No lock ends earlier, but the one that would have ended then may be gone.
+    /// A lower bound on the next lock expiry. The lock that set it may already be gone.
     next_lock_end_ms: Option<i64>,
     tally: Tally,
 }
@@ -138,12 +140,12 @@ impl SharePartition {
         self.window.len()
     }
 
-    /// About the memory of its window, whose tree is half full.
+    /// Estimates the window's memory, assuming that its B-tree is half full.
     pub fn window_bytes(&self) -> usize {
         2 * self.window.run_count() * size_of::<(i64, Run)>()
     }
 
-    /// What has happened since the last call.
+    /// Returns the counters accumulated since the last call, and resets them.
     pub fn take_tally(&mut self) -> Tally {
         std::mem::take(&mut self.tally)
     }
@@ -153,7 +155,7 @@ impl SharePartition {
         self.next_lock_end_ms
     }
 
-    /// Takes back the records whose locks have run out.
+    /// Releases the records whose locks have expired.
     pub fn end_locks(&mut self, limits: &Limits, now_ms: i64) {
         if self.next_lock_end_ms.is_none_or(|end| end > now_ms) {
             return;
@@ -181,7 +183,7 @@ impl SharePartition {
         self.window.advance();
     }
 
-    /// Takes back the records of a member whose session has ended. Their deliveries have counted.
+    /// Releases the records of a member whose session has closed. The deliveries still count towards the limit.
     pub fn release_all(&mut self, member_id: &str, limits: &Limits, now_ms: i64) {
         let locks = self.window.iter_mut().flat_map(|(_, run)| &mut run.lock);
         for lock in locks.filter(|lock| *lock.member_id == *member_id) {
@@ -191,8 +193,8 @@ impl SharePartition {
         self.end_locks(limits, now_ms);
     }
 
-    /// Archives what retention or DeleteRecords has removed, but for records in transition and those that wait for a
-    /// dead letter or may yet get one.
+    /// Archives the records that retention or DeleteRecords has removed, except for records whose acknowledgement is
+    /// being stored and those that wait for a dead letter or may yet get one.
     pub fn follow_log_start(&mut self, log_start_offset: i64, limits: &Limits) {
         let start_offset = self.start_offset();
         if start_offset < log_start_offset {
@@ -215,7 +217,7 @@ impl SharePartition {
         })
     }
 
-    /// The dead letters of these records of [`given_up`](Self::given_up) are written, or never will be.
+    /// Archives a range from [`given_up`](Self::given_up) once its dead letters are written or abandoned.
     pub fn on_dead_letters_done(&mut self, first_offset: i64, last_offset: i64) {
         self.archive(first_offset, last_offset, |run| {
             run.state == DeliveryState::Archiving

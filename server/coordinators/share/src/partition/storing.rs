@@ -1,14 +1,15 @@
-//! From the stored state to the leader's, and back.
+//! Loads a share partition from its stored state, and builds the writes that store its changes.
 //!
-//! One write is under way at a time, and the next has all that changed meanwhile. So the more members acknowledge, the
-//! more of them share a write.
+//! Only one write is in flight at a time, and the next write carries everything that changed meanwhile. So the busier
+//! the partition is, the more members share a write. Each write can also carry the new start offset, because no earlier
+//! write can still fail.
 
 use super::window::{Storing, Window};
 use super::{Limits, SharePartition, Tally, count, lower};
 use crate::stored::{DeliveryState, StateBatch, StoredState, push_joined};
 
 impl SharePartition {
-    /// The state that the leader of `leader_epoch` begins with. The start offset of `stored` is known.
+    /// Builds the initial state for the leader of `leader_epoch`. The start offset in `stored` must be known.
     pub fn load(stored: &StoredState, leader_epoch: i32, limits: &Limits) -> Self {
         // Apache Kafka's coordinator may return batches that overlap.
         let mut merged = stored.clone();
@@ -23,7 +24,7 @@ impl SharePartition {
                 };
                 run.delivery_count = batch.delivery_count.max(0);
                 run.range = (first_offset, run.last_offset);
-                // The cause is not stored.
+                // Whether a record was rejected is not stored, so infer it from the delivery count.
                 run.is_rejected = batch.delivery_count < limits.delivery_count_limit;
             }
         }
@@ -40,12 +41,13 @@ impl SharePartition {
         }
     }
 
-    /// Makes a write due even if nothing has changed. Only a write shows that the state was begun anew or deleted.
+    /// Makes a write due even if nothing has changed. Only a write reveals that the stored state was reset or deleted.
     pub fn ask_for_write(&mut self) {
         self.is_write_due = true;
     }
 
-    /// What to store, if anything has changed and no write is under way. [`on_written`](Self::on_written) must follow.
+    /// Returns the change to store, if anything has changed and no write is in flight. [`on_written`](Self::on_written)
+    /// must follow.
     pub fn begin_write(&mut self) -> Option<StoredState> {
         if !self.is_write_due || self.sent_start_offset.is_some() {
             return None;
@@ -56,7 +58,8 @@ impl SharePartition {
         for (first_offset, run) in self.window.iter_mut() {
             let (state, delivery_count) = match (run.next_state, run.state) {
                 (Some(next_state), _) => (next_state, run.delivery_count),
-                // It was acquired again before the end of its previous lock was stored.
+                // The run was acquired again before its previous release was stored. Store that release, not the new
+                // delivery.
                 (None, DeliveryState::Acquired) => {
                     (DeliveryState::Available, run.delivery_count - 1)
                 }
@@ -93,8 +96,8 @@ impl SharePartition {
         })
     }
 
-    /// Ends the write. If it is not known to be stored, its acknowledgements are taken back, and the leader's own
-    /// decisions are due again.
+    /// Completes the write in flight. Unless `is_stored`, its acknowledgements are rolled back, and the leader's own
+    /// decisions are included in the next write.
     pub fn on_written(&mut self, is_stored: bool) {
         let Some(start_offset) = self.sent_start_offset.take() else {
             return;

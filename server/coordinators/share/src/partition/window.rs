@@ -1,11 +1,15 @@
-//! The offsets that a share partition keeps track of, as runs that are cut where their records come to differ.
+//! The *window*: the offsets that a share partition tracks, from its start offset onwards.
+//!
+//! The window is one sorted map of *runs*, which are consecutive offsets in the same state. A run is split on demand
+//! when some of its records change, so a range of any length costs the same. Apache Kafka instead keeps a batch either
+//! whole or as a map of its offsets, and many of its bugs arose between those two forms.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::stored::DeliveryState;
 
-/// Consecutive offsets that are alike. The first is its key in the window.
+/// Consecutive offsets in the same state. The first offset is the run's key in the window.
 #[derive(Clone, Debug)]
 pub(super) struct Run {
     pub(super) last_offset: i64,
@@ -13,12 +17,12 @@ pub(super) struct Run {
     pub(super) delivery_count: i16,
     /// The first and last offset that were delivered together the first time. They are delivered together again.
     pub(super) range: (i64, i64),
-    /// Whether this leader has delivered it. Otherwise its range is yet to be cut to the size of a fetch.
+    /// Whether this leader has delivered the run. If not, `range` has yet to be cut to the size of a fetch.
     pub(super) has_range: bool,
-    /// Set while it is acquired.
+    /// The acquisition lock, while the run is acquired.
     pub(super) lock: Option<Lock>,
-    /// The state that an acknowledgement gives it once that is stored. Until then it stays acquired, and is *in
-    /// transition*: nobody can acknowledge it, and its lock does not end.
+    /// The state that the run gets once its acknowledgement is stored. Until then the run stays acquired and is *in
+    /// transition*: it cannot be acknowledged again, and its lock does not expire.
     pub(super) next_state: Option<DeliveryState>,
     /// Whether its latest acknowledgement was a rejection.
     pub(super) is_rejected: bool,
@@ -31,7 +35,7 @@ pub(super) struct Lock {
     pub(super) ends_at_ms: i64,
 }
 
-/// How far the latest change of a run is on its way to the share coordinator.
+/// The progress of writing a run's latest change to the share coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Storing {
     Done,
@@ -40,7 +44,7 @@ pub(super) enum Storing {
 }
 
 impl Run {
-    /// Offsets that nobody has had yet.
+    /// Creates a run of offsets that have never been delivered.
     pub(super) fn new(first_offset: i64, last_offset: i64) -> Self {
         Self {
             last_offset,
@@ -90,12 +94,12 @@ impl Window {
         self.runs.len()
     }
 
-    /// How many offsets it has, final ones included.
+    /// The number of offsets in the window, including those in a final state.
     pub(super) fn len(&self) -> i64 {
         self.end_offset - self.start_offset
     }
 
-    /// The runs that have an offset from `offset` on, each with the first such offset.
+    /// Iterates over the runs from `offset` onwards, each with its first offset that is not below `offset`.
     pub(super) fn from(&self, offset: i64) -> impl Iterator<Item = (i64, &Run)> {
         let around = self.runs.range(..=offset).next_back();
         let around = around.filter(|(_, run)| run.last_offset >= offset);
@@ -113,8 +117,8 @@ impl Window {
         self.runs.iter_mut().map(|(first, run)| (*first, run))
     }
 
-    /// The runs of exactly these offsets, as far as they are not below the start. The window grows to have them.
-    /// `last_offset` is below `i64::MAX`.
+    /// Splits runs at both ends of the range and returns the runs inside it. Offsets below the start offset are
+    /// ignored, and the window grows if the range extends past its end. `last_offset` must be below `i64::MAX`.
     pub(super) fn cut_out(
         &mut self,
         first_offset: i64,
@@ -144,7 +148,7 @@ impl Window {
         }
     }
 
-    /// Moves the start offset over the final runs in front.
+    /// Advances the start offset past the leading runs that are in a final state.
     pub(super) fn advance(&mut self) {
         while let Some(first) = self.runs.first_entry()
             && first.get().state.is_final()

@@ -9,13 +9,13 @@ use crate::markers::TxnMarker;
 use crate::metadata::{TransactionMetadata, TransactionalId};
 use crate::records::TransactionRecord;
 
-/// Records for the log. Each is valid without those behind it, so they may be written as several batches.
+/// Records for the log. Each is valid without the records after it, so they may be written as several batches.
 pub(crate) struct Append {
     /// The record of a completion, which has taken effect already.
     pub(super) completion: Option<TransactionRecord>,
     /// Records that take effect when they are committed. Their ids are pending until then.
     pub(super) transitions: Vec<TransactionRecord>,
-    /// The answers that are due then.
+    /// The replies to send once the records are committed.
     pub(super) replies: Vec<(ReplyToken, Outcome)>,
 }
 

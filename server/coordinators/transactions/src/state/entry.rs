@@ -1,9 +1,12 @@
 //! One transactional id: its transitions run one at a time, and requests wait for their turn.
 //!
+//! A request waits until the id's previous transition is committed. Apache Kafka answers CONCURRENT_TRANSACTIONS
+//! instead, and the client's backoff is then longer than a whole transaction.
+//!
 //! A transition takes effect when its record is committed, except for the completion (CompleteCommit or CompleteAbort).
-//! That record only says that all markers are written: a coordinator that loads the log without it sends them again,
-//! and the next transaction's record follows it in the same log. So no request waits for it, which saves a round of
-//! replication in every transaction.
+//! That record only says that all markers are written: a coordinator that loads the log without it sends them again.
+//! The next transaction's first record follows it in the same log, and so cannot be committed without it. No request
+//! therefore waits for the completion record, which saves a round of replication in every transaction.
 
 use std::collections::VecDeque;
 
@@ -17,14 +20,14 @@ use crate::markers::TxnMarker;
 use crate::metadata::{TransactionMetadata, TransactionState, TransactionalId};
 use crate::records::TransactionRecord;
 
-/// How long requests wait for a transition, where Apache Kafka has the client back off. It counts from the transition's
-/// start, so that one that is stuck does not hold up a connection again and again.
+/// How long requests wait for a transition before they get CONCURRENT_TRANSACTIONS. The time counts from the start of
+/// the transition, so a stuck transition does not block a connection on every retry.
 pub(super) const MAX_WAIT_MS: i64 = 500;
 /// How many requests may wait for one id.
 pub(super) const MAX_WAITING: usize = 64;
-/// The pause after a failure of what the coordinator does by itself.
+/// The backoff before the coordinator retries one of its own operations, such as aborting a timed-out transaction.
 pub(super) const RETRY_MS: i64 = 1000;
-/// The time-out of a two-phase commit (KIP-939), which somebody else decides.
+/// The timeout value of a two-phase commit (KIP-939). Its outcome is decided externally, so it never times out.
 const NO_TIMEOUT: i32 = i32::MAX;
 
 enum Pending {
@@ -37,9 +40,9 @@ enum Pending {
 
 pub(super) struct Entry {
     pub(super) id: TransactionalId,
-    /// `None` until the first record is committed.
+    /// The committed state of the id. `None` until the first record is committed.
     pub(super) metadata: Option<TransactionMetadata>,
-    /// Where the entry is in the shard's timers.
+    /// The deadline under which this entry is registered in the shard's timers.
     pub(super) timer_ms: Option<i64>,
     pub(super) is_completion_unwritten: bool,
     pending: Option<Pending>,
@@ -87,7 +90,7 @@ impl Entry {
             return;
         };
         if metadata.state == TransactionState::Ongoing && metadata.timeout_ms != NO_TIMEOUT {
-            // The start may come from the clock of another broker, and lie in the future.
+            // The transaction's start time may come from the clock of another broker, and lie in the future.
             let elapsed_ms = step.now.wall_ms.saturating_sub(metadata.start_ms).max(0);
             let left_ms = i64::from(metadata.timeout_ms).saturating_sub(elapsed_ms);
             self.abort_at_ms = abort_at_ms.or(Some(step.now.monotonic_ms + left_ms + 1));
@@ -127,8 +130,7 @@ impl Entry {
         }
     }
 
-    /// The pending append or allocation of a producer id has failed. What the coordinator does by itself is retried
-    /// after a pause.
+    /// Handles a failed append or producer id allocation. The coordinator retries its own operations after a backoff.
     pub(super) fn on_failed(&mut self, step: &Step) {
         self.pending = None;
         self.retry_at_ms = step.now.monotonic_ms + RETRY_MS.min(step.config.abort_interval_ms);
@@ -148,7 +150,7 @@ impl Entry {
         }
     }
 
-    /// The tombstone, if the id has been unused for long enough. It is pending then.
+    /// Returns a tombstone if the id has expired, and marks the id as pending.
     pub(super) fn expire(&mut self, step: &Step) -> Option<TransactionRecord> {
         let metadata = self.metadata.as_ref()?;
         let is_idle = self.pending.is_none()
@@ -189,7 +191,8 @@ impl Entry {
             .is_some_and(|deadline_ms| deadline_ms <= step.now.monotonic_ms)
     }
 
-    /// Does all that can be done now. Runs after every event.
+    /// Aborts a timed-out transaction, serves waiting requests, and writes an outstanding completion record. Runs after
+    /// every event.
     pub(super) fn advance(&mut self, step: &mut Step) {
         if self.pending.is_none() && self.abort_at_ms.is_some() && self.is_due(step) {
             self.abort_by_timeout(step);
@@ -257,7 +260,8 @@ impl Entry {
         step: &mut Step,
     ) {
         self.unused_producer_id = None;
-        // The leaders of a transaction's partitions ask at about the same time; one record serves them all.
+        // Partition leaders send AddPartitionsToTxn at about the same time, so merge the waiting requests into one
+        // record.
         while next.state == TransactionState::Ongoing
             && let Some((token, request @ Request::AddPartitions { .. })) = self.waiting.front()
             && let Decision::Write(merged, outcome) =

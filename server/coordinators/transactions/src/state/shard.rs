@@ -20,9 +20,9 @@ use crate::markers::MARKER_BYTES;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
 use crate::records::TransactionRecord;
 
-/// The coarse count of an id, without its text and its transaction.
+/// The estimated memory of an entry, excluding the id string and the transaction's partitions.
 const ENTRY_BYTES: usize = 640;
-/// A list of all transactions repeats their ids.
+/// The copies of each id to reserve for listing all transactions.
 const ID_COPIES: usize = 3;
 
 pub(crate) struct TransactionShard {
@@ -31,8 +31,8 @@ pub(crate) struct TransactionShard {
     /// The finalized `transaction.version`; only read here.
     feature_level: Arc<AtomicI16>,
     entries: BTreeMap<TransactionalId, Entry>,
-    /// The ids whose last record is of a later release. They are not served: a new producer id would neither fence the
-    /// old producer nor end its transaction.
+    /// The ids whose last record was written by a newer release. They are not served: a new producer id would neither
+    /// fence the old producer nor end its transaction.
     unreadable: BTreeSet<TransactionalId>,
     /// At most one timer for each entry, never later than its deadline. A timer that is too early is left in place, so
     /// that a producer's next transaction need not touch this set.
@@ -76,8 +76,8 @@ impl TransactionShard {
             .count()
     }
 
-    /// Whether each partition is in the ongoing transaction, as far as that is committed. A pending transition is no
-    /// reason to refuse: it may only be adding another partition.
+    /// Whether each partition is in the ongoing transaction, according to the committed state. A pending transition is
+    /// no reason to refuse: it may only be adding another partition.
     pub(crate) fn verify(
         &self,
         id: &str,
@@ -197,7 +197,7 @@ impl TransactionShard {
         }
     }
 
-    /// Passes an event to an entry, lets it go on, and keeps its timer.
+    /// Passes an event to an entry, advances the entry, and updates its timer.
     fn update(&mut self, id: &str, step: &mut Step, event: impl FnOnce(&mut Entry, &mut Step)) {
         let Some(entry) = self.entries.get_mut(id) else {
             return;
@@ -255,7 +255,7 @@ impl StateMachine for TransactionShard {
     const HAS_FIXED_PARTITIONS: bool = true;
 
     fn replay(&mut self, _offset: i64, record: TransactionRecord, _now: Now) {
-        // An insertion would keep the old key beside the new entry's id.
+        // Remove first: `insert` would keep the old key, which would be a second copy of the id.
         self.entries.remove(&record.id);
         self.unreadable.remove(&record.id);
         if record.is_unreadable {
@@ -274,7 +274,7 @@ impl StateMachine for TransactionShard {
         for (id, entry) in &self.entries {
             let open = (entry.metadata.iter().map(|it| &it.partitions)).find(|it| !it.is_empty());
             count.held += ENTRY_BYTES + id.len() + open.map_or(0, weigh);
-            // Each transaction may have one marker on its way, whatever the others have.
+            // Reserve one marker per open transaction, because each may always have one in flight.
             count.copies += ID_COPIES * id.len() + open.map_or(0, |_| MARKER_BYTES);
         }
         count
@@ -296,7 +296,7 @@ impl StateMachine for TransactionShard {
 
     fn on_time(&mut self, now: Now) -> Effects<Self> {
         let mut step = self.step(now);
-        // Expiry comes first, so that no id has two appends in one step: the refusal of one would be taken for the
+        // Expiry comes first, so that no id has two appends in one step: the refusal of one would be mistaken for the
         // other's.
         if self.expire_at_ms <= now.monotonic_ms {
             self.expire_ids(&mut step);

@@ -1,4 +1,4 @@
-//! Kafka's rules: what a request makes of the metadata of an id that has no transition under way.
+//! Kafka's rules for how a request changes the metadata of a transactional id that has no transition in progress.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ pub(crate) enum Request {
     },
 }
 
-/// The id and epoch that the client goes on with.
+/// The producer id and epoch that the client uses next, or an error.
 pub(crate) type Outcome = Result<ProducerIdAndEpoch, ResponseError>;
 
 pub(super) enum Decision {
@@ -38,7 +38,7 @@ pub(super) enum Decision {
     Answer(Outcome),
     /// The answer is due when the new metadata is committed.
     Write(TransactionMetadata, Outcome),
-    /// To be decided again with [`Context::unused_producer_id`].
+    /// The caller must allocate a producer id and decide again with [`Context::unused_producer_id`] set.
     NeedsProducerId,
 }
 
@@ -117,7 +117,7 @@ fn init_producer_id(
             producer,
             previous_producer_id,
             next_producer_id: None,
-            // A new producer clears it, so that its predecessor cannot recover.
+            // A new producer clears `last_epoch`, so that its predecessor cannot recover.
             last_epoch: current.and(known).map(|known| known.epoch),
             timeout_ms,
             state: Empty,
@@ -189,7 +189,7 @@ fn end_txn(
 ) -> Result<Decision, ResponseError> {
     let bumps = transaction_version >= EPOCH_PER_TRANSACTION;
     let is_retry = if bumps {
-        // Otherwise the next epoch is that of a successor.
+        // Only version 2 bumps the epoch in EndTxn. With an older version, the next epoch belongs to a newer producer.
         current.transaction_version >= EPOCH_PER_TRANSACTION
             && (producer.bumped() == current.producer || was_rotated(current, producer))
     } else {
@@ -212,7 +212,8 @@ fn end_txn(
     Ok(next.map_or(Decision::NeedsProducerId, write))
 }
 
-/// The decision of a transaction; `None` if it takes a producer id and there is none.
+/// Builds the PrepareCommit or PrepareAbort state. Returns `None` if that needs a new producer id and none is
+/// allocated.
 fn prepare(
     current: &TransactionMetadata,
     is_commit: bool,
@@ -243,7 +244,7 @@ fn prepare(
     Some(next)
 }
 
-/// Aborts the ongoing transaction with an epoch that its producer does not have.
+/// Aborts the ongoing transaction with a bumped epoch, which fences its producer.
 pub(super) fn fence(current: &TransactionMetadata, context: Context) -> Decision {
     let Some(mut next) = prepare(current, false, context.feature_level, context) else {
         return Decision::NeedsProducerId;

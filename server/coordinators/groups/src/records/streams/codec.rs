@@ -1,4 +1,4 @@
-//! The bytes of the records of a Streams group.
+//! Encoding and decoding of the records of a Streams group.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -262,7 +262,8 @@ fn put_roles(
     Ok(())
 }
 
-/// Gives each active task with its epoch to `on_active`. Apache Kafka wrote none before 4.2.
+/// Reads the tasks of each role, and passes each active task with its assignment epoch to `on_active`. Apache Kafka
+/// wrote no such epochs before 4.2.
 fn read_roles(
     value: &mut Reader<'_>,
     mut on_active: impl FnMut(&TaskId, Option<i32>),

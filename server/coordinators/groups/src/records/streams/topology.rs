@@ -1,4 +1,4 @@
-//! The bytes of a topology.
+//! Encoding and decoding of a topology.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! Members of the classic protocol inside a consumer group, during a migration.
 //!
-//! Nobody waits and nobody leads. JoinGroup is the member's step towards its target, with its epoch as the generation;
-//! SyncGroup tells it its partitions; Heartbeat tells it when to join again.
+//! There is no join phase to wait for and no group leader. JoinGroup reconciles the member with its target assignment
+//! and returns the member epoch as the generation. SyncGroup returns the member's partitions. Heartbeat tells the
+//! member when to rejoin.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use crate::state::change::Change;
 use crate::state::{JoinReply, JoinRequest, SyncReply, SyncRequest};
 
 impl Change<'_> {
-    /// JoinGroup, to a group that has members.
+    /// Handles JoinGroup for a consumer group that has members.
     pub(in crate::state) fn classic_join(
         &mut self,
         request: &JoinRequest,
@@ -130,7 +131,7 @@ impl Change<'_> {
         })
     }
 
-    /// Heartbeat. Puts no record.
+    /// Handles a classic member's Heartbeat. This writes no record.
     pub(in crate::state) fn classic_heartbeat(
         &mut self,
         member_id: &str,
@@ -177,7 +178,7 @@ impl Change<'_> {
         });
     }
 
-    /// Whether a JoinGroup would bring the member on.
+    /// Whether rejoining would move the member closer to its target assignment.
     fn can_step(&self, member_id: &str) -> bool {
         let (stored, owners) = (&self.group.stored, &self.group.index.owners);
         let current = stored.current(member_id);
@@ -193,7 +194,8 @@ impl Change<'_> {
             }
     }
 
-    /// A new target is made in a ConsumerGroupHeartbeat or a JoinGroup. Where nobody sends the former, one must join.
+    /// Whether a classic member must rejoin so that a new target assignment is computed. Only ConsumerGroupHeartbeat
+    /// and JoinGroup compute one, and a group with only classic members gets no ConsumerGroupHeartbeat.
     fn has_nobody_to_assign(&mut self) -> bool {
         self.group.has_only_classic_members()
             && match self.assignment_due_in_ms(&self.cluster.timing(&self.id)) {

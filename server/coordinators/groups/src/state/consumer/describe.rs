@@ -12,7 +12,7 @@ use crate::ids::{MemberId, Partitions, TopicIdPartition, by_topic};
 use crate::records::consumer::Subscription;
 use crate::state::Cluster;
 
-/// A consumer group, as far as it is committed.
+/// The committed state of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupDescription {
     pub state: ConsumerGroupState,
@@ -29,11 +29,11 @@ pub struct ConsumerGroupDescription {
 pub struct ConsumerMemberDescription {
     pub member_id: MemberId,
     pub epoch: i32,
-    /// What it said about itself.
+    /// The member's subscription and client details.
     pub subscription: Arc<Subscription>,
-    /// What it owns, also if it has been told to give it up.
+    /// The partitions that the member owns, including those pending revocation.
     pub assignment: Vec<DescribedPartitions>,
-    /// What it shall own in the end.
+    /// The member's target assignment.
     pub target: Vec<DescribedPartitions>,
 }
 

@@ -1,6 +1,6 @@
 //! The subscriptions and assignments that consumers put into JoinGroup and SyncGroup (`ConsumerProtocol`).
 //!
-//! Later versions only add fields at the end, so one that is not known is read as the last known.
+//! Later versions only add fields at the end, so an unknown version is read as the newest known version.
 
 use std::sync::Arc;
 
@@ -16,12 +16,13 @@ use crate::records::fields::{put_string, read_array, read_nullable_string, read_
 
 const LAST_VERSION: i16 = 3;
 
-/// What a classic consumer says when it joins.
+/// The subscription that a classic consumer sends in JoinGroup.
 pub(super) struct ClassicSubscription {
     pub(super) topics: TopicNames,
-    /// Of topics that exist. A consumer with an eager assignor gives up everything before it joins.
+    /// The partitions that the consumer owns, in topics that exist. With an eager assignor, it revokes all before
+    /// joining.
     pub(super) owned: Partitions,
-    /// The generation in which it got them, -1 if it does not say.
+    /// The generation in which the consumer got `owned`, or -1 if it sent none.
     pub(super) generation: i32,
     pub(super) rack_id: Option<Arc<str>>,
 }
@@ -29,7 +30,7 @@ pub(super) struct ClassicSubscription {
 /// What a classic consumer was assigned.
 #[derive(Default)]
 pub(super) struct ClassicAssignment {
-    /// Of topics that exist.
+    /// The assigned partitions, in topics that exist.
     pub(super) partitions: Partitions,
     pub(super) has_user_data: bool,
 }
@@ -60,7 +61,7 @@ fn read_partitions(
     Ok(topics.into_iter().flatten().collect())
 }
 
-/// The topics of a subscription, whatever follows them.
+/// Decodes only the topic names of a subscription, and ignores the fields after them.
 pub(in crate::state) fn subscribed_topics(metadata: &[u8]) -> Result<TopicNames, RecordError> {
     let reader = &mut Reader::new(metadata);
     read_version(reader)?;
@@ -109,7 +110,7 @@ impl ClassicAssignment {
     }
 }
 
-/// An assignment in the version of the member's subscription, without topics that no longer exist.
+/// Encodes an assignment in the version of the member's subscription, without topics that no longer exist.
 pub(super) fn encode_assignment<'a>(
     partitions: impl Iterator<Item = &'a TopicIdPartition>,
     subscription: &[u8],

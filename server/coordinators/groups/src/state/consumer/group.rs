@@ -1,4 +1,4 @@
-//! A consumer group with all that was appended, and the counts that spare a heartbeat a walk over its members.
+//! A consumer group including its uncommitted changes, with indexes so that a heartbeat need not scan all members.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -15,7 +15,7 @@ use crate::records::{ConsumerRecord, GroupRecord, Part};
 use crate::state::share::Rounds;
 use crate::state::streams::{Live, TaskId};
 
-/// How often each key was counted; none is there with 0.
+/// A count per key. A key is removed when its count reaches zero.
 pub(super) type Counts<K> = BTreeMap<K, usize>;
 
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ pub(in crate::state) struct ConsumerGroup {
     /// When a record was last put, on the monotonic clock.
     pub(in crate::state) changed_at_ms: Option<i64>,
     pub(super) searches: RegexSearches,
-    /// With so many members, the change into a classic group did not fit into a batch.
+    /// The member count at which the downgrade to a classic group last failed to fit into a batch.
     pub(super) too_large_to_downgrade: Option<usize>,
     /// Used only by a share group.
     pub(in crate::state) rounds: Rounds,
@@ -45,7 +45,7 @@ pub(in crate::state) struct Index {
     pub(super) regexes: Counts<Arc<str>>,
     pub(super) assignors: Counts<Arc<str>>,
     pub(super) classic_members: usize,
-    /// Members that have a partition assigned or pending: one, unless the log says otherwise.
+    /// How many members have each partition assigned or pending revocation. It is one unless the loaded log had more.
     pub(in crate::state) owners: Counts<TopicIdPartition>,
     /// The members of a Streams group that have a task assigned or pending, and in which role.
     pub(in crate::state) holders: Counts<(TaskId, MemberId, Role)>,
@@ -70,7 +70,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Applies a record, and gives the one that takes it back.
+    /// Applies a record, and returns the record that undoes it.
     pub(in crate::state) fn apply(&mut self, part: Part) -> Part {
         if part.streams.is_some() {
             self.live.follow(self.stored.streams(), &part);
@@ -81,7 +81,8 @@ impl ConsumerGroup {
         replaced
     }
 
-    /// Applies what [`apply`](Self::apply) gave, last first. What was looked up for those records is looked up again.
+    /// Applies the undo records from [`apply`](Self::apply) in reverse order, and invalidates the cached lookups that
+    /// depended on the undone records.
     pub(in crate::state) fn take_back(&mut self, undo: Vec<Part>) {
         for part in undo.into_iter().rev() {
             if matches!(part.record, ConsumerRecord::Regex(..)) {
@@ -93,8 +94,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// These records were too large for the log and are taken back. What the coordinator does by itself, it does not
-    /// try again in the same way.
+    /// Notes that `records` were undone because they were too large for the log, so that the coordinator does not retry
+    /// the same downgrade or regular expression result.
     pub(in crate::state) fn on_too_large<'a>(
         &mut self,
         records: impl Iterator<Item = &'a GroupRecord>,
@@ -117,7 +118,7 @@ impl ConsumerGroup {
         self.stored.members.is_empty()
     }
 
-    /// Every name that a member subscribes to, or that the topology needs. One may come several times.
+    /// The names of all topics that a member subscribes to or the topology needs. Names may repeat.
     pub(in crate::state) fn topics(&self) -> impl Iterator<Item = &Arc<str>> {
         let matched = self.stored.regexes.values();
         let by_name = self.index.topics.keys();
@@ -200,7 +201,7 @@ pub(super) fn count<K: Ord + Clone>(counts: &mut Counts<K>, key: &K, change: isi
     }
 }
 
-/// The offered assignor that most members ask for; of equals, the one that is offered first.
+/// The configured assignor that most members ask for. A tie goes to the one that is configured first.
 pub(super) fn preferred_assignor(
     votes: &Counts<Arc<str>>,
     config: &ConsumerGroupConfig,

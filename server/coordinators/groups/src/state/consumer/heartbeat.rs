@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: a member joins, says what it wants and owns, and learns what it shall own.
+//! ConsumerGroupHeartbeat: a member joins, reports its subscription and owned partitions, and receives its assignment.
 
 use kafka_protocol::ResponseError;
 
@@ -10,8 +10,8 @@ use crate::state::change::Change;
 use crate::state::{Effects, GroupReply, GroupShard, Now, ReplyToken};
 
 impl GroupShard {
-    /// A heartbeat that has passed [`ConsumerHeartbeat::validate`]. A refusal is answered under `token` at once, and
-    /// anything else when all that it rests on is committed.
+    /// Handles a heartbeat that has passed [`ConsumerHeartbeat::validate`], and replies to `token`. An error is sent
+    /// immediately. Any other reply waits until the records that it depends on are committed.
     pub fn consumer_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
@@ -76,8 +76,8 @@ impl Change<'_> {
 
         let current = self.group.stored.current(&member_id);
         let tells_assignment = request.is_full() || progress.has_new_partitions;
-        // Its acknowledgement comes at once. A heartbeat before that could name too little, and release what it is
-        // just taking up.
+        // A member acknowledges new partitions immediately, so it gets the full interval. A heartbeat sent before that
+        // acknowledgement could omit the new partitions, and so release them while the member is taking them over.
         let is_taking_up = tells_assignment
             && !current.assigned.is_empty()
             && owned.is_none_or(|owned| !owned.iter().eq(current.assigned.keys()));
@@ -93,7 +93,7 @@ impl Change<'_> {
         })
     }
 
-    /// Only a joining member makes a consumer group, of nothing or of a classic group.
+    /// Checks that the id belongs to a consumer group. Only a joining member may create one or upgrade a classic group.
     fn require_consumer_group(&mut self, member_epoch: i32) -> Result<(), Refusal> {
         let is_streams = self.group.stored.is_streams();
         if self.group.stored.exists() && !is_streams {
@@ -135,7 +135,7 @@ impl Change<'_> {
         }
         if let (Some(instance_id), Some(old_id)) = (instance_id, self.static_member(instance_id)) {
             let has_left = self.group.stored.current(&old_id).epoch == LEAVE_FOR_A_WHILE;
-            // Kafka Streams joins again under its id when it is fenced, or when the answer to its join is lost.
+            // Kafka Streams rejoins with the same member id when it is fenced, or when the answer to its join is lost.
             if is_streams && !has_left && old_id == *member_id {
                 return Ok(old_id);
             }
@@ -153,7 +153,8 @@ impl Change<'_> {
         Ok(member_id.clone())
     }
 
-    /// The previous epoch is accepted if the answer with the next one may have been lost.
+    /// Checks the member epoch of a heartbeat. The previous epoch is also accepted if the member owns only what is
+    /// assigned to it, because the response with the new epoch may have been lost.
     fn check_epoch(
         &self,
         member_id: &str,
@@ -184,7 +185,7 @@ impl Change<'_> {
     }
 }
 
-/// What is known of a member, with what its request says.
+/// Returns the member's stored subscription, updated with the fields that `request` sets.
 pub(in crate::state) fn merged(
     known: Option<&Subscription>,
     request: &ConsumerHeartbeat,

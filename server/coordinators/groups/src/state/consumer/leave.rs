@@ -1,4 +1,4 @@
-//! Members that leave a consumer group or are removed from it, and the end of the group.
+//! Members that leave a consumer group or are removed from it, and the deletion of the group.
 
 use kafka_protocol::ResponseError;
 
@@ -28,7 +28,7 @@ impl Change<'_> {
         })
     }
 
-    /// The member keeps its partitions until its session ends.
+    /// Handles a static member's temporary leave. The member keeps its partitions until its session times out.
     fn leave_for_a_while(&mut self, member_id: &MemberId) {
         self.note(format!("static member {member_id:?} is away"));
         let mut current = self.group.stored.current(member_id).clone();
@@ -43,7 +43,7 @@ impl Change<'_> {
         }
     }
 
-    /// LeaveGroup, of a classic member or of an administrator.
+    /// Handles LeaveGroup from a classic member or an admin client.
     pub(in crate::state) fn leave(
         &mut self,
         members: &[LeavingMember],
@@ -68,7 +68,8 @@ impl Change<'_> {
         results
     }
 
-    /// Removes members, each for a reason. If only classic ones stay, the group becomes a classic one.
+    /// Removes members and logs the reason for each. If only classic members remain, the group is downgraded if
+    /// possible.
     pub(super) fn dismiss(&mut self, members: &[(MemberId, &str)]) {
         if members.is_empty() {
             return;
@@ -93,7 +94,8 @@ impl Change<'_> {
         self.settle_if_empty();
     }
 
-    /// A group without members needs no assignment, and its next first member does not wait for the interval.
+    /// Marks the assignment of an empty group as up to date, so that the next member does not wait for the assignment
+    /// interval.
     pub(in crate::state) fn settle_if_empty(&mut self) {
         if self.group.is_empty() {
             self.put(ConsumerRecord::TargetMetadata(Some(TargetEpoch {
@@ -104,7 +106,7 @@ impl Change<'_> {
     }
 
     pub(in crate::state) fn delete_consumer_group(&mut self) {
-        // The next group of this name has the same epochs again.
+        // A new group with this id reuses the same epochs, so it could match remembered refusals.
         self.shard.refused.clear();
         for record in self.group.stored.tombstones() {
             self.put(record);

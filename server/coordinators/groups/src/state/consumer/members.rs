@@ -21,7 +21,7 @@ impl Change<'_> {
         member.is_some_and(|member| member.classic.is_some())
     }
 
-    /// Checks that a request comes from who is in the group.
+    /// Checks that the member id and instance id of a request belong to a current member.
     pub(in crate::state) fn find_member(
         &self,
         member_id: &str,
@@ -73,7 +73,8 @@ impl Change<'_> {
         ))
     }
 
-    /// The new member takes over subscription, target and partitions, so no other member notices.
+    /// Replaces a static member's id. The new id inherits the subscription and both assignments, so there is no
+    /// rebalance.
     pub(super) fn replace_static_member(&mut self, old_id: &MemberId, new_id: &MemberId) {
         if old_id != new_id && self.group.stored.members.contains_key(new_id) {
             self.remove_members(std::slice::from_ref(new_id));
@@ -114,8 +115,8 @@ impl Change<'_> {
         self.put(ConsumerRecord::Current(member_id.clone(), current));
     }
 
-    /// Stores what a member says about itself, and raises the group epoch if that or the topics' metadata calls for a
-    /// new assignment. True if the member subscribes to something else now.
+    /// Stores a member's subscription, and bumps the group epoch if the subscription or the topic metadata requires a
+    /// new assignment. Returns whether the subscribed topics or regular expression changed.
     pub(in crate::state) fn subscribe(&mut self, member_id: &MemberId, new: Subscription) -> bool {
         let old = self.group.stored.members.get(member_id);
         if old.is_some_and(|old| **old == new) {

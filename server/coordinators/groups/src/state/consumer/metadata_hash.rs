@@ -1,7 +1,8 @@
 //! The hash by which a group notices that its topics have changed (KIP-1101).
 //!
-//! It is stored, so it is Apache Kafka's: XXH3-64 over little-endian numbers, and over strings as UTF-16 followed by
-//! their length. A group that moves between the two then keeps its epoch.
+//! The hash is stored, so it must be the same as Apache Kafka's: XXH3-64 (from the `twox-hash` crate) over
+//! little-endian numbers, and over strings as UTF-16 followed by their length. A group that moves between Kafka and
+//! Highwater then keeps its epoch.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ pub(in crate::state) struct TopicHashes {
 }
 
 impl TopicHashes {
-    /// The hash of those topics that exist; 0 for none.
+    /// The combined hash of the topics in `names` that exist, or 0 if none exists.
     pub(in crate::state) fn of_group<'a>(
         &mut self,
         image: &ClusterImage,

@@ -1,4 +1,4 @@
-//! A classic group with members becomes a consumer group, and back, each in one batch.
+//! Online upgrade of a classic group to a consumer group, and the downgrade back. Each is written as one batch.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ impl ClassicMember {
 }
 
 impl Change<'_> {
-    /// Makes room for a consumer group: a classic group of this id goes, and its members stay as they are.
+    /// Replaces the classic group of this id, if any, with a consumer group. Its members keep their assignments.
     pub(super) fn upgrade(&mut self) -> Result<(), Refusal> {
         let Some(classic) = self.shard.groups.get(&self.id) else {
             return Ok(());
@@ -62,7 +62,8 @@ impl Change<'_> {
         self.remove_classic_group();
         self.put_upgraded(&members, generation);
         if !is_stable {
-            // What the members have is no whole assignment, even if the newcomer only replaces one of them.
+            // The classic group was rebalancing, so its assignment is incomplete. A new one is needed even if the
+            // joining member only replaces an existing one.
             self.raise_epoch();
         }
         self.start_sessions();
@@ -113,7 +114,7 @@ impl Change<'_> {
         }
     }
 
-    /// Whether the members that stay can and may be a classic group.
+    /// Whether the group can be downgraded to a classic group once the members in `leaving` are removed.
     pub(super) fn may_downgrade_without(&self, leaving: &[MemberId]) -> bool {
         let members = self.group.stored.members.len();
         let staying = members - leaving.len();
@@ -124,7 +125,7 @@ impl Change<'_> {
             && (self.group.too_large_to_downgrade).is_none_or(|too_many| members < too_many)
     }
 
-    /// Replaces the group by a classic one of the members that stay, and gives the protocol that is chosen for them.
+    /// Replaces the group with a classic group of the remaining members, and returns the protocol selected for them.
     pub(super) fn downgrade(&mut self, leaving: &[MemberId], rebalances: bool) -> Option<Arc<str>> {
         let (stored, image) = (&self.group.stored, &self.cluster.image);
         let mut group = Group::new(self.id.clone(), self.now.wall_ms);
@@ -142,7 +143,7 @@ impl Change<'_> {
         group.protocol_name = group.select_protocol();
         group.subscribed_topics = group.compute_subscribed_topics();
         for member in group.members.values_mut() {
-            // Not the target, of which another member may still own a part.
+            // Use the current assignment, because another member may still own part of the target.
             let assigned = stored.current(&member.id).assigned.keys();
             let metadata = member.metadata(group.protocol_name.as_deref());
             member.assignment =
@@ -165,8 +166,9 @@ impl Change<'_> {
     }
 }
 
-/// Each member gets what it was assigned. A cooperative member goes on reading during a rebalance, and for a moment
-/// after it, so it also keeps what it said that it owns, unless another has that.
+/// Converts the members of a classic group. Each keeps its assigned partitions. A cooperative member keeps consuming
+/// during a rebalance and briefly after it, so it also keeps the partitions that it reported as owned, unless another
+/// member has them.
 fn read_members(classic: &Group, image: &ClusterImage) -> Result<Vec<Upgraded>, &'static str> {
     let (mut members, mut claims) = (Vec::new(), Vec::new());
     let mut taken = Partitions::new();

@@ -1,11 +1,16 @@
 //! Groups of the consumer protocol (KIP-848).
 //!
-//! A consumer group is the sum of its records ([`stored`]). An operation changes it only by putting records, which apply
-//! at once, so that the next request builds on them. The same records make a second copy when they are committed, and
-//! that one is described and listed. Offsets are not part of it: they stay with the shard's classic entry of the same id.
+//! A consumer group's state is the latest value of each of its record keys ([`stored`]), so the log can be loaded
+//! whatever compaction has removed. An operation changes the group only by *putting* records. They apply immediately,
+//! so the next request builds on them. Applying a record returns the record that undoes it, so a refused append is
+//! rolled back without a reload.
 //!
-//! A [share group](super::share) is made of the same parts, and has its epochs, sessions and pace from here. So has a
-//! [Streams group](super::streams), whose parts have more fields.
+//! Once committed, the same records are applied to a second copy of the state, which shares its values with the first.
+//! Describe and list requests read that copy, so they never wait. Offsets are in neither copy: they are kept in the
+//! shard's classic group entry of the same id.
+//!
+//! A [share group](super::share) consists of the same records, and uses this module for its epochs, sessions and
+//! heartbeat interval. So does a [Streams group](super::streams), whose records have more fields.
 
 mod assignors;
 mod classic_members;

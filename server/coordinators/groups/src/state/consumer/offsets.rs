@@ -7,7 +7,8 @@ use crate::records::consumer::Subscription;
 use crate::state::{CommitRequest, OffsetToCommit};
 
 impl StoredGroup {
-    /// An older epoch is good for the partitions that the member has had since then (KIP-1251).
+    /// Checks the member and epoch of an offset commit. An older member epoch is accepted for partitions that the
+    /// member has owned since that epoch (KIP-1251).
     pub(in crate::state) fn validate_commit(
         &self,
         request: &CommitRequest,
@@ -46,7 +47,7 @@ impl StoredGroup {
         }
     }
 
-    /// An administrator names no member; a member must have its current epoch.
+    /// Checks the sender of an OffsetFetch. An admin client sends no member id; a member must send its current epoch.
     pub(in crate::state) fn validate_fetch(
         &self,
         member_id: Option<&str>,

@@ -1,19 +1,23 @@
-//! When a member is told to send its next heartbeat.
+//! The heartbeat interval, which is shortened while a group changes.
 //!
-//! A partition changes hands in three heartbeats of two members, so the interval is what a rebalance takes. Unless
-//! someone has set it, it is short right after a change of the group and grows back to the default. Kafka Streams
-//! logs every new interval, so in its groups it stays short for one default interval and then goes back in one step.
+//! Members learn of a change only through their own heartbeats, and moving a partition takes three heartbeats of two
+//! members. No coordinator can therefore rebalance in less than two intervals. So the interval is short right after a
+//! change and then grows back to the default. An interval that an operator has configured is never shortened.
+//!
+//! Kafka Streams logs every new interval. In a Streams group, the interval therefore stays short for one default
+//! interval and then returns to the default in one step.
 
 use highwater_config::settings::GroupTiming;
 
 use crate::ids::GroupType;
 use crate::state::change::Change;
 
-/// Well above a round trip: librdkafka gives a heartbeat up after one interval, and Java's client spins from then on.
+/// The minimum interval. It must be well above a network round trip, because after one interval without a response
+/// librdkafka abandons the heartbeat and the Java client busy-loops.
 const SHORTEST_INTERVAL_MS: i64 = 500;
-/// At most 250 heartbeats a second from one group.
+/// Raises the minimum interval of a large group, so that one group sends at most 250 heartbeats a second.
 const INTERVAL_PER_MEMBER_MS: i64 = 4;
-/// The interval is this part of the time since the last change: a wait ends at most that much late.
+/// The interval is the time since the last change divided by this, which bounds how late a waiting member is updated.
 const QUIET_TIME_DIVISOR: i64 = 4;
 
 impl Change<'_> {

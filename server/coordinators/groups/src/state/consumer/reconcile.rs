@@ -1,7 +1,8 @@
-//! One step of a member towards its target.
+//! Reconciliation: moving a member one step towards its target assignment.
 //!
-//! A partition changes hands in two steps. Its owner is told an assignment without it, in its old epoch. Only a
-//! heartbeat that no longer names it sets it free, and moves that member to the target's epoch.
+//! A partition is released in two steps. First its owner receives an assignment without the partition, and keeps its
+//! old epoch. Then the owner sends a heartbeat that no longer lists the partition. Only that frees the partition and
+//! moves the owner to the target's epoch.
 
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
@@ -12,7 +13,7 @@ use crate::ids::{MemberId, Partitions, TopicIdPartition};
 use crate::records::consumer::{AssignedPartitions, CurrentAssignment, MemberState};
 use crate::state::change::Change;
 
-/// What a step has done.
+/// The result of one reconciliation step.
 #[derive(Clone, Copy, Default)]
 pub(in crate::state) struct Progress {
     pub(in crate::state) has_moved: bool,
@@ -25,7 +26,7 @@ struct Reconciliation<'a> {
     current: &'a CurrentAssignment,
     target_epoch: i32,
     target: &'a Partitions,
-    /// What the member says that it owns, if it says so.
+    /// What the heartbeat reports as owned by the member, or `None` if it omits that field.
     owned: Option<&'a Partitions>,
     is_subscribed: &'a dyn Fn(Uuid) -> bool,
     has_owner: &'a dyn Fn(&TopicIdPartition) -> bool,
@@ -69,7 +70,7 @@ impl Change<'_> {
 }
 
 impl Reconciliation<'_> {
-    /// `None` if the member stays as it is.
+    /// Returns the member's next assignment, or `None` if it is unchanged.
     fn next(&self, is_new_subscription: bool) -> Result<Option<CurrentAssignment>, Refusal> {
         let current = self.current;
         let may_advance = match current.state {
@@ -98,7 +99,7 @@ impl Reconciliation<'_> {
         owned.is_some_and(|owned| !partitions.keys().any(|partition| owned.contains(partition)))
     }
 
-    /// The assigned partitions that pass, and the others.
+    /// Splits the assigned partitions into those that satisfy `keeps` and the rest.
     fn split_assigned(
         &self,
         keeps: impl Fn(&TopicIdPartition) -> bool,
@@ -133,7 +134,8 @@ impl Reconciliation<'_> {
                 assigned.insert(*partition, self.target_epoch);
             }
         }
-        // While nothing else changes, the epoch before stays: the answer that ended it may have been lost.
+        // If nothing changes, keep `previous_epoch`: the member still uses it if the response with its new epoch was
+        // lost.
         let is_same = (current.epoch, current.state) == (self.target_epoch, state)
             && assigned == current.assigned;
         CurrentAssignment {

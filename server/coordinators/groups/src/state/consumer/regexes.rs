@@ -85,7 +85,8 @@ impl Change<'_> {
         }
     }
 
-    /// A member that changed to an expression which matches nothing still has a target that others could use.
+    /// Whether a member's target has topics that it no longer subscribes to. That happens when the member switches to
+    /// an expression that matches nothing, and other members could use those partitions.
     fn has_unwanted_target(&self) -> bool {
         let (stored, image) = (&self.group.stored, &self.cluster.image);
         stored.members.iter().any(|(member_id, member)| {

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: the request, what makes it invalid in any group, and its answers.
+//! The ConsumerGroupHeartbeat request, its validation, and its response.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ pub(in crate::state) const LEAVE: i32 = -1;
 /// The member epoch of a static member that will be back.
 pub(in crate::state) const LEAVE_FOR_A_WHILE: i32 = -2;
 
-/// A ConsumerGroupHeartbeat request. `None` means "as before".
+/// A ConsumerGroupHeartbeat request. `None` means that a field is unchanged since the last heartbeat.
 #[derive(Clone, Debug, Default)]
 pub struct ConsumerHeartbeat {
     pub group_id: GroupId,
-    /// The member. In version 0, which lets the coordinator choose it, the caller has done so.
+    /// The member id. In version 0 the coordinator may generate it, and the caller has already done so.
     pub member_id: MemberId,
-    /// Version 0: only a member that stays or leaves for good must name its id.
+    /// True in version 0, where the member id is required only if the epoch is positive or -1.
     pub may_omit_member_id: bool,
     /// The member epoch; 0 to join, -1 to leave, -2 for a static member that will be back.
     pub epoch: i32,
@@ -31,7 +31,7 @@ pub struct ConsumerHeartbeat {
     pub instance_id: Option<Arc<str>>,
     /// `client.rack`.
     pub rack_id: Option<Arc<str>>,
-    /// How long the member may take to give up partitions.
+    /// How long the member may take to revoke partitions.
     pub rebalance_timeout_ms: Option<i32>,
     /// The topics subscribed to by name.
     pub topics: Option<Arc<TopicNames>>,
@@ -39,11 +39,11 @@ pub struct ConsumerHeartbeat {
     pub regex: Option<Arc<str>>,
     /// Why `regex` is not a valid regular expression, if it is not.
     pub regex_error: Option<String>,
-    /// What regular expressions may match.
+    /// The topics that the sender may see, to which regular expressions are restricted.
     pub visible_topics: VisibleTopics,
     /// The assignor that the member asks for.
     pub assignor: Option<Arc<str>>,
-    /// What the member owns. Only this acknowledges that it has given up a partition.
+    /// The partitions that the member owns. Omitting a partition here is the only way to confirm its revocation.
     pub owned: Option<Partitions>,
     /// Whether `owned` names a topic, even one without partitions.
     pub owns_topics: bool,
@@ -56,11 +56,11 @@ pub struct ConsumerHeartbeat {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeartbeatReply {
     pub member_id: MemberId,
-    /// Its epoch from now on.
+    /// The member epoch to use from now on.
     pub epoch: i32,
-    /// When it shall send the next heartbeat; 0 if it has left.
+    /// The time until the member's next heartbeat; 0 if it has left.
     pub heartbeat_interval_ms: i32,
-    /// All that it shall own, by topic id. `None` means "as before", and an empty list "give up everything".
+    /// The member's full assignment, by topic id. `None` means unchanged, and an empty list revokes all partitions.
     pub assignment: Option<Vec<(Uuid, Vec<i32>)>>,
 }
 
@@ -68,7 +68,7 @@ pub struct HeartbeatReply {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     pub error: ResponseError,
-    /// Its cause, where the error does not tell.
+    /// The cause, if the error code alone does not explain it.
     pub message: Option<String>,
 }
 
@@ -100,7 +100,7 @@ pub(in crate::state) fn is_blank(text: &str) -> bool {
 }
 
 impl ConsumerHeartbeat {
-    /// Kafka's checks of the request by itself, in its order.
+    /// Runs Kafka's checks that do not depend on the group's state, in Kafka's order.
     pub fn validate(&self, config: &ConsumerGroupConfig) -> Result<(), Refusal> {
         if let Some(flaw) = self.flaw() {
             return Err(Refusal::new(ResponseError::InvalidRequest, flaw));

@@ -1,4 +1,7 @@
 //! The search for the topics that a group's regular expressions match.
+//!
+//! Expressions come from clients, so they must match in linear time, and Java clients expect them to mean what they
+//! mean in RE2/J. They are therefore translated from RE2's syntax and run by the `regex` crates.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -14,9 +17,9 @@ use crate::state::cluster::Cluster;
 #[derive(Debug, Default)]
 pub(super) struct RegexSearches {
     pub(super) is_running: bool,
-    /// When the last one ended, on the monotonic clock.
+    /// When the last search ended, on the monotonic clock.
     pub(super) ended_at_ms: Option<i64>,
-    /// The offset of the metadata that the stored results stand for.
+    /// The metadata offset at which the stored results were computed.
     pub(super) metadata_offset: Option<i64>,
     /// Expressions whose last results were too large to be stored.
     pub(super) given_up: BTreeSet<Arc<str>>,
@@ -27,7 +30,7 @@ impl RegexSearches {
         self.metadata_offset = None;
     }
 
-    /// The expression is not searched for again as long as the result would be that of `metadata_offset`.
+    /// Stops searching for `regex` for as long as the result would be the same as at `metadata_offset`.
     pub(super) fn give_up(&mut self, regex: &Arc<str>, metadata_offset: i64) {
         self.given_up.insert(regex.clone());
         self.metadata_offset = Some(metadata_offset);
@@ -41,7 +44,7 @@ pub struct VisibleTopics(Option<Arc<IsVisible>>);
 type IsVisible = dyn Fn(&str) -> bool + Send + Sync;
 
 impl VisibleTopics {
-    /// Only those whose name passes. It is asked during a search, away from the shard's lock.
+    /// Restricts the topics to those that `is_visible` accepts. It is called during a search, outside the shard's lock.
     pub fn only(is_visible: impl Fn(&str) -> bool + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(is_visible)))
     }
@@ -63,8 +66,8 @@ pub struct RegexSearch {
     pub(super) group_id: GroupId,
     pub(super) regexes: Vec<Arc<str>>,
     pub(super) cluster: Arc<Cluster>,
-    /// The topics that the member may see whose heartbeat began the search. They count for the whole group, as in
-    /// Apache Kafka.
+    /// The topics visible to the member whose heartbeat started the search. As in Apache Kafka, they apply to the whole
+    /// group.
     pub(super) visible: VisibleTopics,
 }
 
@@ -76,7 +79,7 @@ pub struct RegexMatches {
 }
 
 impl RegexSearch {
-    /// Takes time in proportion to the expressions times the names of all topics.
+    /// Matches every expression against every topic name, so the time grows with the product of the two.
     pub fn run(self) -> RegexMatches {
         let image = &self.cluster.image;
         let search = |regex: Arc<str>| {

@@ -16,7 +16,7 @@ pub(in crate::state) struct Sessions(pub(super) HashMap<(GroupId, MemberId), Dea
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadlines {
     pub(super) session_ms: i64,
-    /// For giving up partitions; for a classic member, for its next JoinGroup or SyncGroup.
+    /// The deadline for revoking partitions, or for a classic member's next JoinGroup or SyncGroup.
     pub(super) rebalance_ms: Option<i64>,
     /// When the timer fires: at or before both deadlines. A heartbeat only moves the deadlines, and the timer is set
     /// anew when it fires.
@@ -28,7 +28,7 @@ impl Deadlines {
         self.session_ms.min(self.rebalance_ms.unwrap_or(i64::MAX))
     }
 
-    /// Has the timer fire at `at_ms` or before.
+    /// Schedules the member's timer to fire no later than `at_ms`.
     pub(super) fn arm(
         &mut self,
         now_ms: i64,

@@ -50,7 +50,8 @@ impl ConsumerGroupState {
     }
 }
 
-/// The latest value of each key. No record depends on another, so compaction may leave any subset in any order.
+/// The latest value of each of a group's record keys. No record depends on another, so compaction may leave any subset
+/// in any order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::state) struct StoredGroup {
     group: Option<GroupEpoch>,
@@ -60,12 +61,12 @@ pub(in crate::state) struct StoredGroup {
     targets: BTreeMap<MemberId, Arc<Partitions>>,
     pub(super) currents: BTreeMap<MemberId, Arc<CurrentAssignment>>,
     pub(super) regexes: BTreeMap<Arc<str>, Arc<ResolvedRegex>>,
-    /// There in a Streams group, while any of its records is.
+    /// The additional state of a Streams group. It is `Some` as long as any of that group's records exists.
     pub(in crate::state) streams: Option<Box<StreamsParts>>,
 }
 
 impl StoredGroup {
-    /// Applies a record, and gives the one that takes it back.
+    /// Applies a record, and returns the record that undoes it.
     pub(in crate::state) fn apply_part(&mut self, part: Part) -> Part {
         let record = self.apply(part.record.clone());
         let Some(fields) = part.streams else {
@@ -107,8 +108,8 @@ impl StoredGroup {
         *self != Self::default()
     }
 
-    /// Makes a member of each assignment that has none, as a replica that missed a tombstone may load it. The member's
-    /// session then times out, which frees its partitions.
+    /// Creates a member for each assignment that has none, which a replica may load if it missed a tombstone. The
+    /// member's session then times out, which frees its partitions.
     pub(in crate::state) fn adopt_orphans(&mut self) {
         for member_id in self.currents.keys().chain(self.targets.keys()) {
             self.members.entry(member_id.clone()).or_default();
@@ -164,7 +165,7 @@ impl StoredGroup {
             .map_or(&NEW_MEMBER, |current| current)
     }
 
-    /// The names that a member subscribes to, also through its regular expression. One may come twice.
+    /// The topics that a member subscribes to, by name or by regular expression. Names may repeat.
     pub(super) fn topics_of<'a>(
         &'a self,
         member: &'a Subscription,

@@ -19,7 +19,8 @@ impl Change<'_> {
         self.shard.topic_hashes.of_group(image, self.group.topics())
     }
 
-    /// Whether a subscribed topic has come, gone, grown or moved to other racks since the last group epoch.
+    /// Whether a subscribed topic was created, deleted, given more partitions or moved to other racks since the last
+    /// group epoch.
     pub(super) fn has_new_metadata(&mut self) -> bool {
         let offset = Some(self.cluster.image.offset());
         if self.group.hashed_at != offset
@@ -53,7 +54,7 @@ impl Change<'_> {
         }
     }
 
-    /// In how long the next target assignment may be made, if the group needs one.
+    /// The time until the next target assignment may be computed, or `None` if the group needs none.
     pub(in crate::state) fn assignment_due_in_ms(&self, timing: &GroupTiming) -> Option<i64> {
         let stored = &self.group.stored;
         let interval_ms = i64::from(timing.assignment_interval_ms);
@@ -67,7 +68,8 @@ impl Change<'_> {
         (stored.assignment_epoch() < stored.epoch()).then_some(due_in_ms)
     }
 
-    /// Makes a new target assignment if one is due. If one has to wait, tells for how long.
+    /// Computes a new target assignment if one is due. Returns the remaining delay if the assignment interval postpones
+    /// it.
     pub(in crate::state) fn update_target(&mut self, timing: &GroupTiming) -> Option<i64> {
         let due_in_ms = self.assignment_due_in_ms(timing)?;
         if due_in_ms > 0 {
@@ -110,7 +112,7 @@ impl Change<'_> {
     /// Runs the assignor of a consumer group. Returns the targets in the order of the members' ids.
     fn consumer_targets(&self) -> Vec<Partitions> {
         let (stored, image) = (&self.group.stored, &self.cluster.image);
-        // Most members subscribe to the same, which is looked up once.
+        // Most members have the same subscription, so each distinct subscription is resolved only once.
         let mut looked_up = HashMap::new();
         let subscribers = stored.members.iter().map(|(member_id, member)| {
             let topics = looked_up.entry((&member.topics, &member.regex));

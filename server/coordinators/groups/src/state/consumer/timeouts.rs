@@ -12,11 +12,11 @@ use crate::records::consumer::MemberState;
 use crate::state::change::Change;
 use crate::state::{Effects, GroupShard, Now};
 
-/// The pause before a removal is tried again.
+/// The backoff before a refused removal is retried.
 const RETRY_MS: i64 = 500;
 
 impl Change<'_> {
-    /// The broker's times for this type of group, with what the group has set for itself.
+    /// The broker's timeouts and intervals for this type of group, with the group's overrides applied.
     pub(in crate::state) fn timing(&self) -> GroupTiming {
         match self.group_type {
             GroupType::Share => {
@@ -28,7 +28,7 @@ impl Change<'_> {
         }
     }
 
-    /// Begins a member's session again. `rebalance` gets its rebalance deadline and the time, and gives the new one.
+    /// Renews a member's session. `rebalance` maps the current rebalance deadline and the time to the new deadline.
     pub(in crate::state) fn keep_alive(
         &mut self,
         member_id: &MemberId,
@@ -65,7 +65,7 @@ impl Change<'_> {
         });
     }
 
-    /// After loading and after an upgrade, every member gets its full time.
+    /// Starts every member's session with the full timeout, after a load or an upgrade.
     pub(in crate::state) fn start_sessions(&mut self) {
         let timing = self.timing();
         for (member_id, member) in self.group.stored.members.clone() {
@@ -107,7 +107,8 @@ impl Change<'_> {
 }
 
 impl GroupShard {
-    /// Ends the session of every member of a consumer, a share or a Streams group now. Returns how many it had.
+    /// Expires the session of every member of a consumer, a share or a Streams group now. Returns the number of
+    /// members.
     pub(in crate::state) fn expire_consumers(
         &mut self,
         group_id: &GroupId,
@@ -128,7 +129,8 @@ impl GroupShard {
         count
     }
 
-    /// Removes the members whose time is over, with one append for each group: a refusal undoes only that.
+    /// Removes the members that missed a deadline. Each group gets its own append, so a refusal undoes only that
+    /// group's change.
     pub(in crate::state) fn on_member_timers(
         &mut self,
         fired: BTreeMap<GroupId, Vec<MemberId>>,

@@ -1,5 +1,8 @@
-//! `simple`: every partition gets the same number of members, as few as give each member a partition. Members get as
-//! equal numbers of partitions as can be, and keep what they can. With different subscriptions that holds for each topic.
+//! The `simple` assignor of share groups.
+//!
+//! Every partition gets the same number of members: the smallest number that gives each member a partition. Partition
+//! counts are balanced across members, and members keep their previous partitions where possible. If subscriptions
+//! differ, each topic is assigned separately by these rules.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -12,11 +15,11 @@ use crate::ids::{Partitions, TopicIdPartition};
 /// A member, for the assignor.
 pub(super) struct Subscriber<'a> {
     pub(super) topics: &'a BTreeSet<Uuid>,
-    /// Its last target.
+    /// The member's previous target assignment.
     pub(super) previous: &'a Partitions,
 }
 
-/// The target of each member, out of these partitions.
+/// Distributes `partitions` and returns each member's target assignment.
 pub(super) fn assign(members: &[Subscriber<'_>], partitions: &Partitions) -> Vec<Partitions> {
     let mut targets = vec![Partitions::new(); members.len()];
     let mut deal_out = |pool: Vec<TopicIdPartition>, places: &[usize]| {
@@ -46,7 +49,7 @@ pub(super) fn assign(members: &[Subscriber<'_>], partitions: &Partitions) -> Vec
             }
         }
         for (turn, (topic_id, mut places)) in subscribers.into_iter().enumerate() {
-            // What is left over in each topic goes to other members.
+            // Rotate the subscribers, so that the remainder of each topic goes to different members.
             let turn = turn % places.len();
             places.rotate_left(turn);
             deal_out(of_topic(partitions, topic_id).collect(), &places);
@@ -55,9 +58,9 @@ pub(super) fn assign(members: &[Subscriber<'_>], partitions: &Partitions) -> Vec
     targets
 }
 
-/// Evens out the partitions `0..partitions`. `hands` has the partitions of each member: first its previous ones, in the
-/// end its new ones. Each partition has the same number of slots for members, and a member keeps a partition as long as
-/// its quota and the partition's slots allow.
+/// Evens out the partitions `0..partitions`. `hands` has the partitions of each member: the previous ones on entry, and
+/// the new ones on return. Each partition has the same number of slots for members, and a member keeps a partition as
+/// long as its quota and the partition's slots allow.
 fn deal(partitions: usize, hands: &mut [Vec<usize>]) {
     let sharers = hands.len().div_ceil(partitions);
     let slots = sharers * partitions;

@@ -1,6 +1,6 @@
-//! ShareGroupHeartbeat: a member joins, says what it wants, and learns which partitions to fetch from.
+//! ShareGroupHeartbeat: a member joins, reports its subscription, and learns which partitions to fetch from.
 //!
-//! The request has some of the fields of a [`ConsumerHeartbeat`], and comes as one whose other fields are not set.
+//! The request has some of the fields of a [`ConsumerHeartbeat`], and is passed as one whose other fields are not set.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use crate::state::{
 const MAX_MEMBER_ID_CHARS: usize = 36;
 
 impl ConsumerHeartbeat {
-    /// Kafka's checks of a ShareGroupHeartbeat by itself, in its order.
+    /// Runs Kafka's checks of a ShareGroupHeartbeat that do not depend on the group's state, in Kafka's order.
     pub(crate) fn validate_for_share_group(&self) -> Result<(), Refusal> {
         let id_chars = self.member_id.encode_utf16().count();
         let flaw = if !(1..=MAX_MEMBER_ID_CHARS).contains(&id_chars) {
@@ -42,8 +42,8 @@ impl ConsumerHeartbeat {
 }
 
 impl GroupShard {
-    /// A heartbeat that is valid. A refusal is answered under `token` at once, and anything else when all that it rests
-    /// on is committed. After it, a [round may be due](Self::is_round_due).
+    /// Handles a validated heartbeat and replies to `token`. An error is sent immediately. Any other reply waits until
+    /// the records that it depends on are committed. Afterwards a [round may be due](Self::is_round_due).
     pub(crate) fn share_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
@@ -99,7 +99,8 @@ impl Change<'_> {
         })
     }
 
-    /// Gives the member its target, as far as it still subscribes to it. True if it has other partitions now.
+    /// Assigns the member its target, except for topics that it no longer subscribes to. Returns whether its partitions
+    /// changed.
     fn take_target(&mut self, member_id: &MemberId, is_new_subscription: bool) -> bool {
         let stored = &self.group.stored;
         let (old, epoch) = (stored.current(member_id), stored.assignment_epoch());
@@ -124,7 +125,8 @@ impl Change<'_> {
     }
 }
 
-/// The previous epoch is accepted, as the answer with the next one may have been lost.
+/// Checks the member epoch. The previous epoch is also accepted, because the response with the new one may have been
+/// lost.
 fn check_epoch(current: &CurrentAssignment, received: i32) -> Result<(), Refusal> {
     let (known, previous) = (current.epoch, current.previous_epoch);
     let (relation, besides) = if received > known {

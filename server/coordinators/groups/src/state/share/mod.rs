@@ -2,7 +2,7 @@
 //!
 //! A share group is stored, changed and timed as a [consumer group](super::consumer) is. It differs in two ways. A
 //! partition may have several members, so a member takes its target in one step. And a partition is assigned only once
-//! it has state, which [`rounds`] sees to.
+//! it has state, which [`rounds`] initializes.
 
 mod assignor;
 mod heartbeat;
@@ -35,7 +35,7 @@ const REMEMBERED_GROUPS: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct ShareCommon {
     pub(crate) config: ArcSwap<ShareGroupConfig>,
-    /// New group epochs that were committed.
+    /// The number of new group epochs that were committed, for the metrics.
     pub(crate) rebalances: AtomicU64,
 }
 
@@ -45,8 +45,8 @@ pub(super) struct ShareGroups {
     pub(super) appended: HashMap<GroupId, Box<ConsumerGroup>>,
     /// The groups after the committed records only.
     pub(super) committed: HashMap<GroupId, StoredGroup>,
-    /// The last state epochs of deleted groups, oldest first. A new group of the same id goes on above, and so fences
-    /// the calls and the partition leaders of the old one.
+    /// The last state epochs of deleted groups, oldest first. A new group of the same id continues with higher epochs,
+    /// and so fences the calls and the partition leaders of the old one.
     deleted: VecDeque<(GroupId, i32)>,
     common: Arc<ShareCommon>,
 }
@@ -76,7 +76,7 @@ impl ShareGroups {
     }
 }
 
-/// No member waits for another, so a group with members is stable.
+/// Returns a share group's state. Members never wait for each other, so a group with members is always Stable.
 pub(super) fn state(group: &StoredGroup) -> ConsumerGroupState {
     if group.members.is_empty() {
         ConsumerGroupState::Empty
@@ -91,7 +91,7 @@ impl GroupShard {
         self
     }
 
-    /// Whether the id belongs to a share group, by all that was appended.
+    /// Whether the id belongs to a share group, including uncommitted changes.
     pub(crate) fn is_share_group(&self, group_id: &str) -> bool {
         self.shares.appended.contains_key(group_id)
             || self.unserved.get(group_id) == Some(&GroupType::Share)
@@ -117,8 +117,8 @@ impl GroupShard {
 }
 
 impl Change<'_> {
-    /// Checks that the group is there, or that it may be made by its first record. No other group becomes a share
-    /// group, not even an empty one.
+    /// Checks that the share group exists or may be created. A group of another type is never converted, even if it is
+    /// empty.
     fn require_share_group(&mut self, may_create: bool) -> Result<(), Refusal> {
         if self.group.stored.exists() {
             return Ok(());

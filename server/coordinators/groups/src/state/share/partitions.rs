@@ -26,11 +26,11 @@ pub(super) fn of_topic(
 
 impl PartitionStates {
     fn of(group: &StoredGroup) -> Self {
-        // The bytes were checked when they were loaded, or were made here.
+        // Decoding cannot fail: the bytes were either validated during loading or encoded by this coordinator.
         Self::decode(group.partition_metadata.as_deref()).unwrap_or_default()
     }
 
-    /// Leaves out deleted topics, whose state the share coordinator drops by itself.
+    /// Removes deleted topics, whose state the share coordinator drops by itself.
     fn without_deleted_topics(mut self, image: &ClusterImage) -> Self {
         let mut topics = self.topics();
         topics.retain(|topic_id| image.topic_by_id(TopicId(*topic_id)).is_none());
@@ -71,7 +71,7 @@ impl PartitionStates {
 }
 
 impl GroupShard {
-    /// The partitions that a share group has initialized, as far as that is committed.
+    /// The partitions that a share group has initialized, according to the committed state.
     pub(crate) fn initialized_partitions(&self, group_id: &str) -> Partitions {
         let Some(group) = self.shares.committed.get(group_id) else {
             return Partitions::new();
@@ -80,7 +80,7 @@ impl GroupShard {
         states.initialized
     }
 
-    /// Takes the topics that are gone out of all share groups. One that this misses goes with its group's next round.
+    /// Removes deleted topics from all share groups. A topic that is missed here is removed in its group's next round.
     pub(crate) fn forget_deleted_share_topics(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
         for group_id in BTreeSet::from_iter(self.shares.appended.keys().cloned()) {
@@ -121,7 +121,7 @@ impl Change<'_> {
     /// Runs the assignor of a share group. Returns the targets in the order of the members' ids.
     pub(in crate::state) fn share_targets(&self) -> Vec<Partitions> {
         let stored = &self.group.stored;
-        // Most members subscribe to the same, which is looked up once.
+        // Most members have the same subscription, so each distinct subscription is resolved only once.
         let mut looked_up = HashMap::new();
         for member in stored.members.values() {
             looked_up.entry(&member.topics).or_insert_with(|| {

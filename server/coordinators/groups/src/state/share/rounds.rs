@@ -1,13 +1,13 @@
-//! Rounds of calls to the share coordinator, which begin and end the state of a group's partitions.
+//! Rounds of calls to the share coordinator, which initialize and delete the state of a group's partitions.
 //!
 //! A round has three steps: the group stores what it is about to do; when that is committed, the calls are made; then
 //! the group stores what has succeeded. A group has one round at a time. A call that has failed, or that an earlier
 //! coordinator has made, may still take effect at any time. So:
 //!
 //! - A partition is not assigned while it is initializing, and stays so until an Initialize has succeeded.
-//! - Each round that initializes has a state epoch of its own: a committed group epoch above all that were sent or found
-//!   before. Its success fences every earlier call, and every leader that has the old state in memory.
-//! - A Delete has no epoch, and cannot be fenced. The state of assigned partitions is therefore checked now and then.
+//! - Each round that initializes has a state epoch of its own: a committed group epoch higher than every state epoch
+//!   sent or seen before. Its success fences every earlier call, and every leader that has the old state in memory.
+//! - A Delete has no epoch, and cannot be fenced. The state of assigned partitions is therefore checked periodically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,37 +21,37 @@ use crate::records::share::PartitionStates;
 use crate::state::change::Change;
 use crate::state::{Effects, GroupReply, GroupShard, Now, Refusal, ReplyToken};
 
-/// The pause after a round has failed to initialize. It doubles with each further failure, up to the longest,
-/// and ends after `group.share.initialize.retry.interval.ms` at the latest.
+/// The backoff after a round has failed to initialize. It doubles with each further failure up to `LONGEST_PAUSE_MS`,
+/// and never exceeds `group.share.initialize.retry.interval.ms`.
 const FIRST_PAUSE_MS: i64 = 250;
 const LONGEST_PAUSE_MS: i64 = 8_000;
 
 /// What a round is for.
 #[derive(Clone, Debug)]
 pub(crate) enum Intent {
-    /// The partitions that members subscribe to shall have state.
+    /// Makes sure that all subscribed partitions have state.
     Follow,
-    /// AlterShareGroupOffsets: these partitions begin anew, at these offsets.
+    /// AlterShareGroupOffsets: resets these partitions to these start offsets.
     Alter(BTreeMap<TopicIdPartition, i64>),
     /// DeleteShareGroupOffsets: these topics lose their state.
     DeleteOffsets(BTreeSet<Uuid>),
-    /// DeleteGroups: all topics lose their state, and then the group goes.
+    /// DeleteGroups: all topics lose their state, and then the group is deleted.
     DeleteGroup,
 }
 
 /// What is to be done with the state of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// It begins at this offset.
+    /// Initializes the state at this start offset.
     Initialize(i64),
-    /// It begins anew at the start offset that it has, or at 0 if it is lost, so that no record is skipped.
+    /// Resets the state to its stored start offset, or to 0 if the state is lost, so that no record is skipped.
     Reinitialize,
-    /// The partition's state must exist already.
+    /// Checks that the state still exists.
     Check,
     Delete,
 }
 
-/// A round that has begun. Unless its shard ends first, it must be [ended](GroupShard::end_round).
+/// A round that has begun. Unless its shard is unloaded first, it must be [ended](GroupShard::end_round).
 #[derive(Clone, Debug)]
 pub(crate) struct Round {
     pub(crate) group_id: GroupId,
@@ -60,25 +60,25 @@ pub(crate) struct Round {
     id: ReplyToken,
 }
 
-/// What has come of the calls of a round.
+/// The results of a round's calls.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     pub(crate) failures: BTreeMap<TopicIdPartition, Failure>,
     /// Partitions that were checked and have no state.
     pub(crate) lost: Partitions,
-    /// The highest state epoch that was in the way of an Initialize.
+    /// The highest state epoch that fenced an Initialize.
     pub(crate) fenced_by: Option<i32>,
     /// Whether any Initialize was sent.
     pub(crate) has_used_epoch: bool,
 }
 
-/// What a group knows of its rounds. It is not stored.
+/// A group's in-memory bookkeeping of its rounds.
 #[derive(Debug, Default)]
 pub(in crate::state) struct Rounds {
     running: Option<ReplyToken>,
-    /// No state epoch above this has been sent or found.
+    /// The highest state epoch that may have been sent to or seen at the share coordinator.
     used_epoch: i32,
-    /// The group epoch in which all that members subscribe to was found initialized.
+    /// The group epoch in which all subscribed partitions were last found to be initialized.
     followed_epoch: Option<i32>,
     check_at_ms: Option<i64>,
     pause_ms: i64,
@@ -127,7 +127,7 @@ impl GroupShard {
     }
 
     /// Begins a round; `None` if there is nothing to do. Its calls may be made once `token` is answered with success.
-    /// While another is running, an administrator's is refused with COORDINATOR_LOAD_IN_PROGRESS.
+    /// While another round is running, an admin request is refused with COORDINATOR_LOAD_IN_PROGRESS.
     pub(crate) fn begin_round(
         &mut self,
         group_id: &GroupId,
@@ -164,7 +164,7 @@ impl GroupShard {
         (round, effects)
     }
 
-    /// Ends a round. What has succeeded holds once `token` is answered with success.
+    /// Ends a round and stores what has succeeded. That is final only once the reply to `token` reports success.
     pub(crate) fn end_round(
         &mut self,
         round: &Round,
@@ -175,7 +175,8 @@ impl GroupShard {
     ) -> (Result<(), Refusal>, Effects) {
         let mut effects = Effects::default();
         let mut change = self.change_of(GroupType::Share, &round.group_id, now, &mut effects);
-        // The share coordinators have done their part, and a round that is not recorded would be repeated for ever.
+        // Bypass the memory budget: the calls are already made, and a round that is not recorded would be repeated for
+        // ever.
         change.is_admitted = true;
         // The round is not running if the append that created its group was refused and undone.
         let result = match change.group.rounds.running.take_if(|id| *id == round.id) {
@@ -254,7 +255,7 @@ impl Change<'_> {
         let calls = calls.map(|(partition, start)| (*partition, Call::Initialize(*start)));
         let calls = Calls::from_iter(calls);
         if !calls.is_empty() {
-            // Also the first epoch of a new group is raised, which stores the group.
+            // Force an epoch bump even in a new group, because the epoch record is what stores the group.
             let used_epoch = &mut self.group.rounds.used_epoch;
             *used_epoch = self.group.stored.epoch().max(*used_epoch);
             self.begin_initializing(&mut self.partition_states(), &calls);
@@ -300,7 +301,8 @@ impl Change<'_> {
     ) -> Result<(), Refusal> {
         let mut states = self.partition_states();
         let failed_topics = BTreeSet::from_iter(outcome.failures.keys().map(|(id, _)| *id));
-        // The partitions of a new topic begin together, or those that come later would be taken for new ones.
+        // The partitions of a newly subscribed topic are marked as initialized all together. Otherwise the late ones
+        // would be mistaken for partitions added to a known topic, and start at offset 0.
         let waits_for_others = |topic_id| {
             matches!(intent, Intent::Follow)
                 && failed_topics.contains(&topic_id)
@@ -359,11 +361,12 @@ impl Change<'_> {
         rounds.look_again();
         let initializes = |call: &Call| matches!(call, Call::Initialize(_) | Call::Reinitialize);
         if !outcome.has_used_epoch && round.calls.values().any(initializes) {
-            // While the share coordinator is away, the retries need no new epochs.
+            // No Initialize was sent, for example because the share coordinator is unavailable, so the retry reuses the
+            // epoch.
             rounds.used_epoch = round.state_epoch - 1;
         }
         rounds.used_epoch = rounds.used_epoch.max(outcome.fenced_by.unwrap_or(0));
-        // A check that has failed has changed nothing, and is made again in its time.
+        // A failed check has changed nothing and is repeated at the next interval, so it causes no backoff.
         let mut failures = outcome.failures.iter();
         let failure =
             failures.find(|(partition, _)| round.calls.get(partition) != Some(&Call::Check));

@@ -1,4 +1,4 @@
-//! What a member of a Streams group is told: its tasks, the statuses, and where the other members answer queries.
+//! The StreamsGroupHeartbeat response: the member's tasks, the statuses, and the endpoints for interactive queries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,29 +26,29 @@ const MISSING_CLIENT_TAGS: i8 = 6;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamsReply {
     pub member_id: MemberId,
-    /// Its epoch from now on.
+    /// The member epoch to use from now on.
     pub epoch: i32,
-    /// When it shall send the next heartbeat.
+    /// The time until the member's next heartbeat.
     pub heartbeat_interval_ms: i32,
     /// The group's interval when it is not shortened.
     pub full_heartbeat_interval_ms: i32,
-    /// How often it shall report its task offsets.
+    /// How often the member should report its task offsets.
     pub task_offset_interval_ms: i32,
     /// The lag at which a warm-up task has caught up.
     pub acceptable_recovery_lag: Option<i64>,
     /// The conditions of the group that the member should know of.
     pub statuses: Vec<StreamsStatus>,
-    /// All tasks that it shall own. `None` means "as before".
+    /// All tasks assigned to the member. `None` means unchanged.
     pub tasks: Option<TasksByRole>,
-    /// What it shall send as its endpoint epoch.
+    /// The endpoint epoch that the member sends in its next heartbeat.
     pub endpoint_epoch: i32,
-    /// Each member that has an endpoint. `None` means "as before".
+    /// Each member that has an endpoint. `None` means unchanged.
     pub endpoints: Option<Arc<[EndpointPartitions]>>,
-    /// The internal topics that the broker shall make for it.
+    /// The internal topics that the broker must create for the application.
     pub missing_topics: Arc<[TopicInfo]>,
 }
 
-/// A condition of the group that is no error.
+/// A condition of the group that is not an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsStatus {
     /// Kafka's code.
@@ -92,7 +92,8 @@ impl Change<'_> {
         // that acknowledgement could name too few tasks, and so release those that it is just taking up.
         let is_taking_up = tells_tasks && !assigned.is_empty() && owns_other_tasks != Some(false);
         let statuses = self.statuses(request, settings, configured, delay);
-        // Kafka Streams gives up on a source topic two intervals after the first answer that misses it.
+        // Kafka Streams gives up two intervals after a source topic is first reported missing, so that interval is not
+        // shortened.
         let misses_source = statuses.iter().any(|is| is.code == MISSING_SOURCE_TOPICS);
         let timing = &settings.timing;
         StreamsReply {
@@ -178,7 +179,7 @@ impl Change<'_> {
     ) -> Option<Arc<[EndpointPartitions]>> {
         let group = &mut *self.group;
         let is_behind = request.endpoint_epoch != group.live.endpoint_epoch;
-        // The epoch of a joining member may be of an earlier group with this id.
+        // A joining member's endpoint epoch may come from an earlier group with this id, so it is not trusted.
         if !is_behind && request.member.epoch != JOIN {
             return None;
         }
@@ -207,7 +208,8 @@ fn list_endpoints(parts: &StreamsParts, image: &ClusterImage) -> Arc<[EndpointPa
     each.collect()
 }
 
-/// A subtopology has as many tasks as its largest source has partitions, so a task may have none of another source.
+/// Returns the source partitions that `tasks` read. A subtopology has one task per partition of its largest source
+/// topic, so a task may have no partition in a smaller one.
 fn partitions_of<'a>(
     tasks: impl Iterator<Item = &'a TaskId>,
     sources: &BTreeMap<&str, Vec<&Arc<str>>>,

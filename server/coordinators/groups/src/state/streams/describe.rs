@@ -10,7 +10,7 @@ use crate::records::streams::{StreamThread, TasksByRole};
 use crate::state::{GroupShard, Refusal};
 use crate::topology::{TopicInfo, Topology};
 
-/// A Streams group, as far as it is committed.
+/// The committed state of a Streams group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsGroupDescription {
     /// Kafka's name of the group's state.
@@ -18,7 +18,8 @@ pub struct StreamsGroupDescription {
     pub epoch: i32,
     /// The epoch of the target assignment.
     pub assignment_epoch: i32,
-    /// The topology in the order of ids and names. When its topics are ready, the internal ones have their counts.
+    /// The topology, sorted by subtopology id and topic name. Once its topics are ready, internal topics show their
+    /// partition counts.
     pub topology: Option<Topology>,
     /// The members, in the order of their ids.
     pub members: Vec<StreamsMemberDescription>,
@@ -28,15 +29,15 @@ pub struct StreamsGroupDescription {
 pub struct StreamsMemberDescription {
     pub member_id: MemberId,
     pub epoch: i32,
-    /// Its instance id, rack and client.
+    /// The member's instance id, rack and client.
     pub client: Arc<Subscription>,
-    /// Its process, endpoint and tags.
+    /// The member's process, endpoint and tags.
     pub thread: Arc<StreamThread>,
-    /// What it has reported to this coordinator.
+    /// The task offsets that the member has reported to this coordinator.
     pub offsets: ReportedOffsets,
-    /// What it is told to own.
+    /// The tasks currently assigned to the member.
     pub assignment: TasksByRole,
-    /// What it shall own in the end.
+    /// The member's target assignment.
     pub target: TasksByRole,
 }
 
@@ -91,7 +92,7 @@ fn described(topology: &Topology, configured: &ConfiguredTopology) -> Topology {
         part.repartition_sink_topics.sort();
         complete(&mut part.repartition_source_topics);
         complete(&mut part.state_changelog_topics);
-        // Their indexes are those of the order in which the topics were sent.
+        // Co-partition groups refer to topics by index, and sorting has invalidated the indexes.
         part.copartition_groups.clear();
     }
     topology

@@ -1,4 +1,4 @@
-//! StreamsGroupHeartbeat: a thread joins, says what it runs, and is moved towards the tasks that it shall run.
+//! StreamsGroupHeartbeat: a stream thread joins, reports its tasks, and is reconciled with its target assignment.
 
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ use crate::state::{Effects, GroupReply, GroupShard, Now, Refusal, ReplyToken};
 use crate::topology::Topology;
 
 impl GroupShard {
-    /// A heartbeat that has passed [`StreamsHeartbeat::validate`]. A reply holds once the answer under `token` says so.
+    /// Handles a heartbeat that has passed [`StreamsHeartbeat::validate`]. The returned response may be sent only once
+    /// the reply to `token` reports success.
     pub(crate) fn streams_heartbeat(
         &mut self,
         request: &StreamsHeartbeat,
@@ -91,7 +92,8 @@ impl Change<'_> {
         Ok(self.answer(request, &settings, &topics.configured, delay, progress))
     }
 
-    /// Only a joining member makes a Streams group, of nothing or of a classic group without members.
+    /// Checks that the id belongs to a Streams group. Only a joining member may create one, which may replace an empty
+    /// classic group.
     fn require_streams_group(&mut self, member_epoch: i32) -> Result<(), Refusal> {
         if self.group.stored.is_streams() {
             return Ok(());
@@ -115,7 +117,7 @@ impl Change<'_> {
         }))
     }
 
-    /// Stores what a member says about itself. True if that calls for a new assignment: any change does, except that a
+    /// Stores a member's metadata. Returns whether that requires a new assignment: any change does, except that a
     /// static member may come back from another client.
     fn update_thread(&mut self, member_id: &MemberId, request: &StreamsHeartbeat) -> bool {
         let stored = &self.group.stored;
@@ -175,8 +177,8 @@ impl Change<'_> {
         }
     }
 
-    /// Checks that the tasks which a member names exist in the topology, or were given to it when the topics were
-    /// larger.
+    /// Checks that the tasks which a member names exist in the topology, or were given to it when the topics had more
+    /// partitions.
     fn require_existing_tasks(
         &self,
         member_id: &str,

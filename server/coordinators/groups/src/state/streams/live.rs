@@ -19,11 +19,11 @@ pub(in crate::state) struct Live {
     pub(super) topics: Option<CheckedTopics>,
     /// The end of the initial delay on the monotonic clock, while it lasts.
     pub(super) delayed_until_ms: Option<i64>,
-    /// The first member that asked for the application to end.
+    /// The first member that asked for the application to shut down.
     pub(super) shutdown_by: Option<MemberId>,
-    /// Changes whenever the list of endpoints may have.
+    /// Incremented whenever the list of endpoints may have changed.
     pub(super) endpoint_epoch: i32,
-    /// That list, once a member has needed it in this epoch.
+    /// The cached list of endpoints, built when a member first needs it in this epoch.
     pub(super) endpoints: Option<Arc<[EndpointPartitions]>>,
     offsets: HashMap<MemberId, ReportedOffsets>,
 }
@@ -36,7 +36,7 @@ pub(super) struct CheckedTopics {
     pub(super) configured: Arc<ConfiguredTopology>,
 }
 
-/// How far a member has come in the changelogs of the tasks whose state it has.
+/// A member's changelog positions for the tasks whose state it has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ReportedOffsets {
     /// The offsets that the member's state stores have reached.
@@ -46,7 +46,7 @@ pub struct ReportedOffsets {
 }
 
 impl Live {
-    /// The coarse count of the offsets that members have reported.
+    /// The estimated memory of the offsets that members have reported.
     pub(in crate::state) fn bytes(&self) -> usize {
         self.offsets.values().map(weigh).sum()
     }
@@ -60,7 +60,7 @@ impl Live {
         }
     }
 
-    /// Follows a record, or its undo, that is about to be applied to `before`.
+    /// Invalidates cached state for a record, or its undo, that is about to be applied to `before`.
     pub(in crate::state) fn follow(&mut self, before: &StreamsParts, part: &Part) {
         let has_endpoint = |id| before.thread(id).endpoint.is_some();
         let changes_endpoints = match (&part.record, &part.streams) {
@@ -94,7 +94,8 @@ impl Live {
         self.offsets.get(member_id)
     }
 
-    /// `None` is "as before". Offsets are only hints, so they are dropped if there is no room for them.
+    /// Stores a member's task offsets; `None` means unchanged. They are only hints, so they are dropped if memory is
+    /// short.
     pub(super) fn report_offsets(
         &mut self,
         member_id: &MemberId,

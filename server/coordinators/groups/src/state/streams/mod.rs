@@ -1,16 +1,17 @@
 //! Streams groups (KIP-1071): the threads of a Kafka Streams application, and the tasks that each of them runs.
 //!
-//! A Streams group is a [consumer group](super::consumer) whose members have tasks in place of partitions. It lies among
-//! the consumer groups of its shard, and has from them its epochs, sessions, static members, offsets, pace and undo.
-//! What is its own:
+//! A Streams group is a [consumer group](super::consumer) whose members have tasks in place of partitions. It is kept
+//! among the consumer groups of its shard and shares their code for epochs, sessions, static members, offset commits,
+//! heartbeat intervals and undo, so a bug in these is fixed once. The protocols differ only in the records' fields, the
+//! assignor and the rule for when a task is free. The code specific to Streams is here:
 //!
 //! | file | |
 //! |---|---|
 //! | [`stored`], [`live`] | what its records add to a consumer group's, and what is only in memory |
 //! | [`topology`], [`topics`] | what the application reads and writes, and the tasks and internal topics that follow |
-//! | [`request`], [`heartbeat`], [`answer`] | a heartbeat: its checks, its changes, and what the member is told |
-//! | [`target`], [`sticky`] | the group epoch, and who shall have which task |
-//! | [`reconcile`] | one step of a member towards that |
+//! | [`request`], [`heartbeat`], [`answer`] | a heartbeat: its checks, its changes, and its response |
+//! | [`target`], [`sticky`] | the group epoch, and the target assignment |
+//! | [`reconcile`] | one step of a member towards its target |
 
 mod answer;
 mod describe;
@@ -48,7 +49,7 @@ pub use crate::topology::{
 #[derive(Debug, Default)]
 pub(crate) struct StreamsCommon {
     pub(crate) config: ArcSwap<StreamsConfig>,
-    /// New group epochs that were committed.
+    /// The number of new group epochs that were committed, for the metrics.
     pub(crate) rebalances: AtomicU64,
 }
 
@@ -60,7 +61,7 @@ impl GroupShard {
 }
 
 impl Change<'_> {
-    /// The broker's settings for Streams groups, with what this group has set for itself.
+    /// The broker's settings for Streams groups, with this group's overrides applied.
     pub(super) fn streams_settings(&self) -> StreamsGroupSettings {
         let own = self.cluster.image.group_settings(&self.id);
         self.shard.streams.config.load().of_group(own)

@@ -1,12 +1,13 @@
-//! One step of a member towards its target tasks.
+//! Reconciliation: moving a member one step towards its target tasks.
 //!
-//! A task changes hands as a partition of a consumer group does: its owner is told an assignment without it, and only a
-//! heartbeat that no longer names it sets it free. Two rules say when a task is free:
+//! A task moves like a partition of a consumer group. Its owner receives an assignment without the task, and releases
+//! it with a heartbeat that no longer lists it. Two rules decide when a task is free for another member:
 //!
-//! 1. It is active at one member at most, or two would process its records.
-//! 2. One member of a process has it at most, in any role, or two would lock its state directory.
+//! 1. A task is active on at most one member. Otherwise two members would process its records.
+//! 2. At most one member of a process has the task, in any role. Otherwise both would lock its state directory.
 //!
-//! A member that keeps a task in another role is told both halves at once, so that its store stays open.
+//! When a member keeps a task in a different role, one response removes the old role and adds the new one, so that the
+//! state store stays open.
 
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ struct Reconciliation<'a> {
     tasks: &'a CurrentTasks,
     target_epoch: i32,
     target: &'a TasksByRole,
-    /// What the member says that it owns, if it says so.
+    /// What the heartbeat reports as owned by the member, or `None` if it omits that field.
     owned: Option<&'a TasksByRole>,
     /// Whether the other members allow this one to have a task in a role.
     is_free: &'a dyn Fn(&TaskId, Role) -> bool,
@@ -67,7 +68,7 @@ impl Change<'_> {
         })
     }
 
-    /// A member has joined again from another process. It does not get back the tasks that this process has already.
+    /// Removes, from a member that has rejoined from another process, the tasks that its new process already has.
     pub(super) fn drop_tasks_of_new_process(&mut self, member_id: &MemberId) {
         let stored = &self.group.stored;
         let before = stored.streams().current(member_id);
@@ -115,7 +116,7 @@ impl Change<'_> {
 }
 
 impl Reconciliation<'_> {
-    /// `None` if the member stays as it is.
+    /// Returns the member's next assignment, or `None` if it is unchanged.
     fn next(&self) -> Result<Option<(CurrentAssignment, CurrentTasks)>, Refusal> {
         let epoch = self.current.epoch;
         let revoking_epoch = match self.current.state {
@@ -137,9 +138,9 @@ impl Reconciliation<'_> {
         Ok(Some(self.towards_target(revoking_epoch)))
     }
 
-    /// Whether the heartbeat shows that the member has given up `revoked`. One that names no tasks shows nothing. A
-    /// member that has missed a change of a task's role names the task in its old role, so a task that it does not keep
-    /// must be absent in every role.
+    /// Whether the heartbeat shows that the member has given up `revoked`. A heartbeat without task lists confirms
+    /// nothing. A member that has missed a change of a task's role names the task in its old role, so a task that it
+    /// does not keep must be absent in every role.
     fn has_released(&self, revoked: &TasksByRole, kept: &TasksByRole) -> bool {
         self.owned.is_some_and(|owned| {
             revoked.iter().all(|(task, role)| match kept.role_of(task) {
@@ -149,7 +150,8 @@ impl Reconciliation<'_> {
         })
     }
 
-    /// `revoking_epoch` is the member's epoch if it has to give up tasks first.
+    /// Computes the member's next step towards its target. `revoking_epoch` is the member's epoch if it has to give up
+    /// tasks first.
     fn towards_target(&self, revoking_epoch: i32) -> (CurrentAssignment, CurrentTasks) {
         let (mut assigned, mut revoked) = self.split_assigned();
         let (epoch, state) = if !revoked.is_empty() && !self.has_released(&revoked, &assigned) {
@@ -185,12 +187,13 @@ impl Reconciliation<'_> {
         (next, tasks)
     }
 
-    /// What the member keeps, in its new role where that needs nobody else, and what it has to give up.
+    /// Splits the member's tasks into those it keeps and those it must revoke. A kept task changes its role at once if
+    /// that does not depend on another member.
     fn split_assigned(&self) -> (TasksByRole, TasksByRole) {
         let (mut kept, mut revoked) = (TasksByRole::default(), TasksByRole::default());
         for (task, role) in self.tasks.assigned.iter() {
             let kept_as = match self.target.role_of(task) {
-                // A copy that shall become active stays until that task is free.
+                // A standby or warm-up task that is to become active keeps its role until the active task is free.
                 Some(wanted) if wanted == role || wanted == Role::Active => Some(role),
                 Some(wanted) if (self.is_free)(task, wanted) => Some(wanted),
                 _ => None,
@@ -198,7 +201,8 @@ impl Reconciliation<'_> {
             if let Some(kept_as) = kept_as {
                 kept.of_mut(kept_as).insert(task.clone());
             }
-            // The next owner of an active task waits also when this member keeps a copy.
+            // An active task must be revoked before its next owner gets it, even if this member keeps a copy of the
+            // state.
             if kept_as.is_none() || (role == Role::Active && kept_as != Some(role)) {
                 revoked.of_mut(role).insert(task.clone());
             }
@@ -219,7 +223,7 @@ impl Reconciliation<'_> {
                 assigned.standby.remove(task);
                 assigned.warmup.remove(task);
             }
-            // In one merge: a search for each task would compare long ids millions of times.
+            // Merge the sets in one pass. Inserting each task separately would compare long ids millions of times.
             assigned
                 .of_mut(role)
                 .append(&mut free.into_iter().collect());

@@ -1,4 +1,4 @@
-//! StreamsGroupHeartbeat: the request, and what makes it invalid in any group.
+//! The StreamsGroupHeartbeat request and its validation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,22 +10,22 @@ use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, is_blank};
 use crate::state::{ConsumerHeartbeat, Refusal};
 use crate::topology::{TaskOffsets, Topology};
 
-/// The most tasks of a group whose coordinator has been given no memory budget.
+/// The maximum number of tasks in a group when the coordinator has no memory budget.
 pub const MAX_LISTED_TASKS: usize = 100_000;
-/// The longest process id, and the longest host of an endpoint, which every member is told.
+/// The maximum length of a process id and of an endpoint's host. Endpoints are sent to every member.
 const MAX_NAME_BYTES: usize = 1024;
-/// The most client tags of a member, and the most bytes of their keys and values.
+/// The limits on the number of a member's client tags, and on the total size of their keys and values.
 const MAX_TAGS: usize = 256;
 const MAX_TAG_BYTES: usize = 16 << 10;
 
-/// A StreamsGroupHeartbeat request. `None` means "as before".
+/// A StreamsGroupHeartbeat request. `None` means that a field is unchanged since the last heartbeat.
 #[derive(Clone, Debug, Default)]
 pub struct StreamsHeartbeat {
     /// The fields that a ConsumerGroupHeartbeat has too. The others are not set.
     pub member: ConsumerHeartbeat,
     /// The application's topology, at a join.
     pub topology: Option<Arc<Topology>>,
-    /// What the member owns. Only this acknowledges that it has given up a task.
+    /// The tasks that the member owns. Omitting a task here is the only way to confirm its revocation.
     pub owned: Option<TasksByRole>,
     /// Whether each of the lists of active, standby and warm-up tasks is empty, if it is not null.
     pub are_lists_empty: [Option<bool>; 3],
@@ -38,16 +38,17 @@ pub struct StreamsHeartbeat {
     pub task_offsets: Option<Arc<TaskOffsets>>,
     /// The end offsets of the changelogs of those stores.
     pub task_end_offsets: Option<Arc<TaskOffsets>>,
-    /// Whether the whole application shall end.
+    /// Whether the member requests a shutdown of the whole application.
     pub shutdown_application: bool,
     /// The endpoint epoch of the member's last answer.
     pub endpoint_epoch: i32,
-    /// Version 1: the client knows the status of missing tags.
+    /// Whether the client understands the status MISSING_CLIENT_TAGS, as it does from version 1.
     pub knows_missing_tags: bool,
 }
 
 impl StreamsHeartbeat {
-    /// Kafka's checks of the request by itself, in its order, and the bounds of what a group keeps of it.
+    /// Runs Kafka's checks that do not depend on the group's state, in Kafka's order, and checks the size of the fields
+    /// that the group stores.
     pub fn validate(&self) -> Result<(), Refusal> {
         let refusal = match (self.flaw().or_else(|| self.excess()), &self.topology) {
             (Some(flaw), _) => Refusal::new(ResponseError::InvalidRequest, flaw),

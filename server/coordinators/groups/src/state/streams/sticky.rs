@@ -1,8 +1,8 @@
-//! The assignor `sticky`: from the last target and the state on the members' disks to the next target.
+//! The `sticky` assignor computes the next target assignment from the previous one and the members' local state.
 //!
 //! Active tasks are spread so that no member has two more than another, and stay with their member or go to one that
 //! has their state. Standbys follow by the same preferences. No process gets a task twice. As in Apache Kafka 4.4,
-//! there are no warm-up tasks, and racks and tags do not count.
+//! there are no warm-up tasks, and racks and tags are ignored.
 
 #[cfg(test)]
 mod tests;
@@ -18,11 +18,11 @@ use crate::topology::{SubtopologyId, TaskId, TaskOffsets, Tasks};
 pub(super) struct Candidate<'a> {
     /// Members of one process share a state directory.
     pub(super) process_id: &'a str,
-    /// The active tasks of its last target.
+    /// The active tasks of the member's previous target.
     pub(super) active: &'a Tasks,
-    /// The standby tasks of its last target.
+    /// The standby tasks of the member's previous target.
     pub(super) standby: &'a Tasks,
-    /// How far the state on its disk has come, as it has reported.
+    /// The changelog offsets that the member has reported for its local state.
     pub(super) offsets: &'a TaskOffsets,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Assigned {
     pub(super) standby: Tasks,
 }
 
-/// The target of each member, in their order. With too few processes there are fewer standbys.
+/// Computes each member's target, in the order of `members`. With too few processes there are fewer standbys.
 pub(super) fn assign(
     subtopologies: &BTreeMap<SubtopologyId, ConfiguredSubtopology>,
     members: &[Candidate<'_>],
@@ -65,14 +65,14 @@ pub(super) fn assign(
     assigned
 }
 
-/// A task, with who had it and who gets it. Members are named by their index.
+/// A task with its previous and new owners. Members are identified by their index.
 struct Task<'a> {
     subtopology: &'a SubtopologyId,
     partition: i32,
     is_stateful: bool,
     former_active: Option<usize>,
     copies: Vec<StateCopy>,
-    /// Who gets it: first as active task, then as standby.
+    /// The members that get the task: the active owner first, then the standbys.
     holders: Vec<usize>,
 }
 
@@ -146,7 +146,7 @@ fn assign_active(tasks: &mut [Task<'_>], by_partition: &[usize], loads: &mut Loa
             loads.give(task, member, &mut quota);
         }
     }
-    // A process that is full stays so, and is set aside so that it is passed over only once.
+    // A full process stays full, so it is set aside and skipped only once.
     let mut full = Vec::new();
     for task in tasks.iter_mut().filter(|task| task.holders.is_empty()) {
         while let Some(&(load, process)) = loads.by_load.first() {
@@ -164,7 +164,8 @@ fn assign_active(tasks: &mut [Task<'_>], by_partition: &[usize], loads: &mut Loa
 
 fn assign_standby(tasks: &mut [Task<'_>], stateful: &[usize], loads: &mut Loads, replicas: usize) {
     let mut quota = Quota::new(tasks.len() + stateful.len() * replicas, &loads.of_member);
-    // From the end, where active tasks were given up, so that their former members have room to keep the state.
+    // Iterate in reverse. The last tasks are the ones that were moved, and their former owners should get the standby
+    // while they still have quota.
     for &place in stateful.iter().rev() {
         let task = &mut tasks[place];
         for _ in 0..replicas {
@@ -194,7 +195,7 @@ struct Quota {
 }
 
 impl Quota {
-    /// For members that have these numbers of tasks already.
+    /// Computes the quota for `tasks` in total. `members` has the number of tasks that each member already holds.
     fn new(tasks: usize, members: &[usize]) -> Self {
         let each = tasks / members.len();
         let above = members.iter().filter(|count| **count > each).count();
@@ -224,7 +225,7 @@ struct Process {
 }
 
 impl Process {
-    /// Tasks per member, with 32 binary places.
+    /// Tasks per member, as a fixed-point number with 32 fractional bits.
     fn load(&self) -> u64 {
         (self.tasks << 32) / self.members.len() as u64
     }
@@ -278,8 +279,8 @@ impl Loads {
         quota.has_room(self.of_member[member]) && !self.holds(self.process_of[member], task)
     }
 
-    /// Of those that can take the task: a former standby before others, then the one with least to restore, then the
-    /// least loaded.
+    /// Picks a member that has the task's state and can take the task. It prefers a former standby, then the member
+    /// with the least to restore, then the least loaded.
     fn with_best_copy(&self, task: &Task<'_>, quota: &Quota) -> Option<usize> {
         let copies = task.copies.iter();
         let copies = copies.filter(|copy| self.can_take(task, copy.member, quota));

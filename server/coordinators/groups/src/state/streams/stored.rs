@@ -16,7 +16,7 @@ static NO_THREAD: LazyLock<Arc<StreamThread>> = LazyLock::new(Arc::default);
 static NO_TARGET: LazyLock<Arc<TasksByRole>> = LazyLock::new(Arc::default);
 static NO_TASKS: LazyLock<Arc<CurrentTasks>> = LazyLock::new(Arc::default);
 
-/// The latest fields of each key.
+/// The latest Streams fields of each record key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::state) struct StreamsParts {
     pub(super) basis: Arc<AssignmentBasis>,
@@ -49,8 +49,8 @@ impl StreamsParts {
         }
     }
 
-    /// What is stored under the key of a record now, as the fields of that record. With `instead`, it is what that
-    /// member has in place of the one that the record names.
+    /// Returns the Streams fields currently stored under the key of `record`. If `instead` is given, that member's
+    /// fields are returned in place of the fields of the record's member.
     pub(in crate::state) fn fields_for(
         &self,
         record: &ConsumerRecord,
@@ -128,7 +128,7 @@ impl StoredGroup {
         self.streams.is_some()
     }
 
-    /// Empty in any other group.
+    /// The group's Streams state, which is empty for other types of group.
     pub(in crate::state) fn streams(&self) -> &StreamsParts {
         self.streams.as_deref().unwrap_or(&NO_PARTS)
     }

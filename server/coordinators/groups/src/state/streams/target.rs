@@ -20,21 +20,21 @@ use crate::state::TimerKey;
 use crate::state::change::Change;
 use crate::topology::{TaskOffsets, Topology};
 
-/// About the memory of a task, once a member has it.
+/// The approximate memory of an assigned task.
 const TASK_BYTES: usize = 256;
 
-/// About the memory of a task while it is assigned, written to records and handed out.
+/// The approximate working memory per task while an assignment is computed, written and sent.
 const WORKING_TASK_BYTES: usize = 384;
 
-/// The shard waits about a second for the assignment of so many tasks.
+/// Assigning this many tasks blocks the shard for about a second.
 const TASKS_OF_A_SECOND: usize = 1 << 18;
 
-/// Why a target assignment is held back: for so many milliseconds, or for memory.
+/// Why a target assignment is delayed. The values are the remaining milliseconds.
 #[derive(Clone, Copy)]
 pub(super) enum Delay {
     Initial(i64),
     Interval(i64),
-    /// There is no room to work it out in.
+    /// There is not enough memory to compute the assignment.
     Memory,
 }
 
@@ -114,7 +114,8 @@ impl Change<'_> {
         self.group.live.topics.insert(checked).clone()
     }
 
-    /// Raises the group epoch if a member calls for it, or if the topics or the settings are not those of this epoch.
+    /// Bumps the group epoch if a member change requires it, or if the topics or settings have changed since the last
+    /// bump.
     pub(super) fn update_epoch(
         &mut self,
         is_called_for: bool,
@@ -149,13 +150,15 @@ impl Change<'_> {
         ));
     }
 
-    /// An empty group is joined: its first assignment waits for more members.
+    /// Starts the initial rebalance delay when a member joins an empty group, so that the first assignment waits for
+    /// more members.
     pub(super) fn begin_initial_delay(&mut self, settings: &StreamsGroupSettings) {
         let delay_ms = i64::from(settings.initial_rebalance_delay_ms);
         if delay_ms > 0 && self.initial_delay_left_ms().is_none() {
             let until_ms = self.now.monotonic_ms + delay_ms;
             self.group.live.delayed_until_ms = Some(until_ms);
-            // No member has an empty id. The timer fires with those of the members, so all make one change.
+            // Use a member timer with an empty id, which no real member has. It is then handled in the same change as
+            // the members' timers.
             let key = TimerKey::ConsumerMember {
                 group: self.id.clone(),
                 member: MemberId::default(),
@@ -180,7 +183,7 @@ impl Change<'_> {
             self.heartbeat = Some(self.state_key());
             let (topics, settings) = (self.check_topics(&topology), self.streams_settings());
             self.update_epoch(false, topology.epoch, &topics, &settings);
-            // Without room, the next heartbeat makes the assignment, and its member is told why that is refused.
+            // If memory is short, leave the assignment to the next heartbeat, whose response can explain the refusal.
             let bytes = self.tasks_to_assign(&settings).all * TASK_BYTES;
             if (self.shard.charge.budget()).is_none_or(|it| it.account.has_room(bytes, Growth::New))
             {
@@ -189,7 +192,8 @@ impl Change<'_> {
         }
     }
 
-    /// Makes a new target assignment if one is due, of the topics that were checked last.
+    /// Computes a new target assignment if one is due, from the topics that were checked last. Returns the reason for
+    /// any delay.
     pub(super) fn update_task_target(&mut self, settings: &StreamsGroupSettings) -> Option<Delay> {
         if let Some(left_ms) = self.initial_delay_left_ms() {
             return Some(Delay::Initial(left_ms));

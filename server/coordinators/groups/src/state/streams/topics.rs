@@ -1,6 +1,6 @@
-//! From a topology and the cluster's topics to the number of tasks, and to the internal topics that must exist.
+//! Derives the number of tasks and the required internal topics from a topology and the cluster's topics.
 //!
-//! The counts are those that Apache Kafka works out, so that topics made there fit here.
+//! The partition counts are the same as Apache Kafka's, so internal topics that Kafka created remain valid.
 
 #[cfg(test)]
 mod tests;
@@ -15,19 +15,19 @@ use crate::topology::{Subtopology, SubtopologyId, TopicInfo, Topology};
 
 /// The status while a source topic is missing.
 pub(super) const MISSING_SOURCE_TOPICS: i8 = 1;
-/// The status while numbers of partitions do not fit.
+/// The status while partition counts do not match.
 pub(super) const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
 /// The status while internal topics are missing.
 pub(super) const MISSING_INTERNAL_TOPICS: i8 = 3;
 
-/// A topology, worked out for the topics that exist.
+/// A topology, resolved against the topics that exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConfiguredTopology {
-    /// Empty while a source is missing or counts do not fit.
+    /// The subtopologies by id. Empty while a source topic is missing or partition counts do not match.
     pub(super) subtopologies: BTreeMap<SubtopologyId, ConfiguredSubtopology>,
     /// The partitions that each repartition topic and changelog must have; empty when `subtopologies` is.
     pub(super) internal_partitions: BTreeMap<Arc<str>, i32>,
-    /// The internal topics to be made, each with its number of partitions.
+    /// The internal topics to be created, each with its number of partitions.
     pub(super) missing_topics: Arc<[TopicInfo]>,
     /// Why no task can run.
     pub(super) problem: Option<TopicProblem>,
@@ -36,7 +36,7 @@ pub(super) struct ConfiguredTopology {
 /// What an assignor needs to know of a subtopology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ConfiguredSubtopology {
-    /// Its tasks are numbered from 0 up to this.
+    /// The number of tasks, which are numbered from 0.
     pub(super) tasks: i32,
     /// Whether it has a changelog, and so can have standbys.
     pub(super) is_stateful: bool,
@@ -53,8 +53,8 @@ pub(super) struct TopicProblem {
 
 type Counts<'a> = BTreeMap<&'a str, i32>;
 
-/// Works out `topology`. `partitions_of` gives the number of partitions of a topic that exists. A small topology can
-/// ask for billions of tasks, so more than `max_tasks` are a problem.
+/// Resolves `topology` against the existing topics. `partitions_of` gives the number of partitions of a topic that
+/// exists. A small topology can ask for billions of tasks, so more than `max_tasks` are reported as a problem.
 pub(super) fn configure(
     topology: &Topology,
     max_tasks: usize,
@@ -82,7 +82,7 @@ pub(super) fn configure(
     }
 }
 
-/// Refuses repartition topics whose count follows from no source, whatever topics exist.
+/// Rejects a topology in which the partition count of a repartition topic cannot be derived, whichever topics exist.
 pub(super) fn check_repartition_topics(topology: &Topology) -> Result<(), String> {
     let parts = Vec::from_iter(&topology.subtopologies);
     repartition_counts(&parts, &|_| Some(1)).map(drop)
@@ -153,8 +153,9 @@ fn configure_with_sources(
     Ok(configured)
 }
 
-/// The subtopologies in the order of Java's `HashMap` of their ids. Where a subtopology has sources of different
-/// sizes, the count of the topic that it writes depends on which of them are known when its turn comes.
+/// The subtopologies in the order of Java's `HashMap` of their ids. The order matters when a subtopology has sources of
+/// different sizes: the partition count of its sink topic depends on which sources are already resolved when it is
+/// visited.
 fn in_kafkas_order(topology: &Topology) -> Vec<&Subtopology> {
     let mut parts = Vec::from_iter(&topology.subtopologies);
     let buckets = (parts.len() * 4).div_ceil(3).next_power_of_two().max(16);
@@ -165,11 +166,11 @@ fn in_kafkas_order(topology: &Topology) -> Vec<&Subtopology> {
     parts
 }
 
-/// The partitions of each repartition topic: its own count, or the largest known source of the first subtopology that
-/// writes it.
+/// Computes the partition count of each repartition topic: its explicit count, or that of the largest known source of
+/// the first subtopology that writes it.
 ///
-/// Kafka passes over all subtopologies until nothing is left, which takes quadratic time. This visits each one once, in
-/// the pass and at the place where Kafka would first know one of its sources.
+/// Kafka loops over all subtopologies until every count is known, which takes quadratic time. This visits each one
+/// once, in the pass and at the place where Kafka would first know one of its sources.
 fn repartition_counts<'a>(
     parts: &[&'a Subtopology],
     partitions_of: &impl Fn(&str) -> Option<i32>,
@@ -224,8 +225,8 @@ fn repartition_counts<'a>(
     }
 }
 
-/// Gives the repartition topics of each co-partition group one count: that of its other topics, else that of its
-/// topics with a count of their own, else the largest.
+/// Gives the repartition topics of each co-partition group the same partition count. The count comes from the group's
+/// external topics, or else from its topics with an explicit count, or else from its largest topic.
 fn copartition<'a>(
     parts: &[&'a Subtopology],
     partitions_of: &impl Fn(&str) -> Option<i32>,
@@ -271,7 +272,7 @@ fn copartition<'a>(
     Ok(())
 }
 
-/// The count that all these topics have; `None` without topics.
+/// Returns the partition count that all `topics` share, or `None` if there are none. Fails if the counts differ.
 fn common_count(topics: &Counts<'_>) -> Result<Option<i32>, String> {
     const MAX_NAMED: usize = 20;
     let first = topics.values().next();

@@ -1,4 +1,4 @@
-//! The topics of a topology, and what makes it invalid in any cluster.
+//! Lists and validates the topics of a topology.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,14 +21,14 @@ impl Topology {
         })
     }
 
-    /// Every topic that it names, once. A member needs the right to describe them.
+    /// All topics of the topology. A member needs the Describe permission on each.
     pub fn all_topics(&self) -> BTreeSet<&Arc<str>> {
         let subtopologies = self.subtopologies.iter();
         let sinks = subtopologies.flat_map(|subtopology| &subtopology.repartition_sink_topics);
         self.required_topics().chain(sinks).collect()
     }
 
-    /// Whether both are equal but for the order of their subtopologies.
+    /// Whether the topologies are equal, ignoring the order of their subtopologies.
     pub fn is_same_as(&self, other: &Topology) -> bool {
         fn by_id(topology: &Topology) -> BTreeMap<&str, &Subtopology> {
             let subtopologies = topology.subtopologies.iter();
@@ -94,7 +94,7 @@ impl Subtopology {
         repartitioned.chain(&self.state_changelog_topics)
     }
 
-    /// The topics of a co-partition group, and `None` for an index that has none.
+    /// The topics of a co-partition group, and `None` for an index that is out of range.
     pub(super) fn copartitioned<'a>(
         &'a self,
         group: &'a CopartitionGroup,

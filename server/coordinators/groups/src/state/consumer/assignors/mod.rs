@@ -1,5 +1,5 @@
-//! The assignors of the broker: from subscriptions and the previous target to the next. As in Kafka, neither looks at
-//! racks.
+//! The server-side assignors, which compute the next target assignment from the subscriptions and the previous target.
+//! As in Kafka, neither is rack-aware.
 
 mod range;
 mod uniform;
@@ -22,11 +22,11 @@ pub(super) type Topics = BTreeMap<Uuid, i32>;
 pub(super) struct Subscriber<'a> {
     pub(super) instance_id: Option<&'a str>,
     pub(super) topics: Arc<Topics>,
-    /// Its last target.
+    /// The member's previous target assignment.
     pub(super) previous: &'a Partitions,
 }
 
-/// The target of each member. They are given in the order of their ids.
+/// Computes each member's target assignment. `members` must be sorted by member id.
 pub(super) fn assign(assignor: ServerAssignor, members: &[Subscriber<'_>]) -> Vec<Partitions> {
     match assignor {
         ServerAssignor::Uniform => uniform::assign(members),
@@ -34,7 +34,7 @@ pub(super) fn assign(assignor: ServerAssignor, members: &[Subscriber<'_>]) -> Ve
     }
 }
 
-/// Each topic with its number of partitions and the places of its subscribers, in this order.
+/// Returns each topic's partition count and its subscribers, as indexes into `members` in the given `order`.
 fn subscribers_by_topic(
     members: &[Subscriber<'_>],
     order: impl IntoIterator<Item = usize>,

@@ -1,4 +1,5 @@
-//! `uniform`: members get as equal numbers of partitions as their subscriptions allow, and keep what they can.
+//! The `uniform` assignor balances partition counts as evenly as the subscriptions allow, and leaves partitions with
+//! their previous owner where possible.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +9,8 @@ use uuid::Uuid;
 use super::{Subscriber, Topics, subscribers_by_topic};
 use crate::ids::{Partitions, TopicIdPartition};
 
-/// Each pass evens out every topic once; a move in one topic can call for another in an earlier one.
+/// The limit on balancing passes. Each pass balances every topic once, but a move in one topic can unbalance an earlier
+/// topic.
 const MAX_PASSES: usize = 16;
 
 pub(super) fn assign(members: &[Subscriber<'_>]) -> Vec<Partitions> {
@@ -37,8 +39,8 @@ fn partitions_of(topic_id: Uuid, partitions: i32) -> impl Iterator<Item = TopicI
     (0..partitions).map(move |index| (topic_id, index))
 }
 
-/// For members with the same subscription. Their numbers of partitions differ by at most one, and the members that have
-/// the most get the larger numbers, which moves the fewest partitions.
+/// Assigns partitions when all members have the same subscription. Their numbers of partitions differ by at most one,
+/// and the members that have the most get the larger numbers, which moves the fewest partitions.
 fn share_equally(topics: &Topics, targets: &mut [Partitions], mut taken: Partitions) {
     let total: usize = topics.values().map(|partitions| *partitions as usize).sum();
     let (share, rest) = (total / targets.len(), total % targets.len());

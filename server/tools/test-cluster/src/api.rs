@@ -1,4 +1,4 @@
-//! The control API: the calls of a cluster by HTTP, as `openapi.json` describes them.
+//! The control API: serves a cluster's calls over HTTP, as `openapi.json` describes them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::error::{CallError, Result};
 use crate::requests::Fault;
 use crate::{Cluster, Coordinated, Peer, Requests, When};
 
-/// What the paths of all calls begin with.
+/// The path prefix of all calls.
 pub const PREFIX: &str = "/api";
 const DESCRIPTION: &str = include_str!("../openapi.json");
 const JSON: &str = "application/json";
@@ -33,7 +33,7 @@ const MAX_LOGGED_CHARS: usize = 1000;
 #[derive(Clone)]
 pub struct ControlApi {
     pub cluster: Arc<Cluster>,
-    /// The port of 127.0.0.1 that it is served on.
+    /// The port on 127.0.0.1 on which the API is served.
     pub port: u16,
 }
 
@@ -44,14 +44,15 @@ impl Handler for ControlApi {
     }
 }
 
-/// Refuses a request that a web page of another origin has sent, also under a name of its own that leads here.
+/// Rejects a request from a web page of another origin. The `Host` header is checked too, because a page could use DNS
+/// rebinding to make its own host name resolve to 127.0.0.1.
 ///
 /// # Errors
-/// The reason.
+/// The reason for rejecting the request.
 pub fn check_origin(headers: &HeaderMap, port: u16) -> std::result::Result<(), &'static str> {
     let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}"));
     if !requested_host(headers).is_some_and(|host| hosts.iter().any(|own| host == *own)) {
-        return Err("this host is not served here");
+        return Err("the Host header must be 127.0.0.1 or localhost with this server's port");
     }
     let is_own = |origin: &hyper::header::HeaderValue| {
         hosts.iter().any(|own| *origin == format!("http://{own}"))
@@ -59,7 +60,7 @@ pub fn check_origin(headers: &HeaderMap, port: u16) -> std::result::Result<(), &
     if headers.get_all(ORIGIN).iter().all(is_own) {
         Ok(())
     } else {
-        Err("this origin is not served here")
+        Err("cross-origin requests are not allowed")
     }
 }
 
@@ -75,14 +76,14 @@ impl ControlApi {
             .to_owned();
         let is_query = ["state", "requests", "openapi.json"].contains(&&*name);
         if !is_query && !DESCRIPTION.contains(&format!("\"operationId\": \"{name}\"")) {
-            let reason = format!("there is no such call; {PREFIX}/openapi.json lists all");
+            let reason = format!("there is no such call; {PREFIX}/openapi.json lists all calls");
             return refusal(StatusCode::NOT_FOUND, &reason, None);
         }
         let method = if is_query { Method::GET } else { Method::POST };
         if request.method() != method {
             return refusal(
                 StatusCode::METHOD_NOT_ALLOWED,
-                &format!("this call takes {method}"),
+                &format!("this call requires the HTTP method {method}"),
                 None,
             );
         }
@@ -124,7 +125,7 @@ impl ControlApi {
             })?,
         };
         tracing::info!(arguments = %format_args!("{:.MAX_LOGGED_CHARS$}", json!(fields).to_string()), "{name}");
-        // A task of its own, so that a caller who hangs up leaves no call half done.
+        // The call runs in a separate task, so that it is not left half done if the HTTP client disconnects.
         let called = task::spawn(async move {
             let (cluster, fields) = (&self.cluster, Fields(fields));
             if name == "reset" {
@@ -137,7 +138,7 @@ impl ControlApi {
     }
 }
 
-/// The answer to a call that is refused.
+/// Builds the error response for a rejected call.
 pub fn refusal(status: StatusCode, error: &str, field: Option<&str>) -> Response<Body> {
     response(
         status,
@@ -146,12 +147,12 @@ pub fn refusal(status: StatusCode, error: &str, field: Option<&str>) -> Response
     )
 }
 
-/// The answer to a call that has no result.
+/// The response body of a successful call that returns no value.
 fn done(warning: Option<String>) -> Value {
     warning.map_or(json!({}), |warning| json!({ "warning": warning }))
 }
 
-/// The arguments of a call that are not taken yet.
+/// The arguments of a call that have not been parsed yet.
 struct Fields(Map<String, Value>);
 
 impl Fields {
@@ -164,7 +165,8 @@ impl Fields {
         })
     }
 
-    /// As `take`, for a call's last argument. A misspelt field is refused here, before the call has any effect.
+    /// Like `take`, for a call's last argument. Rejects any remaining field, so that a misspelt one is noticed before
+    /// the call has any effect.
     fn last<T: DeserializeOwned>(mut self, name: &str) -> Result<T> {
         let value = self.take(name)?;
         self.end().map(|()| value)
@@ -184,7 +186,7 @@ impl Fields {
             (_, Ok(id)) => Ok(Peer::Broker(id)),
             _ => Err(CallError::invalid(
                 "peer",
-                "clients, brokers, controller or a broker's id is expected",
+                "must be 'clients', 'brokers', 'controller' or a broker id",
             )),
         }
     }
@@ -216,7 +218,7 @@ impl Fields {
         match self.take::<Option<String>>("when")?.as_deref() {
             None | Some("before") => Ok(When::Before),
             Some("after") => Ok(When::After),
-            Some(_) => Err(CallError::invalid("when", "before or after is expected")),
+            Some(_) => Err(CallError::invalid("when", "must be 'before' or 'after'")),
         }
     }
 }
@@ -230,7 +232,7 @@ fn coordinated<'a>(
         (None, Some(id)) => Ok(Coordinated::TransactionalId(id)),
         _ => Err(CallError::invalid(
             "group",
-            "either this field or transactional_id is expected",
+            "set exactly one of the fields group and transactional_id",
         )),
     }
 }

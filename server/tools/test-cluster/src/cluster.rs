@@ -1,4 +1,4 @@
-//! The nodes of a cluster, its start and its end, and waiting until it has settled.
+//! A cluster's nodes, its startup, reset and shutdown, and waiting for changes to reach all nodes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -29,29 +29,30 @@ use crate::port::Port;
 use crate::requests::Faults;
 use crate::state::{BrokerInfo, BrokerState, ClusterState, PartitionInfo};
 
-/// How long the effect of a call may take. Less than the HTTP server gives a connection.
+/// How long a call waits for its change to take effect. Shorter than the HTTP server's connection timeout.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(25);
-/// How often a call looks whether its effect holds. What it waits for is spread over several nodes.
+/// How often a call checks whether its change has taken effect. Calls poll because the state that they wait for is
+/// spread over several nodes.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Brokers and their controller. Dropping it kills them.
+/// Brokers and their controller. Dropping the cluster kills all nodes.
 pub struct Cluster {
     pub plan: Plan,
     pub network: Network,
     /// Stays the same through a reset.
     pub cluster_id: String,
-    /// What is wrong with the settings, if the cluster has started all the same.
+    /// A warning about unknown settings, which do not prevent startup outside strict mode.
     pub warning: Option<String>,
     pub(crate) options: Options,
     pub(crate) faults: Arc<Faults>,
-    /// In the order of [`Plan::first_port`], and then those of any consoles.
+    /// The listener ports in the order described at [`Plan::first_port`], followed by the console ports, if any.
     ports: Vec<Arc<Port>>,
     topics: Vec<InitialTopic>,
     nodes: Mutex<Nodes>,
     observer: OnceLock<Arc<Observer>>,
-    /// Calls hold it for reading, and a reset for writing.
+    /// Keeps resets and other calls apart: a call holds the read lock, and a reset holds the write lock.
     resetting: RwLock<()>,
-    /// Tells the calls in progress that a reset waits for them.
+    /// Cancels the calls in progress when a reset is waiting for the lock.
     resets: watch::Sender<()>,
 }
 
@@ -59,15 +60,16 @@ type Observer = dyn Fn(&ClusterImage, &ClusterImage) + Send + Sync;
 
 #[derive(Default)]
 struct Nodes {
-    /// The latest run of each node, by its id.
+    /// The latest run of each node, by node id. Each restart begins a new run.
     runs: BTreeMap<i32, Arc<Node>>,
     own_settings: BTreeMap<i32, Settings>,
-    /// No node is started any more.
+    /// Set at shutdown, after which no node may be started.
     is_closed: bool,
 }
 
 impl Cluster {
-    /// Takes the ports and checks the settings. Must run inside the runtime that is to carry the network.
+    /// Reserves the ports and validates the settings. Must be called inside the tokio runtime that will forward the
+    /// cluster's network traffic.
     ///
     /// # Errors
     /// When a port is in use, or a setting is invalid.
@@ -75,10 +77,10 @@ impl Cluster {
         Self::with_options(plan, Options::default())
     }
 
-    /// As [`new`](Self::new).
+    /// Like [`new`](Self::new), with options for strict mode and consoles.
     ///
     /// # Errors
-    /// Also when a strict cluster is given a setting that does not exist.
+    /// When a port is in use or a setting is invalid, and in strict mode when a setting is unknown.
     pub fn with_options(mut plan: Plan, options: Options) -> anyhow::Result<Self> {
         ensure!(
             (1..=MAX_BROKERS).contains(&plan.brokers),
@@ -116,7 +118,8 @@ impl Cluster {
         } else {
             options.on_mistake(anyhow::anyhow!(unknown.join("; ")))?
         };
-        // The cluster creates them once all brokers are there. A broker would also bring them back at each restart.
+        // The cluster creates the initial topics itself, once all brokers are up. A broker with this setting would also
+        // recreate deleted topics at each restart.
         plan.settings.retain(|(key, _)| key != "create.topics");
         Ok(Cluster {
             plan,
@@ -134,18 +137,19 @@ impl Cluster {
         })
     }
 
-    /// Starts all nodes and creates the topics, the internal ones too.
+    /// Starts all nodes, and creates the initial topics and the internal topics.
     ///
     /// # Errors
-    /// When a node does not start, or a topic is refused.
+    /// When a node fails to start, or a topic cannot be created.
     pub async fn start(&self) -> Result {
         self.start_from(0).await
     }
 
-    /// Starts the cluster with producer ids from `next_producer_id` on. A producer may outlive a reset, and if a new
-    /// one got its id, each one's records would pass for duplicates of the other's.
+    /// Starts the cluster, which allocates producer ids beginning at `next_producer_id`. Ids must not be reused after a
+    /// reset: a producer may outlive the reset, and if a new producer got the same id, the records of one would be
+    /// mistaken for duplicates of the other's.
     async fn start_from(&self, next_producer_id: i64) -> Result {
-        // A broker that found no controller would back off.
+        // The controller starts first, because a broker that cannot reach it would back off and slow down startup.
         self.launch(CONTROLLER)?.until_serving().await?;
         if let Some(observer) = self.observer.get().cloned() {
             let decided = Arc::clone(self.controller()?.broker.controller.committed());
@@ -195,16 +199,16 @@ impl Cluster {
                     && node.broker.transactions.for_each(&mut |_, _| {}).is_ok()
             })
         };
-        until("the coordinators have not loaded", are_loaded).await
+        until("the coordinators have not loaded their state", are_loaded).await
     }
 
-    /// Kills all nodes for good, and waits until they have ended.
+    /// Kills all nodes, and waits until their threads have exited. The cluster cannot be started again.
     pub async fn close(&self) {
         self.nodes.lock().is_closed = true;
         self.kill_all().await;
     }
 
-    /// Stops all nodes in order, the controller last.
+    /// Shuts down all nodes gracefully, the controller last.
     pub async fn stop(&self) {
         self.nodes.lock().is_closed = true;
         self.network.change(Links::heal);
@@ -221,25 +225,27 @@ impl Cluster {
         join_all(nodes.iter().map(|node| node.until_ended())).await;
     }
 
-    /// Runs a call other than a reset. It waits for a reset that is in progress, and the next reset cancels it.
+    /// Runs any call other than a reset. The call waits for a reset in progress to finish, and is cancelled if another
+    /// reset begins.
     ///
     /// # Errors
-    /// Those of the call, and a conflict if a reset has ended it.
+    /// The call's own error, or a conflict if a reset has cancelled the call.
     pub async fn between_resets<T>(&self, call: impl Future<Output = Result<T>>) -> Result<T> {
         let mut resets = self.resets.subscribe();
         let _shared = self.resetting.read().await;
         tokio::select! {
             biased;
             outcome = call => outcome,
-            _ = resets.changed() => Err(CallError::conflict("the cluster was reset meanwhile")),
+            _ = resets.changed() => Err(CallError::conflict("the cluster was reset during this call")),
         }
     }
 
-    /// A reset ends a test, so it returns as [`check_request_faults`](Self::check_request_faults) does.
+    /// Kills all nodes, deletes their data and starts the cluster again. A reset marks the end of a test, so it returns
+    /// the result of [`check_request_faults`](Self::check_request_faults).
     pub(crate) async fn reset(&self) -> Result<Option<String>> {
         self.resets.send_replace(());
         let _alone = self.resetting.write().await;
-        // The brokers go first, so that no further producer id is given out.
+        // Kill the brokers first, so that no producer id is allocated after `next_producer_id` has been read.
         for node in self.broker_ids().filter_map(|id| self.node(id)) {
             node.kill();
         }
@@ -263,7 +269,7 @@ impl Cluster {
         self.check_request_faults()
     }
 
-    /// Waits until the controller fails, without which the cluster is of no use, and says why.
+    /// Waits until the controller fails, which makes the cluster unusable, and returns the reason.
     pub async fn until_failed(&self) -> String {
         loop {
             // Only a reset replaces the controller.
@@ -273,26 +279,26 @@ impl Cluster {
                     .filter(|node| !node.machine.is_killed())
             };
             let Some(controller) = controller else {
-                return "the controller does not run".to_owned();
+                return "the controller is not running".to_owned();
             };
             if let Some(cause) = controller.until_ended().await {
-                return format!("the controller has ended: {cause}");
+                return format!("the controller has exited: {cause}");
             }
         }
     }
 
-    /// Has `observer` called with the metadata before and after each change that the controller commits, on the
-    /// controller's thread. It must be given before the start, and only the first one counts.
+    /// Registers `observer`, which is called on the controller's thread with the metadata before and after each
+    /// committed change. Must be called before startup. Only the first observer is kept.
     pub fn observe_decisions(&self, observer: Arc<Observer>) {
         self.observer.get_or_init(|| observer);
     }
 
-    /// Gives a broker settings of its own from its next start on.
+    /// Sets configuration overrides for one broker. They apply the next time that the broker starts.
     pub fn set_own_settings(&self, broker: i32, settings: Settings) {
         self.nodes.lock().own_settings.insert(broker, settings);
     }
 
-    /// Begins a run of a node that is down.
+    /// Starts a node that is down, without waiting for its startup to finish.
     pub(crate) fn launch(&self, id: i32) -> Result<Arc<Node>> {
         let mut nodes = self.nodes.lock();
         if nodes.is_closed {
@@ -324,10 +330,11 @@ impl Cluster {
         Ok(node)
     }
 
-    /// Waits until the last run of a node has let go of its folder. Another call may still be looking at its parts.
+    /// Waits until the node's previous run has released the lock on its data directory. Another call may still hold a
+    /// reference to that run's components, which keeps the directory locked.
     pub(crate) async fn until_unlocked(&self, id: i32) -> Result {
         let is_free = || !is_in_use(&self.plan.log_dir(id)).unwrap_or(false);
-        until("the broker's folder is still in use", is_free).await
+        until("the broker's data directory is still locked", is_free).await
     }
 
     pub(crate) fn broker_ids(&self) -> std::ops::RangeInclusive<i32> {
@@ -350,12 +357,12 @@ impl Cluster {
     /// The controller's metadata.
     ///
     /// # Errors
-    /// When the controller does not run.
+    /// When the controller is not running.
     pub fn image(&self) -> Result<Arc<ClusterImage>> {
         Ok(self.controller()?.broker.controller.committed().image())
     }
 
-    /// The brokers that run and can hear of changes.
+    /// The brokers that are running and can receive metadata updates from the controller.
     pub(crate) fn reachable(&self) -> Vec<Serving> {
         let links = self.network.links();
         let ids = self
@@ -364,7 +371,7 @@ impl Cluster {
         ids.filter_map(|id| self.serving(id).ok()).collect()
     }
 
-    /// Waits until the reachable brokers have acted on all that the controller has decided so far.
+    /// Waits until the reachable brokers have applied all metadata changes that the controller has committed so far.
     pub(crate) async fn until_known(&self) -> Result {
         let offset = self.image()?.offset();
         let is_known = || {
@@ -375,7 +382,8 @@ impl Cluster {
         until("not all brokers have the latest metadata", is_known).await
     }
 
-    /// Waits until the controller's metadata is so, and the brokers have it.
+    /// Waits until the controller's metadata satisfies `is_so`, and the reachable brokers have applied that metadata.
+    /// `lacking` is the text of the timeout error.
     pub(crate) async fn until_decided(
         &self,
         lacking: &str,
@@ -385,7 +393,8 @@ impl Cluster {
         self.until_known().await
     }
 
-    /// Waits until just the stopped brokers are fenced and each replica is in sync, as far as the faults allow.
+    /// Waits until the stopped brokers are fenced, the running brokers are unfenced, and every replica is in the ISR.
+    /// Skips brokers and replicas that an active fault prevents from recovering.
     pub(crate) async fn until_recovered(&self) -> Result {
         let is_recovered = |image: &ClusterImage| {
             let (links, up) = (self.network.links(), self.reachable());
@@ -420,7 +429,7 @@ impl Cluster {
             .await
     }
 
-    /// Whether a broker serves.
+    /// Whether a broker is starting, running, paused or stopped.
     pub fn broker_state(&self, id: i32) -> BrokerState {
         self.node(id)
             .map_or(BrokerState::Stopped, |node| node.state())
@@ -431,7 +440,7 @@ impl Cluster {
         Vec::from_iter(self.brokers().map(|broker| broker.address)).join(",")
     }
 
-    /// The addresses of the listener between brokers, whose clients are super users and meet no request fault.
+    /// The addresses of the inter-broker listener. Its clients are super users and bypass request faults.
     pub fn admin_servers(&self) -> String {
         let count = self.plan.brokers as usize;
         Vec::from_iter(
@@ -442,7 +451,7 @@ impl Cluster {
         .join(",")
     }
 
-    /// The address of each broker's console, if they have any.
+    /// The URL of each broker's console. Empty if consoles are disabled.
     pub fn console_urls(&self) -> Vec<String> {
         let ports = self.ports.iter().skip(2 * self.plan.brokers as usize + 1);
         ports
@@ -501,7 +510,8 @@ fn numbers(ports: &[Arc<Port>]) -> Vec<u16> {
     ports.iter().map(|port| port.address.port()).collect()
 }
 
-/// Waits until `is_so` holds. `lacking` describes the state until then, for the error after [`PATIENCE`].
+/// Polls until `is_so` returns true. After [`PATIENCE`], fails with a timeout error whose text is `lacking`, which says
+/// what has not happened yet.
 pub(crate) async fn until(lacking: &str, is_so: impl Fn() -> bool) -> Result {
     let looking = async {
         while !is_so() {

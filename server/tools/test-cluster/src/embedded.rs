@@ -14,12 +14,12 @@ use crate::plan::{Options, Plan, Settings};
 use crate::requests::Fault;
 use crate::{CallError, Cluster, ClusterState, Coordinated, LoggedRequest, Peer, Requests, When};
 
-/// One to five brokers and a controller on free ports, with their data in a temporary folder. Dropping it ends them and
-/// removes the folder.
+/// One to five brokers and a controller on free ports, with their data in a temporary folder. Dropping the cluster
+/// kills the nodes and removes the folder.
 ///
-/// It has threads of its own, so it works in plain and in async tests, and several can run side by side. Each method
-/// blocks until its effect holds, and fails with a [`CallError`] if an argument is wrong, the state of the cluster does
-/// not allow it, or the effect does not come about in 25 s.
+/// The cluster has its own threads, so it works in both synchronous and async tests, and several clusters can run side
+/// by side. Each method blocks until its change has taken effect. It fails with a [`CallError`] if an argument is
+/// invalid, the state of the cluster does not allow the call, or the change does not take effect within 25 s.
 ///
 /// ```
 /// # use highwater_test_cluster::EmbeddedCluster;
@@ -38,7 +38,7 @@ use crate::{CallError, Cluster, ClusterState, Coordinated, LoggedRequest, Peer, 
 #[non_exhaustive]
 pub struct EmbeddedCluster {
     cluster: Cluster,
-    /// `None` only while this is dropped.
+    /// `None` only during `drop`.
     runtime: Option<Runtime>,
     _folder: TemporaryFolder,
 }
@@ -51,35 +51,36 @@ fn owned(settings: &[(&str, &str)]) -> Settings {
 }
 
 impl EmbeddedCluster {
-    /// Starts so many brokers, whose ids count from 1, and waits until they serve.
+    /// Starts a cluster of `brokers` brokers, with ids from 1, and waits until they serve requests.
     ///
     /// # Errors
-    /// When there is no port, folder or thread for them.
+    /// When a port cannot be reserved, or the temporary folder or a thread cannot be created.
     pub fn start(brokers: i32) -> anyhow::Result<Self> {
         Self::start_with(brokers, &[])
     }
 
-    /// As [`start`](Self::start), with these settings under Kafka's keys. `create.topics` gives it topics.
+    /// Like [`start`](Self::start), with broker settings under their Kafka names. Use `create.topics` to create topics
+    /// at startup.
     ///
     /// # Errors
-    /// Also when a setting is invalid.
+    /// The errors of [`start`](Self::start), and when a setting is invalid.
     pub fn start_with(brokers: i32, settings: &[(&str, &str)]) -> anyhow::Result<Self> {
         Self::launch(brokers, settings, Options::new(false)?)
     }
 
-    /// As [`start_with`](Self::start_with), in strict mode: an error code that Kafka lacks is refused, and dropping the
-    /// cluster panics if a request fault that is not [optional](Requests::optional) has met no request.
-    /// `HIGHWATER_STRICT=true` makes every cluster strict.
+    /// Like [`start_with`](Self::start_with), in strict mode: a fault with an error code that Kafka does not define is
+    /// rejected, and dropping the cluster panics if a request fault that is not [optional](Requests::optional) has
+    /// never matched a request. `HIGHWATER_STRICT=true` makes every cluster strict.
     ///
     /// # Errors
-    /// Also when a setting does not exist.
+    /// The errors of [`start_with`](Self::start_with), and when a setting is unknown.
     pub fn start_strict(brokers: i32, settings: &[(&str, &str)]) -> anyhow::Result<Self> {
         Self::launch(brokers, settings, Options::new(true)?)
     }
 
     fn launch(brokers: i32, settings: &[(&str, &str)], options: Options) -> anyhow::Result<Self> {
         let folder = TemporaryFolder::make(&std::env::temp_dir())
-            .context("cannot make a temporary folder")?;
+            .context("cannot create a temporary folder")?;
         let plan = Plan {
             brokers,
             data_dir: folder.path().to_owned(),
@@ -111,13 +112,13 @@ impl EmbeddedCluster {
     }
 
     fn wait<T: Send>(&self, call: impl Future<Output = T> + Send) -> T {
-        // The result goes around `block_on`, so that its thread and its runtime code are compiled only once.
+        // The result is passed through a variable so that `block_on` need not be generic, and is compiled only once.
         let mut result = None;
         self.block_on(task::boxed(async { result = Some(call.await) }));
         result.expect("the call has ended")
     }
 
-    /// On another thread, because tokio refuses to block one that runs an async test.
+    /// Runs `call` to completion on another thread, because tokio does not allow blocking the thread of an async test.
     fn block_on(&self, call: BoxFuture<'_, ()>) {
         let runtime = self.runtime.as_ref().expect("it is taken last, in drop");
         let done = std::thread::scope(|scope| scope.spawn(|| runtime.block_on(call)).join());
@@ -141,17 +142,17 @@ impl EmbeddedCluster {
         &self.cluster.plan.data_dir
     }
 
-    /// Stops a broker in order. Other replicas then lead its partitions, and its port refuses connections.
+    /// Shuts down a broker gracefully. Other replicas then lead its partitions, and its port refuses connections.
     pub fn stop_broker(&self, broker: i32) -> Result<(), CallError> {
         self.call(self.cluster.stop_broker(broker))
     }
 
-    /// Ends a broker as a crash does: it sends and writes nothing more.
+    /// Kills a broker, simulating a crash: the broker sends and writes nothing more.
     pub fn kill_broker(&self, broker: i32) -> Result<(), CallError> {
         self.call(self.cluster.kill_broker(broker))
     }
 
-    /// Starts a broker again on its port and its data, and waits until it is back in sync.
+    /// Restarts a stopped or killed broker with the same port and data, and waits until it is back in sync.
     pub fn start_broker(&self, broker: i32) -> Result<(), CallError> {
         self.call(self.cluster.start_broker(broker))
     }
@@ -161,28 +162,28 @@ impl EmbeddedCluster {
         self.cluster.set_paused(broker, true)
     }
 
-    /// Lets a paused broker go on, and waits until it is back in sync.
+    /// Resumes a paused broker, and waits until it is back in sync.
     pub fn resume_broker(&self, broker: i32) -> Result<(), CallError> {
         self.call(self.cluster.resume_broker(broker))
     }
 
-    /// Holds all bytes between a broker and `peer`, as a network that drops packets does.
+    /// Blocks all traffic between a broker and `peer`, like a network that drops packets. Connections stay open.
     pub fn cut_link(&self, broker: i32, peer: Peer) -> Result<(), CallError> {
         self.cluster.cut_link(broker, peer)
     }
 
-    /// Delays all bytes between a broker and `peer` by so long each way.
+    /// Delays all traffic between a broker and `peer` by `delay` in each direction.
     pub fn delay_link(&self, broker: i32, peer: Peer, delay: Duration) -> Result<(), CallError> {
         self.cluster.delay_link(broker, peer, delay)
     }
 
-    /// Ends every cut and delay, and waits until the brokers are back in sync.
+    /// Restores all cut and delayed links, and waits until the brokers are back in sync.
     pub fn heal_links(&self) -> Result<(), CallError> {
         self.call(self.cluster.heal_links())
     }
 
-    /// Makes the broker `to`, or any other one, the leader of a partition, and returns its id. A broker that has no
-    /// replica gets that of the present leader.
+    /// Moves a partition's leadership to broker `to`, or to any other broker if `to` is `None`, and returns the new
+    /// leader's id. If that broker has no replica, the current leader's replica is reassigned to it.
     pub fn move_leader(
         &self,
         topic: &str,
@@ -192,17 +193,18 @@ impl EmbeddedCluster {
         self.call(self.cluster.move_leader(topic, partition, to))
     }
 
-    /// The id of the broker that is the coordinator.
+    /// The id of the broker that coordinates a group or a transactional id.
     pub fn find_coordinator(&self, of: Coordinated<'_>) -> Result<i32, CallError> {
         self.cluster.find_coordinator(of)
     }
 
-    /// Makes the broker `to`, or any other one, the coordinator, and returns its id.
+    /// Moves the coordinator to broker `to`, or to any other broker if `to` is `None`, and returns the new
+    /// coordinator's id.
     pub fn move_coordinator(&self, of: Coordinated<'_>, to: Option<i32>) -> Result<i32, CallError> {
         self.call(self.cluster.move_coordinator(of, to))
     }
 
-    /// Keeps a follower from fetching a partition, and takes it out of the ISR.
+    /// Stops a follower from fetching a partition, and removes the follower from the ISR.
     pub fn hold_follower(&self, topic: &str, partition: i32, broker: i32) -> Result<(), CallError> {
         self.call(self.cluster.hold_follower(topic, partition, broker))
     }
@@ -217,8 +219,9 @@ impl EmbeddedCluster {
         self.call(self.cluster.release_follower(topic, partition, broker))
     }
 
-    /// Answers requests with an error, in place of carrying them out or after that. `error` is Kafka's name, such as
-    /// `NOT_LEADER_OR_FOLLOWER`, or the number of its code. With a topic, the rest of such a request is served as usual.
+    /// Responds to the matching requests with an error, either instead of processing them or after processing them.
+    /// `error` is a Kafka error name, such as `NOT_LEADER_OR_FOLLOWER`, or a numeric error code. If `requests` names a
+    /// topic, the other topics in a matching request are served as usual.
     pub fn fail_requests(
         &self,
         requests: Requests,
@@ -230,7 +233,7 @@ impl EmbeddedCluster {
             .map(drop)
     }
 
-    /// Delays requests, and with them the later requests of their connections.
+    /// Delays the matching requests, which also delays later requests on the same connections.
     pub fn delay_requests(
         &self,
         requests: Requests,
@@ -242,34 +245,34 @@ impl EmbeddedCluster {
             .map(drop)
     }
 
-    /// Closes the connections of requests without a response.
+    /// Closes the connection of each matching request instead of sending a response.
     pub fn disconnect_requests(&self, requests: Requests, when: When) -> Result<(), CallError> {
         self.cluster
             .add_request_fault(requests, Fault::Disconnect(when))
             .map(drop)
     }
 
-    /// Waits until every request fault has met as many requests as it was meant for.
+    /// Waits until every request fault has affected its full `count` of requests.
     pub fn wait_for_request_faults(&self) -> Result<(), CallError> {
         self.call(self.cluster.wait_for_request_faults())
     }
 
-    /// Withdraws the request faults that are not used up, and lets delayed requests go on.
+    /// Removes the pending request faults, and releases the requests that are being delayed.
     pub fn clear_request_faults(&self) {
         self.cluster.faults.clear_rules();
     }
 
-    /// Begins a new segment in the replicas of a partition, or of all partitions of the topic.
+    /// Rolls a new log segment on the replicas of a partition, or of all partitions of the topic.
     pub fn roll(&self, topic: &str, partition: Option<i32>) -> Result<(), CallError> {
         self.call(self.cluster.run_upkeep(Upkeep::Roll, topic, partition))
     }
 
-    /// Rolls, and compacts whatever `min.cleanable.dirty.ratio` says.
+    /// Rolls a new segment and compacts the log, regardless of `min.cleanable.dirty.ratio`.
     pub fn compact(&self, topic: &str, partition: Option<i32>) -> Result<(), CallError> {
         self.call(self.cluster.run_upkeep(Upkeep::Compact, topic, partition))
     }
 
-    /// Rolls, and deletes the segments that `retention.ms` and `retention.bytes` allow to delete.
+    /// Rolls a new segment, and deletes the segments that exceed `retention.ms` or `retention.bytes`.
     pub fn apply_retention(&self, topic: &str, partition: Option<i32>) -> Result<(), CallError> {
         self.call(
             self.cluster
@@ -282,12 +285,13 @@ impl EmbeddedCluster {
         self.call(self.cluster.expire_sessions(group))
     }
 
-    /// Aborts the open transaction of an id as if it had timed out.
+    /// Aborts the open transaction of a transactional id, as if the transaction had timed out.
     pub fn expire_transaction(&self, transactional_id: &str) -> Result<(), CallError> {
         self.call(self.cluster.expire_transaction(transactional_id))
     }
 
-    /// Creates a topic with these topic settings. Without a count, the cluster's default applies.
+    /// Creates a topic with these topic settings. If `partitions` or `replicas` is `None`, the cluster's default
+    /// applies.
     pub fn create_topic(
         &self,
         topic: &str,
@@ -301,23 +305,23 @@ impl EmbeddedCluster {
         )
     }
 
-    /// The brokers, the partitions, and the request faults that are left.
+    /// The current state of the brokers, the partitions and the pending request faults.
     pub fn state(&self) -> Result<ClusterState, CallError> {
         self.cluster.state()
     }
 
-    /// The last 10,000 requests of clients, oldest first.
+    /// The last 10,000 client requests, oldest first.
     pub fn requests(&self) -> Vec<LoggedRequest> {
         self.cluster.faults.logged()
     }
 
-    /// Forgets the [requests](Self::requests) so far.
+    /// Clears the log of [requests](Self::requests).
     pub fn clear_requests(&self) {
         self.cluster.faults.clear_log();
     }
 
-    /// Makes the cluster what it was at its start, on the same ports. In strict mode it then fails if a request fault
-    /// was unused.
+    /// Resets the cluster to its state after startup, on the same ports. In strict mode, the call then fails if a
+    /// request fault was unused.
     pub fn reset(&self) -> Result<(), CallError> {
         self.wait(self.cluster.reset()).map(drop)
     }

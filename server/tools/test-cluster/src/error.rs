@@ -1,4 +1,4 @@
-//! Why a call has no effect.
+//! The error type of a test cluster's calls.
 
 use std::fmt::Display;
 
@@ -6,19 +6,19 @@ use std::fmt::Display;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
-    /// An argument is wrong.
+    /// An argument is invalid.
     #[error("{field}: {reason}")]
     #[non_exhaustive]
     Invalid {
-        /// Its name in the control API.
+        /// The argument's name in the control API.
         field: String,
-        /// What is wrong with it.
+        /// Why the argument is invalid.
         reason: String,
     },
-    /// The state of the cluster does not allow the call, as when a broker is to be paused that has been killed.
+    /// The state of the cluster does not allow the call, such as pausing a broker that has been killed.
     #[error("{0}")]
     Conflict(String),
-    /// The call has begun, but its effect has not come about in time.
+    /// The call was started, but did not take effect before the timeout.
     #[error("{0}")]
     TimedOut(String),
 }

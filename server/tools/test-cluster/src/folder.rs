@@ -1,7 +1,8 @@
-//! The temporary folder of a cluster, and those that killed ones left behind.
+//! A cluster's temporary folder, and the cleanup of folders that killed processes left behind.
 //!
-//! A cluster holds the lock of a file in its folder as long as it runs; the operating system lets go of it however the
-//! process ends. Nodes hold locks in their data directories, so that the folder of nodes that still stop is left alone.
+//! A running cluster holds a lock on a file in its folder. The operating system releases the lock however the process
+//! exits, so an unlocked folder is abandoned. The nodes also lock their data directories, which protects the folder
+//! from cleanup while they are still shutting down.
 
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -10,23 +11,24 @@ use std::path::{Path, PathBuf};
 
 use highwater_storage::log_manager::is_in_use;
 
-/// What the name of every such folder begins with.
+/// The name prefix of every cluster's temporary folder.
 const PREFIX: &str = "highwater-cluster-";
-/// The file that a running cluster has locked. It has this name only while it is locked.
+/// The file that a running cluster keeps locked. It is locked first and then renamed to this name, so that a sweep
+/// never finds a new cluster's file unlocked.
 const LOCK_FILE: &str = "cluster.lock";
 
 #[derive(Debug)]
 pub struct TemporaryFolder {
-    /// Empty once it is removed.
+    /// Empty after the folder has been removed.
     path: PathBuf,
     _lock: File,
 }
 
 impl TemporaryFolder {
-    /// Makes one in `parent`, for this user alone.
+    /// Creates a folder in `parent` that only the current user can access.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// When the folder or its lock file cannot be created.
     pub fn make(parent: &Path) -> io::Result<Self> {
         let folder = tempfile::Builder::new()
             .prefix(PREFIX)
@@ -46,10 +48,10 @@ impl TemporaryFolder {
         &self.path
     }
 
-    /// Removes it with all that is in it.
+    /// Removes the folder and its contents.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// When the file system reports an error.
     pub fn remove(mut self) -> io::Result<()> {
         remove_lock_last(&std::mem::take(&mut self.path))
     }
@@ -60,12 +62,13 @@ impl Drop for TemporaryFolder {
         if !self.path.as_os_str().is_empty()
             && let Err(error) = remove_lock_last(&self.path)
         {
-            tracing::warn!(%error, path = %self.path.display(), "the folder stays");
+            tracing::warn!(%error, path = %self.path.display(), "cannot remove a test cluster's temporary folder");
         }
     }
 }
 
-/// If the process is killed meanwhile, the lock file still tells a later sweep what the folder is.
+/// Removes a cluster's folder, subfolders first. If the process is killed halfway, a later sweep can still recognise
+/// the folder by its lock file.
 fn remove_lock_last(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let entry = entry?;
@@ -76,8 +79,8 @@ fn remove_lock_last(path: &Path) -> io::Result<()> {
     fs::remove_dir_all(path)
 }
 
-/// Removes the folders in `parent` whose cluster is gone, and gives them. What is not surely one of this user's is left,
-/// and so is one that cannot be removed: there may always be another time.
+/// Removes the abandoned cluster folders in `parent`, and returns their paths. Skips a folder unless it certainly
+/// belongs to a cluster of the current user. A folder that cannot be removed is left for a later sweep.
 pub fn sweep(parent: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(parent) else {
         return Vec::new();
@@ -89,16 +92,16 @@ pub fn sweep(parent: &Path) -> Vec<PathBuf> {
     let mut removed = Vec::new();
     for path in named_so.map(|entry| entry.path()) {
         match is_left_behind(&path) {
-            // Held until the folder is gone.
+            // The lock is held until the folder has been removed.
             Ok(Some(_lock)) => match remove_lock_last(&path) {
                 Ok(()) => removed.push(path),
                 Err(error) => {
-                    tracing::debug!(%error, path = %path.display(), "the folder stays");
+                    tracing::debug!(%error, path = %path.display(), "cannot remove a test cluster's temporary folder");
                 }
             },
             Ok(None) => {}
             Err(error) => {
-                tracing::debug!(%error, path = %path.display(), "no folder of a cluster");
+                tracing::debug!(%error, path = %path.display(), "skipping a folder that may not belong to a test cluster");
             }
         }
     }

@@ -1,9 +1,15 @@
-//! Brokers and a controller in one process, with faults on demand. `highwater test-cluster`, the playground and
-//! [`EmbeddedCluster`] all run this.
+//! Brokers and a controller in one process, with fault injection. `highwater test-cluster`, the playground and
+//! [`EmbeddedCluster`] are all built on this crate.
 //!
-//! The nodes are the shipped ones. Each runs on a `machine`, the [`Host`](highwater_host::Host) through which it is
-//! paused, killed and connected to the `network`, and has an interceptor in front of its handlers for faults of
-//! `requests`. `calls` are made of these parts, and `api` serves them by HTTP.
+//! The nodes run the production code. Each runs on its own `machine`, the [`Host`](highwater_host::Host) through which
+//! it is paused, killed and connected to the `network`. An interceptor in front of the node's handlers injects faults
+//! into `requests`. The `calls` are built from these parts, and `api` serves the calls over HTTP.
+//!
+//! # Why nodes are threads
+//!
+//! The nodes are threads of one process rather than child processes. A Rust test has no broker binary to start, so only
+//! threads give all users of the test cluster the same mechanism. Threads also leave no process behind. To kill a node,
+//! its host cuts the node's connections and fails its writes, which leaves the files as `kill -9` would.
 
 #[doc(hidden)]
 pub mod api;

@@ -1,8 +1,8 @@
-//! The machine under one run of a node: a real file system that is never synced, and the cluster's network.
+//! The host on which one run of a node executes: the real file system without fsync, and the cluster's network.
 //!
-//! A thread cannot be killed or frozen from outside, so the machine takes away what a node acts through. A killed node
-//! can change no file and reach nobody, which leaves its disk as `kill -9` does. The workers of a paused one wait at
-//! their next wake-up.
+//! A thread cannot be killed or frozen from outside, so the machine cuts off the node's I/O instead. A killed node can
+//! neither change a file nor use the cluster's network, which leaves its files as `kill -9` would. The worker threads
+//! of a paused node block the next time that they wake up.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
@@ -21,7 +21,7 @@ use crate::network::Network;
 use crate::plan::node_name;
 use crate::port::{Bound, Port};
 
-/// The host that leaves every call to the operating system.
+/// A host that passes every call to the operating system.
 struct System;
 
 impl Host for System {}
@@ -76,7 +76,7 @@ impl Machine {
     }
 
     pub(crate) fn set_paused(&self, is_paused: bool) {
-        // Under the lock of the links, so that no pause can follow a kill.
+        // Done while the links are locked, so that a concurrent kill cannot be followed by a pause.
         self.network.change(|links| {
             match (self.is_killed(), is_paused) {
                 (true, _) => return,
@@ -87,7 +87,8 @@ impl Machine {
         });
     }
 
-    /// The network goes first, so that nobody hears of the writes that then fail.
+    /// Kills the node. Its connections are closed at the moment that its writes begin to fail, so that no client or
+    /// other node sees the resulting errors.
     pub(crate) fn kill(&self) {
         self.network.change(|links| {
             if !self.is_killed.swap(true, Ordering::SeqCst) {
@@ -192,7 +193,7 @@ impl Host for Machine {
         self.alive()?.remove_dir_all(path)
     }
 
-    // The data need not outlive the page cache, so nothing waits for the disk or takes space ahead.
+    // Test data need not outlive the page cache, so fsync, writeback and preallocation are skipped.
 
     fn sync_data(&self, _: &File) -> io::Result<()> {
         Ok(())

@@ -1,8 +1,8 @@
 //! The network between the nodes, and between them and their clients. Its links can be cut in each direction, slowed
 //! and delayed.
 //!
-//! Bytes on a cut link are held, as by a network that drops packets: connections stay open and go on when it is whole
-//! again. What a node that was killed had sent does not arrive any more.
+//! Bytes on a cut link are held back, which looks like a network that drops packets: connections stay open, and
+//! continue when the link is restored. Bytes still in flight from a killed node are discarded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,28 +18,29 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::plan::node_name;
 
-/// Stands for all clients at one end of a link.
+/// The pseudo node id that represents all clients at one end of a link.
 pub const CLIENTS: i32 = 0;
-/// Stands for those who look at a console. Their links are never cut, so that they can see that those of clients are.
+/// The pseudo node id of browsers that connect to a console. Their links are never cut, so that the console stays
+/// reachable and can show that the clients' links are cut.
 pub(crate) const BROWSERS: i32 = -1;
 
-/// Bytes that are passed on at once.
+/// The maximum size of a piece, the unit in which bytes are forwarded.
 const PIECE_BYTES: usize = 64 * 1024;
-/// Pieces that one direction of a connection has on their way; then the sender waits.
+/// How many pieces may be in flight in one direction of a connection before backpressure blocks the sender.
 const PIECES_IN_FLIGHT: usize = 64;
 
-/// With a longer delay, requests between nodes may time out for ever.
+/// With a longer link delay than this, requests between nodes may time out on every retry.
 const MAX_HARMLESS_DELAY: Duration = Duration::from_millis(500);
 
-/// From one node to another.
+/// One direction of a link: the ids of the sender and the receiver.
 pub type Direction = (i32, i32);
 
-/// What happens to the bytes of each direction.
+/// The active faults of all links, by direction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Links {
-    /// Directions on which nothing passes.
+    /// The directions in which all traffic is blocked.
     cut: BTreeSet<Direction>,
-    /// Bytes a second, where they are limited.
+    /// The bandwidth limit of each throttled direction, in bytes per second.
     slow: BTreeMap<Direction, u32>,
     delays: BTreeMap<Direction, Duration>,
     /// Nodes that neither send nor receive.
@@ -50,17 +51,18 @@ pub struct Links {
 }
 
 impl Links {
-    /// Whether nothing passes from one node to another.
+    /// Whether traffic in this direction is blocked.
     pub fn is_cut(&self, direction: Direction) -> bool {
         self.cut.contains(&direction)
     }
 
-    /// Whether nothing passes one way or the other.
+    /// Whether traffic between two nodes is blocked in at least one direction.
     pub fn is_cut_between(&self, one: i32, other: i32) -> bool {
         self.is_cut((one, other)) || self.is_cut((other, one))
     }
 
-    /// Whether two nodes may not hear of each other in time, so that no call waits for that.
+    /// Whether the link between two nodes is cut, throttled or badly delayed. Calls do not wait for anything that has
+    /// to cross such a link.
     pub(crate) fn is_obstructed(&self, one: i32, other: i32) -> bool {
         let is_bad =
             |way| self.is_cut(way) || self.is_slow(way) || self.delay(way) > MAX_HARMLESS_DELAY;
@@ -71,7 +73,7 @@ impl Links {
         self.slow.contains_key(&direction)
     }
 
-    /// Cuts a direction, or makes it whole.
+    /// Cuts or restores one direction of a link.
     pub fn set_cut(&mut self, direction: Direction, is_cut: bool) {
         if is_cut {
             self.cut.insert(direction);
@@ -80,7 +82,7 @@ impl Links {
         }
     }
 
-    /// Limits a direction to so many bytes a second, or does not.
+    /// Limits the bandwidth of one direction of a link. `None` removes the limit.
     pub fn set_slow(&mut self, direction: Direction, bytes_per_second: Option<u32>) {
         match bytes_per_second {
             Some(bytes) => self.slow.insert(direction, bytes.max(1)),
@@ -92,7 +94,7 @@ impl Links {
         self.delays.insert(direction, delay);
     }
 
-    /// A sentence for each kind of fault that is on.
+    /// Describes the active faults for the console, in one sentence for each kind.
     pub(crate) fn describe(&self) -> Vec<String> {
         let name = |node| {
             if node == CLIENTS {
@@ -133,7 +135,7 @@ impl Links {
             .collect()
     }
 
-    /// Undoes every cut and slowdown of a link.
+    /// Removes all cuts, bandwidth limits and delays.
     pub fn heal(&mut self) {
         self.cut.clear();
         self.slow.clear();
@@ -144,13 +146,14 @@ impl Links {
         self.paused.insert(node);
     }
 
-    /// The node sends and receives again, after a pause or in a new run.
+    /// Lets a node send and receive again, after a pause or a restart.
     pub(crate) fn run(&mut self, node: i32) {
         self.paused.remove(&node);
         self.killed.remove(&node);
     }
 
-    /// Ends the connections of a node with all that is held of them, and any that it still opens or accepts.
+    /// Closes a node's connections and discards their bytes in flight. Connections that the killed node opens or
+    /// accepts afterwards are closed too.
     pub(crate) fn kill(&mut self, node: i32) {
         self.killed.insert(node);
         *self.kills.entry(node).or_default() += 1;
@@ -164,14 +167,15 @@ impl Links {
         !self.is_cut((from, to)) && !self.paused.contains(&from) && !self.paused.contains(&to)
     }
 
-    /// Which runs a connection between these nodes joins; `None` if one has been killed.
+    /// Identifies the current runs of two nodes by their kill counts; `None` while either node is killed. A connection
+    /// is closed when this value changes, even if the node has already restarted.
     fn runs(&self, (from, to): Direction) -> Option<[Option<u32>; 2]> {
         let is_dead = self.killed.contains(&from) || self.killed.contains(&to);
         (!is_dead).then(|| [from, to].map(|node| self.kills.get(&node).copied()))
     }
 }
 
-/// All links. Their bytes are passed on by a runtime that is no node's.
+/// All links of a cluster. Traffic is forwarded by a runtime that belongs to no node.
 #[derive(Debug, Clone)]
 pub struct Network {
     links: watch::Sender<Links>,
@@ -194,7 +198,7 @@ impl Network {
         self.links.send_modify(change);
     }
 
-    /// Waits until neither direction between two nodes is cut: no connection comes about before.
+    /// Waits until neither direction between two nodes is cut, which a new connection requires.
     pub(crate) async fn until_whole(&self, one: i32, other: i32) {
         wait(&mut self.links.subscribe(), |links| {
             !links.is_cut_between(one, other)
@@ -211,14 +215,14 @@ impl Network {
         )
     }
 
-    /// The node's end of a connection that it has accepted.
+    /// Routes an accepted TCP connection through the links, and returns the node's end of it.
     pub(crate) fn attach(
         &self,
         client: std::net::TcpStream,
         direction: Direction,
     ) -> io::Result<Stream> {
         let _entered = self.runtime.enter();
-        // It fails only for a connection that is gone, which the first read finds too.
+        // This fails only if the connection is already closed, which the first read reports too.
         let _ = client.set_nodelay(true);
         Ok(self.join(TcpStream::from_std(client)?.into(), direction))
     }
@@ -232,7 +236,8 @@ impl Network {
             let requests = pass(from, back_to, there, links.clone());
             let responses = pass(back_from, to, (there.1, there.0), links.clone());
             tokio::select! {
-                // First: what was held is not passed on when the links become whole at the same time.
+                // Check for a kill first, so that held bytes are not delivered if the link is restored at the same
+                // time.
                 biased;
                 () = wait(&mut links, |links| runs.is_none() || links.runs(there) != runs) => {}
                 _ = async { tokio::join!(requests, responses) } => {}
@@ -242,14 +247,15 @@ impl Network {
     }
 }
 
-/// Waits until the links are so; for ever when there is no network any more.
+/// Waits until the links satisfy `is_so`. Never returns if the network has been dropped.
 async fn wait(links: &mut watch::Receiver<Links>, is_so: impl Fn(&Links) -> bool) {
     if links.wait_for(|links| is_so(links)).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
 
-/// Passes on what is read, as the link allows, until one end is closed or broken. Both ends then learn of that.
+/// Forwards bytes in one direction, subject to the link's faults, until one end closes or fails. The other end then
+/// sees the connection close.
 async fn pass(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
@@ -262,7 +268,7 @@ async fn pass(
         loop {
             buffer.clear();
             let is_end = !from.read_buf(&mut buffer).await.is_ok_and(|read| read > 0);
-            // An empty piece is the end, which takes as long as any other.
+            // An empty piece signals the end of the stream, and is delayed like any other piece.
             if sender.send((Instant::now(), buffer.clone())).await.is_err() || is_end {
                 return std::future::pending().await;
             }
@@ -283,11 +289,12 @@ async fn pass(
         never = reading => never,
     };
     if let Err(error) = passed {
-        tracing::debug!(%error, ?direction, "a connection has ended");
+        tracing::debug!(%error, ?direction, "a connection in the test cluster closed with an error");
     }
 }
 
-/// A piece on its way goes on at once when its link is quick again.
+/// Waits until a piece may be delivered, given the link's delay, cut and bandwidth limit. Removing a fault releases a
+/// waiting piece immediately.
 async fn until_arrival(
     sent_at: Instant,
     bytes: usize,

@@ -1,4 +1,4 @@
-//! One run of a node, on threads of its own.
+//! One run of a node, from startup to shutdown, on its own threads.
 
 use std::sync::{Arc, Weak};
 
@@ -21,9 +21,9 @@ use crate::state::BrokerState;
 #[derive(Clone)]
 enum Phase {
     Starting,
-    /// Weak, so that the end of the node closes its files.
+    /// The broker reference is weak, so that the broker's files are closed when the node exits.
     Serving(Weak<Broker>, Handle, Console),
-    /// With the cause, unless it was asked to end.
+    /// The node has exited. Holds the error, unless the node was stopped or killed on request.
     Ended(Option<String>),
 }
 
@@ -31,21 +31,21 @@ pub(crate) struct Node {
     id: i32,
     pub(crate) machine: Arc<Machine>,
     phase: watch::Receiver<Phase>,
-    /// The node also ends when this is dropped.
+    /// Asks the node to shut down. Dropping the sender has the same effect.
     end: watch::Sender<bool>,
 }
 
-/// A node that serves.
+/// A handle to a node that is serving requests.
 pub(crate) struct Serving {
     pub(crate) id: i32,
     pub(crate) broker: Arc<Broker>,
-    /// Its requests go past the interceptor, so they meet no fault.
+    /// Requests sent through the console bypass the interceptor, so no request fault affects them.
     pub(crate) console: Console,
     runtime: Handle,
 }
 
 impl Serving {
-    /// Runs a future on the node's runtime, so that it has the node's machine.
+    /// Runs a future on the node's runtime, so that its I/O goes through the node's machine.
     pub(crate) async fn run<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         self,
         work: impl FnOnce(Arc<Broker>) -> F,
@@ -57,7 +57,7 @@ impl Serving {
             ..
         } = self;
         let done = runtime.spawn(task::boxed(work(broker))).await;
-        done.map_err(|_| CallError::conflict(format!("{} has ended meanwhile", node_name(id))))
+        done.map_err(|_| CallError::conflict(format!("{} stopped during this call", node_name(id))))
     }
 }
 
@@ -100,7 +100,7 @@ impl Node {
         }
     }
 
-    /// `None` unless it serves, is not paused, and is not about to end.
+    /// A handle to the node; `None` while it is starting, paused, shutting down or stopped.
     pub(crate) fn serving(&self) -> Option<Serving> {
         let Phase::Serving(broker, runtime, console) = self.phase.borrow().clone() else {
             return None;
@@ -116,7 +116,7 @@ impl Node {
         })
     }
 
-    /// Begins an orderly stop.
+    /// Begins a graceful shutdown.
     pub(crate) fn stop(&self) {
         self.machine.set_paused(false);
         self.end.send_replace(true);
@@ -130,7 +130,8 @@ impl Node {
     pub(crate) async fn until_serving(&self) -> Result {
         match self.until(|phase| !matches!(phase, Phase::Starting)).await {
             Phase::Ended(cause) => {
-                let cause = cause.unwrap_or_else(|| "it was stopped while it started".to_owned());
+                let cause =
+                    cause.unwrap_or_else(|| "the node was stopped during startup".to_owned());
                 Err(CallError::conflict(format!(
                     "{}: {cause}",
                     node_name(self.id)
@@ -140,7 +141,7 @@ impl Node {
         }
     }
 
-    /// Waits until its threads have ended, and returns why if it has failed.
+    /// Waits until the node's threads have exited, and returns the error if the node has failed.
     pub(crate) async fn until_ended(&self) -> Option<String> {
         match self.until(|phase| matches!(phase, Phase::Ended(_))).await {
             Phase::Ended(cause) => cause,
@@ -151,11 +152,11 @@ impl Node {
     async fn until(&self, is_so: impl FnMut(&Phase) -> bool) -> Phase {
         let mut phase = self.phase.clone();
         let reached = phase.wait_for(is_so).await.map(|phase| phase.clone());
-        reached.unwrap_or_else(|_| Phase::Ended(Some("it has panicked".to_owned())))
+        reached.unwrap_or_else(|_| Phase::Ended(Some("the node panicked".to_owned())))
     }
 }
 
-/// The node as its own thread sees it.
+/// The state that a node's main thread owns.
 struct Run {
     machine: Arc<Machine>,
     config: Arc<DynamicConfig>,
@@ -171,19 +172,19 @@ impl Run {
         let name = node_name(self.config.current().node_id);
         let runtime = highwater_broker::runtime::build(1, &name).map_err(anyhow::Error::from);
         let outcome = runtime.and_then(|runtime| runtime.block_on(Box::pin(self.serve())));
-        // Whatever a killed node has tried since has failed, as it should.
+        // A killed node's I/O fails on purpose, so its errors are not reported.
         let failure = outcome.err().filter(|_| !self.machine.is_killed());
         let cause = failure.map(|error| error.to_string());
         if let Some(cause) = &cause
             && matches!(*self.tell.borrow(), Phase::Serving(..))
         {
-            tracing::error!(cause, "the node has ended");
+            tracing::error!(cause, "the node exited with an error");
         }
         self.tell.send_replace(Phase::Ended(cause));
     }
 
     async fn until_asked_to_end(&self) {
-        // An error means that the cluster is gone, which asks for the same.
+        // An error means that the cluster has been dropped, in which case the node must shut down too.
         let _ = self
             .asked_to_end
             .clone()
@@ -234,7 +235,8 @@ impl Run {
             outcome
         };
         let served = served.await;
-        // Also a killed node goes through its stop, which ends its threads. The machine sees to it that nothing else comes of it.
+        // A killed node also runs its shutdown, so that its threads exit. The machine keeps that shutdown from writing
+        // or sending anything.
         let stopped = if self.machine.is_killed() {
             running.stop_without_handover().await
         } else {

@@ -6,20 +6,22 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use highwater_config::{DynamicConfig, StaticConfig};
 
-/// The controller is a node of its own, so that it is there whatever happens to the brokers.
+/// The controller's node id. The controller is a separate node, so that it stays available whatever happens to the
+/// brokers.
 pub const CONTROLLER: i32 = 3001;
 pub const MAX_BROKERS: i32 = 5;
-/// The listeners of a broker.
+/// The name of a broker's client listener.
 pub(crate) const FOR_CLIENTS: &str = "CLIENTS";
 pub(crate) const FOR_BROKERS: &str = "BROKERS";
 
-/// Who every client of the other listeners is, however it has logged in: a node, or a test's administrator. With an
-/// authorizer it is a super user, which the clients under test must not be.
+/// The principal of every connection to the inter-broker and controller listeners, however it has authenticated. Such
+/// connections come from nodes or from a test's admin client. With an authorizer, this principal is a super user, which
+/// the clients under test must not be.
 pub(crate) const NODE_PRINCIPAL: &str = "User:highwater-node";
 /// Turns on strict mode for every test cluster.
 const STRICT_VARIABLE: &str = "HIGHWATER_STRICT";
 
-/// Where these differ from a broker's defaults, docs/test-cluster.md says so.
+/// The test cluster's default settings. docs/test-cluster.md lists the ones that differ from a broker's defaults.
 const DEFAULTS: [(&str, &str); 8] = [
     (
         "listener.security.protocol.map",
@@ -35,7 +37,7 @@ const DEFAULTS: [(&str, &str); 8] = [
     ("replica.fetch.wait.max.ms", "200"),
 ];
 
-/// Keys that the cluster does not set, but that would undo those that it sets.
+/// Settings that a test may not set, because they would conflict with settings that the cluster chooses.
 const RIVALS: [&str; 6] = [
     "advertised.listeners",
     "broker.id",
@@ -45,38 +47,38 @@ const RIVALS: [&str; 6] = [
     "security.inter.broker.protocol",
 ];
 
-/// Settings under Kafka's keys. The last one of a key counts.
+/// Settings under their Kafka names. If a key is repeated, the last value wins.
 pub type Settings = Vec<(String, String)>;
 
-/// What a cluster is made from.
+/// The size, data folder, ports and settings of a cluster.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// How many; their ids count from 1.
+    /// The number of brokers. Broker ids start at 1.
     pub brokers: i32,
-    /// An empty folder.
+    /// An empty folder for the nodes' data.
     pub data_dir: PathBuf,
-    /// The first of `2 * brokers + 1` ports: for the clients of each broker, between the brokers, and of the
-    /// controller. Without it, free ones are taken.
+    /// The first of `2 * brokers + 1` consecutive ports: each broker's client listener, then each broker's inter-broker
+    /// listener, then the controller's listener. If `None`, free ports are chosen.
     pub first_port: Option<u16>,
     /// The settings that all nodes share.
     pub settings: Settings,
 }
 
-/// How a cluster treats its test, and what it serves beside Kafka's protocol.
+/// Options for strict mode and for the brokers' consoles.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// A mistake of the test is an error, and not a warning.
+    /// Whether a mistake in the test, such as an unknown setting, is an error instead of a warning.
     pub is_strict: bool,
-    /// Each broker has a console, from this port on, or with 0 on free ones.
+    /// If set, each broker serves a console, on consecutive ports starting at this one. 0 chooses free ports.
     pub first_console_port: Option<u16>,
 }
 
 impl Options {
-    /// Strict if that is asked for, here or by the environment.
+    /// Options without consoles. Strict mode is on if `is_strict` or `HIGHWATER_STRICT` asks for it.
     ///
     /// # Errors
-    /// When the variable is neither true nor false: a test must not be lenient by a typing error.
+    /// When `HIGHWATER_STRICT` is neither true nor false, so that a typo cannot silently disable strict mode.
     pub fn new(is_strict: bool) -> anyhow::Result<Self> {
         let value = std::env::var_os(STRICT_VARIABLE).unwrap_or_default();
         let is_strict = match value.to_string_lossy().trim().to_ascii_lowercase().as_str() {
@@ -90,7 +92,7 @@ impl Options {
         })
     }
 
-    /// Fails in strict mode, and otherwise logs and returns a warning.
+    /// Returns `mistake` as an error in strict mode. Otherwise logs it and returns it as a warning.
     pub(crate) fn on_mistake<E: Display>(self, mistake: E) -> Result<Option<String>, E> {
         if self.is_strict {
             return Err(mistake);
@@ -101,7 +103,7 @@ impl Options {
 }
 
 impl Plan {
-    /// A sentence for each setting of a listener that the cluster does not have.
+    /// A warning for each `listener.name.*` setting that names a listener that the cluster does not have.
     pub(crate) fn keys_of_unknown_listeners(&self) -> Vec<String> {
         let names = [FOR_CLIENTS, FOR_BROKERS, "CONTROLLER"];
         let complaint = |(key, _): &(String, String)| {
@@ -117,7 +119,7 @@ impl Plan {
         self.settings.iter().filter_map(complaint).collect()
     }
 
-    /// The configuration of a broker before it has its ports.
+    /// A broker's configuration with placeholder ports, for use before the real ports are reserved.
     ///
     /// # Errors
     /// When a setting is invalid.
@@ -135,7 +137,8 @@ impl Plan {
         self.data_dir.join(node_name(node))
     }
 
-    /// The configuration of a node. `ports` are those of all listeners and then of any consoles, and `own` its settings beyond the plan's.
+    /// The configuration of a node. `ports` has the ports of all listeners, followed by those of any consoles. `own`
+    /// has the node's overrides of the plan's settings.
     pub(crate) fn config(
         &self,
         node: i32,
@@ -165,7 +168,7 @@ impl Plan {
         let log_dir = log_dir.ok().filter(|text| !text.contains(','));
         let Some(log_dir) = log_dir else {
             anyhow::bail!(
-                "the name of {} must be UTF-8, without a comma",
+                "the data directory path {} must be UTF-8, without a comma",
                 self.data_dir.display()
             );
         };
@@ -180,7 +183,8 @@ impl Plan {
                 format!("{CONTROLLER}@{controller}"),
             ),
             ("log.dirs", log_dir),
-            // In a session, a Fetch leaves out the partitions that have not changed, and no fault could find them.
+            // Fetch sessions are disabled: an incremental Fetch omits unchanged partitions, so a request fault could
+            // not match them.
             ("max.incremental.fetch.session.cache.slots", "0".to_owned()),
         ];
         let console = ports.get((2 * self.brokers + node) as usize);
@@ -225,7 +229,7 @@ impl Plan {
     }
 }
 
-/// The name of a node's folder and of its log lines.
+/// A node's name, which is used for its folder and in its log lines.
 pub fn node_name(node: i32) -> String {
     match node {
         CONTROLLER => "controller".to_owned(),

@@ -1,4 +1,4 @@
-//! A port of the cluster, which stays its own while the node behind it is down.
+//! A port that stays reserved for the cluster while the node that listens on it is down.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -18,17 +18,19 @@ use crate::network::{Direction, Network};
 #[derive(Debug)]
 pub(crate) struct Port {
     pub(crate) node: i32,
-    /// Who connects from outside the cluster, as the links know them.
+    /// The pseudo node id (`CLIENTS` or `BROWSERS`) that the links use for connections from outside the cluster.
     callers: i32,
     pub(crate) address: SocketAddr,
-    /// Never listens, so connections are refused unless the node does. It keeps the system from giving the port away.
+    /// Keeps the operating system from giving the port away. This socket never listens, so connections are refused
+    /// unless the node is listening.
     _reservation: HeldPort,
-    /// Takes the connections of other nodes while the node listens. They stay in memory, where their source is known.
+    /// Receives connections from other nodes while the node is listening. These are in-memory connections rather than
+    /// TCP, so that the network knows which node opened each one.
     inbox: Mutex<Option<mpsc::UnboundedSender<Stream>>>,
 }
 
 impl Port {
-    /// Takes port `number`, or with 0 a free one.
+    /// Reserves port `number`, or a free port if `number` is 0.
     pub(crate) fn reserve((callers, node): Direction, number: u16) -> io::Result<Self> {
         let held = HeldPort::take(number)?;
         Ok(Port {
@@ -52,7 +54,7 @@ impl Port {
     }
 }
 
-/// A port as its node has bound it.
+/// A port that its node has bound but does not listen on yet.
 #[derive(Debug)]
 pub(crate) struct Bound(pub(crate) Arc<Port>, pub(crate) Network);
 

@@ -1,44 +1,44 @@
-//! What can be seen of a cluster.
+//! The state of a cluster as it is reported to tests.
 
 use serde::Serialize;
 
 use crate::FaultKind;
 
-/// A cluster at one moment.
+/// A snapshot of a cluster's state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ClusterState {
-    /// By ascending id.
+    /// The brokers, sorted by id.
     pub brokers: Vec<BrokerInfo>,
-    /// As the controller knows them, those of internal topics too.
+    /// All partitions in the controller's metadata, including those of internal topics.
     pub partitions: Vec<PartitionInfo>,
-    /// Those that will still affect requests, in the order in which they are tried.
+    /// The pending request faults, in the order in which they are matched against requests.
     pub request_faults: Vec<RequestFaultInfo>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct BrokerInfo {
-    /// Ids count from 1.
+    /// The broker id. Ids start at 1.
     pub id: i32,
     /// Host and port for clients.
     pub address: String,
-    /// Whether it serves.
+    /// Whether the broker is starting, running, paused or stopped.
     pub state: BrokerState,
 }
 
-/// Whether a broker serves.
+/// The lifecycle state of a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum BrokerState {
-    /// It has been started and does not serve yet.
+    /// The broker has been started, but does not serve requests yet.
     Starting,
-    /// It serves.
+    /// The broker serves requests.
     Running,
-    /// It is frozen, with its connections open.
+    /// The broker is frozen, with its connections open.
     Paused,
-    /// It was stopped or killed, or has failed.
+    /// The broker was stopped or killed, or has failed.
     Stopped,
 }
 
@@ -47,26 +47,26 @@ pub enum BrokerState {
 pub struct PartitionInfo {
     pub topic: String,
     pub partition: i32,
-    /// `None` while it is offline.
+    /// The leader's broker id; `None` while the partition is offline.
     pub leader: Option<i32>,
-    /// Rises with each election.
+    /// Increases with each leader election.
     pub leader_epoch: i32,
-    /// The preferred leader comes first.
+    /// The assigned replicas, the preferred leader first.
     pub replicas: Vec<i32>,
     /// The in-sync replicas.
     pub isr: Vec<i32>,
-    /// The followers that are kept from fetching it.
+    /// The followers that `hold_follower` has stopped from fetching the partition.
     pub held: Vec<i32>,
 }
 
-/// A request fault that is not used up.
+/// A pending request fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct RequestFaultInfo {
-    /// Kafka's name of the API.
+    /// The Kafka API name, such as `Produce`.
     pub api: &'static str,
-    /// What it does.
+    /// What the fault does to a matching request.
     pub kind: FaultKind,
-    /// How many more requests it will affect.
+    /// How many more requests the fault will affect.
     pub remaining: u32,
 }

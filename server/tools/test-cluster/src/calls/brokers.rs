@@ -1,4 +1,4 @@
-//! Faults of brokers and of their links.
+//! Calls that stop, kill, start and pause brokers, and that cut or delay their network links.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,10 +52,10 @@ impl Cluster {
         self.until_taken_over(&before).await
     }
 
-    /// Ends a broker as a crash does.
+    /// Kills a broker, simulating a crash.
     ///
     /// # Errors
-    /// When it is down already.
+    /// When the broker is already down.
     pub async fn kill_broker(&self, id: i32) -> Result {
         let (node, before) = (self.living_broker(id)?, self.image()?);
         node.kill();
@@ -64,13 +64,13 @@ impl Cluster {
     }
 
     async fn until_gone(&self, id: i32, node: &Node) -> Result {
-        if let Some(cause) = in_time("the broker has not ended", node.until_ended()).await? {
+        if let Some(cause) = in_time("the broker has not shut down", node.until_ended()).await? {
             return Err(CallError::conflict(format!(
-                "broker {id} has ended by an error: {cause}"
+                "broker {id} exited with an error: {cause}"
             )));
         }
-        // Over a cut or slow link the controller learns of the end only when the broker's session expires, which the
-        // call does not wait for.
+        // Over a cut or slow link, the controller notices that the broker is gone only when the broker's session
+        // expires. The call does not wait for that.
         if self.network.links().is_obstructed(id, CONTROLLER) {
             return Ok(());
         }
@@ -80,15 +80,15 @@ impl Cluster {
             .await
     }
 
-    /// Starts a broker that is down, and waits only until it serves.
+    /// Starts a broker that is down, and waits until it serves requests, but not until its replicas are in sync.
     ///
     /// # Errors
-    /// When it is not down, or does not start.
+    /// When the broker is not down, or fails to start.
     pub async fn boot_broker(&self, id: i32) -> Result {
         self.broker_in(id, &[BrokerState::Stopped])?;
         self.until_unlocked(id).await?;
         in_time(
-            "the broker does not serve",
+            "the broker has not finished starting",
             self.launch(id)?.until_serving(),
         )
         .await?
@@ -106,10 +106,10 @@ impl Cluster {
         self.until_taken_over(&before).await
     }
 
-    /// Freezes a broker, or lets it go on.
+    /// Pauses or resumes a broker.
     ///
     /// # Errors
-    /// When it is down, or is so already.
+    /// When the broker is down, or is already in the requested state.
     pub fn set_paused(&self, id: i32, is_paused: bool) -> Result {
         let before = if is_paused {
             BrokerState::Running
@@ -153,7 +153,7 @@ impl Cluster {
         if others.is_empty() {
             return Err(CallError::invalid(
                 "peer",
-                format!("it names no broker but {id} itself"),
+                format!("the link needs a broker other than broker {id} at its other end"),
             ));
         }
         self.network.change(|links| {

@@ -1,4 +1,5 @@
-//! The calls of the control API. Each checks its arguments, acts, and waits until its effect holds.
+//! The calls of the control API. Each call validates its arguments, makes its change, and waits for the change to take
+//! effect.
 
 mod brokers;
 mod partitions;
@@ -56,8 +57,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until the high watermark of each replica in the ISR has reached the leader's present log end.
-    /// Where a fault keeps it from that, the leader's high watermark has to do.
+    /// Waits until the high watermark of each replica in the ISR has reached the leader's current log end offset. If a
+    /// fault prevents the leader from committing that far, waits only for the leader's high watermark.
     async fn until_committed_everywhere(
         &self,
         name: &TopicPartition,
@@ -70,7 +71,7 @@ impl Cluster {
             self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, leader)
         };
         let log_end_offset = log(leader).map_or(0, |log| log.log_end_offset());
-        // Judged anew at each look, since another call may cause such a fault meanwhile.
+        // The target offset is recomputed at each poll, since another call may inject such a fault in the meantime.
         let committed = || {
             let image = self.image().ok()?;
             let (log, now) = (log(leader)?, image.partition(&name.topic, name.partition)?);

@@ -1,4 +1,4 @@
-//! Topics, leaders, coordinators and followers.
+//! Calls that create topics, move leaders and coordinators, and hold followers back.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::plan::Settings;
 
 const TIMEOUT_MS: i32 = PATIENCE.as_millis() as i32;
 
-/// What has a coordinator.
+/// A group or a transactional id, whose coordinator a call finds or moves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Coordinated<'a> {
@@ -37,7 +37,7 @@ impl Coordinated<'_> {
             Self::TransactionalId(id) => ("transactional_id", TRANSACTION_STATE_TOPIC, id),
         };
         if key.is_empty() || key.len() > i16::MAX as usize {
-            return Err(CallError::invalid(field, "1 to 32,767 bytes are expected"));
+            return Err(CallError::invalid(field, "must be 1 to 32,767 bytes long"));
         }
         let missing = || CallError::conflict(format!("{topic} has been deleted"));
         let partitions = image.topic(topic).ok_or_else(missing)?.partitions.len();
@@ -47,7 +47,7 @@ impl Coordinated<'_> {
         ))
     }
 
-    /// Whether `node` answers for it.
+    /// Whether `node` is the coordinator of this group or transactional id and has loaded its state.
     pub(super) fn is_loaded(self, node: &Serving) -> bool {
         match self {
             Self::Group(id) => node.broker.groups.describe(id).is_ok(),
@@ -74,7 +74,7 @@ impl Cluster {
             ("replicas", replicas.map(i32::from)),
         ] {
             if count.is_some_and(|count| count < 1) {
-                return Err(CallError::invalid(field, "at least 1 is expected"));
+                return Err(CallError::invalid(field, "must be at least 1"));
             }
         }
         let topic = NewTopic {
@@ -102,7 +102,8 @@ impl Cluster {
         self.until_known().await
     }
 
-    /// As an operator does it: by a reassignment that puts the broker first, and a preferred election.
+    /// Moves a partition's leadership the way an operator would: a reassignment puts the target broker first in the
+    /// replica list, and a preferred leader election follows. Returns the new leader.
     pub(crate) async fn move_leader(
         &self,
         topic: &str,
@@ -132,7 +133,7 @@ impl Cluster {
             .until_decided("the new replica has not caught up", is_reassigned)
             .await
         {
-            // The reassignment is cancelled, or it would move the leader at some later time.
+            // Cancel the reassignment, or it could complete later and move the leader unexpectedly.
             if !is_reassigned(&*self.image()?) {
                 self.reassign(topic, index, None).await?;
             }
@@ -157,7 +158,7 @@ impl Cluster {
         Ok(target.0)
     }
 
-    /// Begins a reassignment, or with `None` cancels it.
+    /// Starts a partition reassignment, or cancels it if `replicas` is `None`.
     async fn reassign(&self, topic: &str, index: i32, replicas: Option<&[BrokerId]>) -> Result {
         let replicas = replicas.map(|ids| Vec::from_iter(ids.iter().map(|id| id.0)));
         let request = requests::reassign([(topic, index, replicas.as_deref())], TIMEOUT_MS);
@@ -170,7 +171,8 @@ impl Cluster {
         results.try_for_each(|result| check(result.error_code, result.error_message))
     }
 
-    /// A member of the ISR is preferred to a broker that has to copy the log first.
+    /// Checks that broker `to` can become the leader, or picks a broker if `to` is `None`. A member of the ISR is
+    /// preferred to a broker that has to copy the log first.
     fn next_leader(
         &self,
         image: &ClusterImage,
@@ -180,12 +182,13 @@ impl Cluster {
         let up = self.reachable();
         let objection = |id: BrokerId| {
             if !up.iter().any(|node| node.id == id.0) || !image.is_active(id) {
-                Some("is not running, or cut off from the controller")
+                Some("is not running, or is cut off from the controller")
             } else if partition.replicas.contains(&id) {
                 (!partition.isr.contains(&id)).then_some("is not in the ISR")
             } else {
-                (partition.isr.len() < partition.replicas.len())
-                    .then_some("has no replica, and gets none while another is out of the ISR")
+                (partition.isr.len() < partition.replicas.len()).then_some(
+                    "has no replica, and cannot get one while a replica is out of the ISR",
+                )
             }
         };
         if let Some(id) = to {
@@ -201,7 +204,7 @@ impl Cluster {
         let found = candidates.find(|id| Some(*id) != partition.leader && objection(*id).is_none());
         found
             .map(|id| id.0)
-            .ok_or_else(|| CallError::conflict("no other broker can take over"))
+            .ok_or_else(|| CallError::conflict("no other broker can take over as leader"))
     }
 
     pub(crate) fn find_coordinator(&self, of: Coordinated<'_>) -> Result<i32> {
@@ -227,14 +230,14 @@ impl Cluster {
         self.serving(id)
     }
 
-    /// The leader refuses the follower's fetches from now on. It would leave the ISR only after
-    /// `replica.lag.time.max.ms`, and only if records come, so the controller takes it out.
+    /// Makes the leader reject the follower's fetches, and has the controller remove the follower from the ISR. Left to
+    /// the leader, the ISR would shrink only after `replica.lag.time.max.ms`, and only if new records arrive.
     pub(crate) async fn hold_follower(&self, topic: &str, index: i32, id: i32) -> Result {
         let image = self.image()?;
         self.leader_above(&image, topic, index, id)?;
         let hold = (topic_of(&image, topic)?.id, index, id);
         let is_new = self.faults.set_held(hold, true);
-        // A proposal of the leader that was on its way may bring the follower back once.
+        // Repeated, because an ISR change that the leader already had in flight may add the follower back once.
         let shrinking = async {
             while !self.shrink_isr(topic, index, BrokerId(id)).await? {
                 tokio::time::sleep(LOOK_INTERVAL).await;
@@ -250,7 +253,8 @@ impl Cluster {
         held
     }
 
-    /// Returns whether the leader knows of it, and no longer waits for the follower.
+    /// Has the controller remove `follower` from the ISR. Returns whether the leader has seen the change and no longer
+    /// waits for the follower.
     async fn shrink_isr(&self, topic: &str, index: i32, follower: BrokerId) -> Result<bool> {
         let shrunk = {
             let (controller, name) = (self.controller()?.broker, topic.to_owned());
@@ -280,8 +284,8 @@ impl Cluster {
         leader.run(forget).await
     }
 
-    /// The leader of a partition that `follower` has a replica of. Fails unless that is another broker, which runs and
-    /// reaches the controller.
+    /// The leader of a partition of which `follower` has a replica. Fails if `follower` itself is the leader, or if the
+    /// leader is not running or cannot reach the controller.
     fn leader_above(
         &self,
         image: &ClusterImage,
@@ -292,8 +296,8 @@ impl Cluster {
         let leader = leader_of(self.replica(image, topic, index, follower)?, topic, index)?;
         let reason = match self.reachable().into_iter().find(|node| node.id == leader) {
             Some(node) if leader != follower => return Ok(node),
-            Some(_) => "",
-            None => ", and is not running or cut off from the controller",
+            Some(_) => ", so it cannot be held as a follower",
+            None => ", but is not running or is cut off from the controller",
         };
         Err(CallError::conflict(format!(
             "broker {leader} leads {topic}-{index}{reason}"
@@ -308,7 +312,7 @@ impl Cluster {
         {
             self.replica(&image, topic, index, id)?;
             return Err(CallError::conflict(format!(
-                "broker {id} is not held in {topic}-{index}"
+                "broker {id} is not held in {topic}-{index}; call hold_follower first"
             )));
         }
         self.until_recovered().await

@@ -1,5 +1,5 @@
-//! Writing and reading records for a test, and waiting for a group. The leaders are asked directly, so none of this
-//! meets a fault of requests or links, needs a right, or shows among the requests of clients.
+//! Calls that produce and read records for a test, and that wait for a group's offset commits. They call the leaders
+//! directly, so they bypass request faults and link faults, need no ACLs, and do not appear in the request log.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,11 +28,12 @@ use crate::error::{CallError, Result};
 use crate::node::Serving;
 use crate::payload::Payload;
 
-/// What the records of one answer may take. Each record and each header counts [`OVERHEAD_BYTES`] beside its own bytes.
+/// The maximum total size of the records in one response. Each record and each header counts [`OVERHEAD_BYTES`] in
+/// addition to its own size.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 64;
 const FETCH_BYTES: i32 = 1 << 20;
-/// How often a group's offsets are asked for.
+/// How often a group's committed offsets are polled.
 const GROUP_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(crate) struct NewRecord {
@@ -54,7 +55,7 @@ pub(crate) struct Record {
 }
 
 impl Cluster {
-    /// Writes with `acks=all`, and returns the partition and the offset.
+    /// Produces one record with `acks=all`, and returns its partition and offset.
     pub(crate) async fn produce(&self, topic: &str, record: NewRecord) -> Result<(i32, i64)> {
         fn bytes(payload: &Option<Payload>) -> Option<&[u8]> {
             payload.as_ref().map(|payload| &*payload.0)
@@ -87,7 +88,7 @@ impl Cluster {
         Ok((partition, written.base_offset))
     }
 
-    /// What a consumer would read, by partition and offset.
+    /// Returns the records that a consumer would read, ordered by partition and offset.
     pub(crate) async fn records(
         &self,
         topic: &str,
@@ -116,11 +117,11 @@ impl Cluster {
                     .checked_sub(size + (1 + record.header_count) * OVERHEAD_BYTES)
                     .ok_or_else(|| {
                         CallError::conflict(format!(
-                            "the records take more than {} MiB: read them with a consumer",
+                            "the records total more than {} MiB; read them with a consumer",
                             MAX_ANSWER_BYTES >> 20
                         ))
                     })?;
-                // A slice would keep its whole fetch alive.
+                // Copied, because a slice would keep the whole fetch response in memory.
                 let payload = |field: Option<Field>| {
                     field.map(|field| Payload(Bytes::copy_from_slice(&field.start)))
                 };
@@ -155,7 +156,8 @@ impl Cluster {
         Ok(records)
     }
 
-    /// Waits until a group has committed every record that its topics, or the one given, have now.
+    /// Waits until a group has committed offsets past all records that are now in `topic`, or in all of the group's
+    /// topics if `topic` is `None`.
     pub(crate) async fn wait_for_committed(
         &self,
         group: &str,
@@ -165,7 +167,7 @@ impl Cluster {
         if topic.is_none() && partition.is_some() {
             return Err(CallError::invalid(
                 "partition",
-                "it needs a topic beside it",
+                "can only be given together with a topic",
             ));
         }
         self.until_known().await?;
@@ -189,10 +191,12 @@ impl Cluster {
         }
     }
 
-    /// `ends` keeps where each partition ended when it was first looked at.
+    /// Checks once whether the group has caught up, and returns a conflict that says what is missing if it has not.
+    /// `ends` remembers each partition's end offset from the first check.
     ///
-    /// Offsets are not compared with those ends: a consumer need not commit past the marker of a transaction, aborted
-    /// records or a gap. A partition is done when nothing is left to read between the two.
+    /// Comparing committed offsets with end offsets would not work, because a consumer need not commit past a
+    /// transaction marker, aborted records or offsets removed by compaction. Instead, a partition is done when there is
+    /// no readable record between the two offsets.
     async fn check_committed(
         &self,
         group: &str,
@@ -212,10 +216,10 @@ impl Cluster {
         let topics = topic.map_or_else(|| of_group.collect(), |topic| BTreeSet::from([topic]));
         let lacking = |what: &str| Err(CallError::conflict(format!("the group '{group}' {what}")));
         if topic.is_none() && is_rebalancing {
-            return lacking("is rebalancing, so its topics are not known: name the topic");
+            return lacking("is rebalancing, so its topics are not known; specify the topic");
         }
         if topics.is_empty() {
-            return lacking("has neither offsets nor partitions");
+            return lacking("has no committed offsets and no assigned partitions");
         }
         for topic in topics {
             for index in self.partitions_of(topic, partition)? {
@@ -247,7 +251,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The one partition, or all.
+    /// The given partition, or all partitions of the topic if `partition` is `None`.
     fn partitions_of(&self, topic: &str, partition: Option<i32>) -> Result<std::ops::Range<i32>> {
         let image = self.image()?;
         match partition {
@@ -256,7 +260,8 @@ impl Cluster {
         }
     }
 
-    /// A commit is acknowledged before its markers are written, and until then its records are not stable.
+    /// Waits until no committed or aborted transaction still has to write a marker to the partition. A commit is
+    /// acknowledged before its markers are written, and until then `read_committed` consumers cannot see its records.
     async fn until_marked(&self, name: &TopicPartition) -> Result {
         let has_all_markers = |node: Serving| {
             let mut lacks_marker = false;
@@ -273,7 +278,8 @@ impl Cluster {
         .await
     }
 
-    /// Fails unless every transaction's coordinator runs. One that does not may owe markers.
+    /// Fails unless all transaction coordinators are running. A coordinator that is down may still have markers to
+    /// write.
     fn check_transaction_coordinators(&self) -> Result {
         let image = self.image()?;
         for (index, partition) in (0..).zip(&topic_of(&image, TRANSACTION_STATE_TOPIC)?.partitions)
@@ -283,7 +289,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// The high watermark, once it covers what was written with `acks=1`, as far as the faults allow.
+    /// Returns the partition's high watermark, after waiting for it to cover records written with `acks=1`, unless a
+    /// fault prevents that.
     async fn settled_end(&self, name: &TopicPartition) -> Result<i64> {
         let image = self.image()?;
         self.until_committed_everywhere(name, partition_of(&image, &name.topic, name.partition)?)
@@ -303,7 +310,7 @@ impl Cluster {
         check(end.error_code, None).map(|()| end.offset)
     }
 
-    /// Shows `visit` the offset and the timestamp of each record in `offsets` that a consumer would get, until it
+    /// Calls `visit` with the offset and timestamp of each record in `offsets` that a consumer would get, until `visit`
     /// returns false. Returns the last stable offset, or the end of `offsets` if nothing had to be fetched.
     async fn read(
         &self,
@@ -348,7 +355,7 @@ impl Cluster {
                 }
                 offsets.start = header.next_offset();
             }
-            // An open transaction holds back the rest, or compaction has left nothing.
+            // No progress: an open transaction blocks the remaining records, or compaction has removed them.
             if offsets.start == from {
                 break;
             }
@@ -381,12 +388,16 @@ impl Cluster {
         let leader = self.serving(leader)?;
         let console = leader.console.clone();
         let response = leader.run(|_| async move { console.ask(request).await });
-        let response = in_time("the leader still waits, as for a follower,", response).await??;
+        let response = in_time(
+            "the leader, which may be waiting for a follower, has not responded",
+            response,
+        )
+        .await??;
         response.map_err(CallError::Conflict)
     }
 }
 
 fn only<T>(entries: Vec<T>) -> Result<T> {
     let entry = entries.into_iter().next();
-    entry.ok_or_else(|| CallError::conflict("the leader's answer is empty"))
+    entry.ok_or_else(|| CallError::conflict("the leader's response is empty"))
 }

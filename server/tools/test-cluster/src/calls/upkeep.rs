@@ -1,4 +1,5 @@
-//! What brokers do when its time has come, done now.
+//! Calls that trigger at once what brokers normally do on a timer: rolling segments, compaction, retention, and
+//! expiring group sessions and transactions.
 
 use highwater_broker::broker::Broker;
 use highwater_host::clock::now_ms;
@@ -11,7 +12,8 @@ use super::{Coordinated, partition_of, topic_of};
 use crate::cluster::{Cluster, in_time, until};
 use crate::error::{CallError, Result};
 
-/// Work on a log. Each begins with a roll, since the others leave the active segment alone.
+/// A maintenance operation on a log. Each one first rolls the log, since compaction and retention skip the active
+/// segment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Upkeep {
     Roll,
@@ -30,7 +32,7 @@ impl Upkeep {
         if let Some(lacking) = lacking {
             return Err(CallError::invalid(
                 "topic",
-                format!("its cleanup.policy does not include {lacking}"),
+                format!("the topic's cleanup.policy does not include {lacking}"),
             ));
         }
         log.roll_now(now_ms()).map_err(CallError::conflict)?;
@@ -70,7 +72,7 @@ impl Cluster {
         for index in index.map_or(0..=count - 1, |index| index..=index) {
             let partition = partition_of(&image, topic, index)?;
             let name = TopicPartition::new(topic, index);
-            // Upkeep stops at a replica's high watermark.
+            // Compaction and retention stop at a replica's high watermark, so wait for it to catch up.
             self.until_committed_everywhere(&name, partition).await?;
             for node in partition
                 .replicas
@@ -83,9 +85,12 @@ impl Cluster {
                 let done = node.run(|broker| async move {
                     spawn_blocking(move || upkeep.run(&broker, &log)).await
                 });
-                in_time("the work on the log is not done", done)
-                    .await??
-                    .map_err(CallError::conflict)??;
+                in_time(
+                    "the log roll, compaction or retention has not finished",
+                    done,
+                )
+                .await??
+                .map_err(CallError::conflict)??;
             }
         }
         Ok(())
@@ -127,7 +132,7 @@ impl Cluster {
             })?;
         if open.state != TransactionState::Ongoing {
             return Err(CallError::conflict(format!(
-                "'{id}' has no open transaction: it is {}",
+                "'{id}' has no open transaction: its state is {}",
                 open.state.as_str()
             )));
         }

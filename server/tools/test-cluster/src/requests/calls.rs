@@ -1,4 +1,4 @@
-//! The calls that add request faults, wait for them, and report those that were of no use.
+//! Calls that add request faults, wait for them to fire, and report unused faults.
 
 use highwater_broker::api::apis;
 use highwater_network::ListenerKind;
@@ -12,9 +12,10 @@ use crate::error::{CallError, Result};
 
 impl Cluster {
     pub(crate) async fn wait_for_request_faults(&self) -> Result {
-        let waited = until("request faults are left", || {
-            self.faults.rules.lock().is_empty()
-        })
+        let waited = until(
+            "request faults are still waiting for matching requests",
+            || self.faults.rules.lock().is_empty(),
+        )
         .await;
         match (waited, list(self.faults.rules.lock().iter())) {
             (Err(late), Some(left)) => Err(CallError::TimedOut(format!("{late}: {left}"))),
@@ -22,7 +23,8 @@ impl Cluster {
         }
     }
 
-    /// Ends a test: a request fault that has met no request is a mistake, since the test did not test what it meant to.
+    /// Checks for unused request faults at the end of a test. A fault that never matched a request is a mistake,
+    /// because the test did not exercise the failure that it meant to.
     ///
     /// # Errors
     /// In strict mode, when there is such a fault. Otherwise the result is a warning.
@@ -30,11 +32,14 @@ impl Cluster {
         let Some(unused) = self.faults.take_unused() else {
             return Ok(None);
         };
-        let text = format!("no request met {unused}; if that is fine, declare the fault optional");
+        let text = format!(
+            "no request met {unused}; if the fault may stay unused, declare the fault optional"
+        );
         self.options.on_mistake(CallError::Conflict(text))
     }
 
-    /// Checks that such requests can exist, and adds the fault. Returns a warning about an unknown error code.
+    /// Adds a request fault, after checking that a request could match it. Returns a warning if the error code is
+    /// unknown.
     pub(crate) fn add_request_fault(
         &self,
         requests: Requests,
@@ -46,7 +51,7 @@ impl Cluster {
             .and_then(|api| Some((api.name, Api::of(api.key)?)));
         let Some((api, schema)) = found else {
             let reason = format!(
-                "'{}' is no API that is served; a name such as Produce or OffsetCommit is expected",
+                "'{}' is not an API that the broker supports; use a name such as Produce or OffsetCommit",
                 requests.api
             );
             return Err(CallError::invalid("api", reason));
@@ -57,37 +62,45 @@ impl Cluster {
             (
                 "api",
                 api.starts_with("Sasl"),
-                "belong to the login, which comes before any fault",
+                "are part of authentication, where faults cannot be injected",
             ),
-            ("topic", has_topic && lacks(Role::Topic), "name no topics"),
+            (
+                "topic",
+                has_topic && lacks(Role::Topic),
+                "have no topic field",
+            ),
             (
                 "partition",
                 has_partition && lacks(Role::Partition),
-                "name no partitions",
+                "have no partition field",
             ),
             (
                 "partition",
                 has_partition && !has_topic,
-                "need a topic beside it",
+                "can be matched by partition only if a topic is given too",
             ),
             (
                 "partition",
                 requests.partition.is_some_and(|index| index < 0),
-                "have no negative partitions",
+                "cannot be matched by a negative partition",
             ),
             (
                 "group",
                 requests.group.is_some() && lacks(Role::GroupId) && lacks(Role::CoordinatorKey),
-                "name no groups",
+                "have no group field",
             ),
             (
                 "transactional_id",
                 requests.transactional_id.is_some()
                     && lacks(Role::TransactionalId)
                     && lacks(Role::CoordinatorKey),
-                "name no transactional ids",
+                "have no transactional id field",
             ),
-            ("count", requests.count == 0, "are counted from 1"),
+            (
+                "count",
+                requests.count == 0,
+                "can only be given a fault with a count of at least 1",
+            ),
         ];
         if let Some((field, _, reason)) = mistakes.into_iter().find(|(_, is_made, _)| *is_made) {
             return Err(CallError::invalid(
@@ -103,7 +116,8 @@ impl Cluster {
         }
         let warning = match fault {
             Fault::Fail(code, _) if error_name(code).is_none() => {
-                let reason = format!("no broker of Kafka answers with the code {code}");
+                let reason =
+                    format!("the code {code} is not an error code that Kafka brokers return");
                 self.options
                     .on_mistake(CallError::invalid("error", reason))?
             }
@@ -112,7 +126,7 @@ impl Cluster {
         let mut rules = self.faults.rules.lock();
         if rules.len() == MAX_FAULTS {
             return Err(CallError::conflict(format!(
-                "{MAX_FAULTS} request faults are waiting already"
+                "the limit of {MAX_FAULTS} pending request faults has been reached"
             )));
         }
         let must_fire = !requests.is_optional;

@@ -1,4 +1,4 @@
-//! The faults that are on, and the log of requests: what the calls and the interceptors of all brokers share.
+//! The active faults and the request log, shared by the calls and the interceptors of all brokers.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
@@ -16,16 +16,16 @@ use crate::state::RequestFaultInfo;
 
 const MAX_LOGGED: usize = 10_000;
 pub(super) const MAX_FAULTS: usize = 1000;
-/// Faults that one message names.
+/// The maximum number of faults that one message lists.
 const MAX_NAMED: usize = 10;
 
-/// A request fault that is not used up.
+/// A pending request fault, which will still affect at least one request.
 pub(super) struct Rule {
     pub(super) api: &'static str,
-    /// The requests that it affects; their `count` goes down with each one.
+    /// The requests that the fault matches. `count` is decremented at each match.
     pub(super) requests: Requests,
     pub(super) fault: Fault,
-    /// It has met no request, is not optional, and has not been reported as unused.
+    /// True if the fault is not optional, has not matched a request, and has not yet been reported as unused.
     pub(super) must_fire: bool,
 }
 
@@ -86,17 +86,16 @@ pub(crate) type Hold = (TopicId, i32, i32);
 
 #[derive(Default)]
 pub(crate) struct Faults {
-    /// A request meets the first rule that matches it.
+    /// The pending request faults. Only the first rule that matches a request is applied.
     pub(super) rules: Mutex<Vec<Rule>>,
-    /// The rules that were withdrawn before they had met a request, and have not been reported.
+    /// The rules that were cleared before they matched a request, and have not yet been reported as unused.
     withdrawn_unused: Mutex<Vec<Rule>>,
-    /// Each request that is being delayed holds a clone.
+    /// Counts the requests that are being delayed: each holds a clone.
     pub(super) delayed: Arc<()>,
-    /// Ends the delays that have begun.
+    /// Releases the delayed requests when the rules are cleared.
     pub(super) cleared: watch::Sender<()>,
     pub(super) holds: RwLock<BTreeSet<Hold>>,
-    /// The latest requests, each with the first error of its response once that is known.
-    /// The logged requests, each with the error code of its response.
+    /// The latest requests, each with the first error code of its response once that is known.
     log: Mutex<VecDeque<(LoggedRequest, Arc<OnceLock<i16>>)>>,
 }
 
@@ -119,7 +118,7 @@ impl Faults {
         self.cleared.send_replace(());
     }
 
-    /// Names the faults that have met no request although they should have, each of them only once.
+    /// Lists the non-optional faults that have never matched a request. Each fault is reported only once.
     pub(super) fn take_unused(&self) -> Option<String> {
         let (withdrawn, mut rules) = (
             std::mem::take(&mut *self.withdrawn_unused.lock()),
@@ -134,7 +133,7 @@ impl Faults {
         named
     }
 
-    /// A sentence for each kind of fault that is on.
+    /// Describes the active faults for the console, in one sentence for each kind.
     pub(crate) fn describe(&self, image: &ClusterImage) -> Vec<String> {
         let holds =
             self.holds

@@ -1,5 +1,5 @@
-//! What stands in front of a broker's handlers: it logs requests and applies faults to them. It comes after TLS and the
-//! login, so it works with both.
+//! A request handler in front of the broker's own, which logs requests and applies faults to them. It runs after TLS
+//! decryption and SASL authentication, so it works with both.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub(crate) struct Interceptor {
     faults: Arc<Faults>,
 }
 
-/// A fault that has met its request.
+/// A fault that has matched a request.
 enum Met {
     Failure(Failure, When),
     Delay(Duration, When),
@@ -113,7 +113,7 @@ impl Interceptor {
         })
     }
 
-    /// Uses up the first fault that matches.
+    /// Finds the first fault that matches `request`, and decrements the fault's remaining count.
     fn take_fault(
         &self,
         ctx: &RequestContext,
@@ -185,7 +185,8 @@ impl Interceptor {
         })
     }
 
-    /// Refuses the partitions in which the sender is held, if it is a follower that fetches.
+    /// Handles a request on the inter-broker listener. In a follower's Fetch, rejects the partitions for which that
+    /// follower is held.
     fn of_broker(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
         // The lock is kept until the leader has noted the fetch offset, so that no fetch advances a follower's position
         // once its hold is set.
@@ -266,13 +267,13 @@ fn note_error(exchange: Exchange, response: ResponseBody, error: &OnceLock<i16>)
     response
 }
 
-/// Runs `reply` as an asynchronous handler: the connection begins no other request meanwhile.
-/// Wraps `reply` so that the connection begins no other request until it is ready.
+/// Runs `reply` as an asynchronous handler, so that the connection starts no other request until the reply is ready.
 fn running(reply: impl Future<Output = Reply> + Send + 'static) -> Dispatched {
     Dispatched::Running(Box::pin(reply))
 }
 
-/// The reply once the request has taken effect: a parked one has waited for its replicas.
+/// Waits until a request has taken effect, and returns its reply. For a parked reply, such as that of a produce with
+/// `acks=all`, this includes waiting for the replicas.
 async fn completed(dispatched: Dispatched) -> Reply {
     let reply = match dispatched {
         Dispatched::Done(reply) => reply,

@@ -1,4 +1,5 @@
-//! Any request or response as a tree, so that one piece of code can take apart and answer those of every API.
+//! A generic tree representation of requests and responses, so that the same code can inspect and answer requests of
+//! every API.
 
 use bytes::{BufMut as _, Bytes};
 use highwater_wire::primitives::{
@@ -8,16 +9,16 @@ use highwater_wire::schema::{Encoding, Field, Kind, Role, Visitor, walk_struct};
 
 #[derive(Debug, Clone)]
 pub(super) struct Struct {
-    /// Its fields without the tagged ones.
+    /// The fields that are not tagged.
     pub(super) fields: Vec<(&'static Field, Value)>,
-    /// Its tagged fields as they were encoded.
+    /// The tagged fields, still encoded.
     pub(super) tags: Bytes,
 }
 
 #[derive(Debug, Clone)]
 pub(super) enum Value {
     Null,
-    /// A number or an id, or a string or bytes without their length.
+    /// The bytes of a number or UUID, or of a string or byte array without its length prefix.
     Plain(Bytes),
     Array(Vec<Value>),
     Struct(Struct),
@@ -37,7 +38,8 @@ impl Struct {
         )
     }
 
-    /// Every length fits: it was read with the same prefix, or is that of a short text.
+    /// Appends the encoded struct to `out`. No length can overflow its prefix: each value was either decoded with the
+    /// same kind of prefix, or is a short text.
     pub(super) fn encode(&self, encoding: Encoding, out: &mut Vec<u8>) {
         for (field, value) in &self.fields {
             value.encode(field, field.is_array, encoding, out);
@@ -61,7 +63,7 @@ impl Struct {
         }
     }
 
-    /// Calls `visit` with each value of this role, in the order of the wire.
+    /// Calls `visit` with each value whose field has this role, in wire order.
     pub(super) fn for_each(&self, role: Role, visit: &mut dyn FnMut(&Field, &Bytes)) {
         for (field, value) in &self.fields {
             let values = match value {

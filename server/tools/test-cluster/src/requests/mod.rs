@@ -1,4 +1,11 @@
-//! Faults of single requests, and the log of the last ones.
+//! Request faults, which fail, delay or disconnect individual requests, and the log of recent requests.
+//!
+//! Faults are injected by a separate handler in front of the broker's (`interceptor`). A broker that is started
+//! normally has no such handler, and so has no call that could break it. Unlike a proxy, the handler sees requests
+//! after TLS decryption.
+//!
+//! The handler decodes any message by Kafka's schemas (`message`). One piece of code (`refusal`) can therefore reject a
+//! request of any API and version, or a single partition of that request.
 
 mod calls;
 mod faults;
@@ -20,7 +27,7 @@ use crate::error::{CallError, Result};
 
 const MAX_DELAY: Duration = Duration::from_secs(3600);
 
-/// Which requests of clients a fault affects: the next one of an API, unless more is said.
+/// Selects the client requests that a fault affects. By default, that is the next request of one API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 #[non_exhaustive]
@@ -37,7 +44,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// The next request of the API with this name of Kafka's, such as `Produce`.
+    /// Selects the next request of an API. `api` is the Kafka API name, such as `Produce`.
     pub fn of(api: &str) -> Self {
         Requests {
             api: api.to_owned(),
@@ -52,63 +59,63 @@ impl Requests {
         }
     }
 
-    /// Only those that name this topic.
+    /// Matches only requests for this topic.
     pub fn topic(mut self, topic: &str) -> Self {
         self.topic = Some(topic.to_owned());
         self
     }
 
-    /// Only those that name this partition of the topic.
+    /// Matches only requests for this partition of the topic.
     pub fn partition(mut self, partition: i32) -> Self {
         self.partition = Some(partition);
         self
     }
 
-    /// Only those that name this group.
+    /// Matches only requests for this group.
     pub fn group(mut self, group: &str) -> Self {
         self.group = Some(group.to_owned());
         self
     }
 
-    /// Only those that name this transactional id.
+    /// Matches only requests for this transactional id.
     pub fn transactional_id(mut self, transactional_id: &str) -> Self {
         self.transactional_id = Some(transactional_id.to_owned());
         self
     }
 
-    /// Only those with this client id.
+    /// Matches only requests with this client id.
     pub fn client_id(mut self, client_id: &str) -> Self {
         self.client_id = Some(client_id.to_owned());
         self
     }
 
-    /// Only those to this broker.
+    /// Matches only requests sent to this broker.
     pub fn broker(mut self, broker: i32) -> Self {
         self.broker = Some(broker);
         self
     }
 
     /// Affects the next `count` matching requests instead of one.
-    /// Sets how many requests are affected.
     pub fn count(mut self, count: u32) -> Self {
         self.count = count;
         self
     }
 
-    /// Allows the fault to meet no request, which otherwise counts as a mistake of the test.
+    /// Allows the fault to stay unused. Otherwise, a fault that never matches a request is reported as a mistake in the
+    /// test.
     pub fn optional(mut self) -> Self {
         self.is_optional = true;
         self
     }
 }
 
-/// When a fault meets its request.
+/// When a fault is applied to a matching request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum When {
     /// Before the request takes effect.
     Before,
-    /// After the request has taken effect, before its response.
+    /// After the request has taken effect, but before the response is sent.
     After,
 }
 
@@ -133,13 +140,14 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// The error has Kafka's name, such as `NOT_LEADER_OR_FOLLOWER`, or is the number of its code.
+    /// A fault that responds with `error`: a Kafka error name, such as `NOT_LEADER_OR_FOLLOWER`, or a numeric error
+    /// code.
     pub(crate) fn fail(error: &str, when: When) -> Result<Self> {
         let named =
             || (-1..=i16::from(u8::MAX)).find(|code| error_name(*code).as_deref() == Some(error));
         let code = error.parse().ok().filter(|code| *code != 0).or_else(named);
         let reason = format!(
-            "'{error}' is no error of Kafka; a name such as NOT_LEADER_OR_FOLLOWER or a code is expected"
+            "'{error}' is not a Kafka error; use a name such as NOT_LEADER_OR_FOLLOWER or a numeric code"
         );
         code.map(|code| Self::Fail(code, when))
             .ok_or_else(|| CallError::invalid("error", reason))
@@ -154,22 +162,22 @@ impl Fault {
     }
 }
 
-/// A request of a client.
+/// A client request in the request log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct LoggedRequest {
-    /// The broker that it came to.
+    /// The broker that received the request.
     pub broker: i32,
-    /// Kafka's name of its API.
+    /// The Kafka API name, such as `Produce`.
     pub api: &'static str,
     pub version: i16,
-    /// The client id, cut to 255 bytes.
+    /// The client id, truncated to 255 bytes.
     pub client_id: Option<String>,
-    /// The first 16 topics that it names.
+    /// The first 16 topics in the request.
     pub topics: Vec<String>,
-    /// Kafka's name of the first error in its response. `None` without one, and while there is no response.
+    /// The Kafka name of the first error in the response. `None` if there was no error, or there is no response yet.
     pub error: Option<String>,
-    /// The request fault that it met.
+    /// The fault that was applied to the request, if any.
     pub fault: Option<FaultKind>,
 }
 
@@ -179,7 +187,7 @@ pub(crate) fn check_delay(delay: Duration) -> Result {
     } else {
         Err(CallError::invalid(
             "ms",
-            format!("at most {} is expected", MAX_DELAY.as_millis()),
+            format!("the delay must be at most {} ms", MAX_DELAY.as_millis()),
         ))
     }
 }

@@ -1,7 +1,7 @@
-//! Refusing a request, or the part of it that is about one topic or partition, whatever its API.
+//! Builds the error response to a request of any API, or to the part of a request that is about one topic or partition.
 //!
-//! Kafka's responses mirror their requests: for each entry of the request's list there is one in the response's, with
-//! the same key, and an error code or a further list. That is all that this code needs to know of an API.
+//! Kafka's responses mirror their requests. For each entry in the request's list, the response's list has an entry with
+//! the same key and either an error code or a nested list. This code needs to know nothing else about an API.
 
 use bytes::Bytes;
 use highwater_wire::schema::{Encoding, Field, Kind, Role};
@@ -14,7 +14,7 @@ const MESSAGE: &str = "The test cluster was asked to fail this request.";
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Target<'a> {
     pub(super) name: &'a str,
-    /// Newer requests name a topic by its id. `None` while it does not exist.
+    /// The topic id, which newer request versions use instead of the name. `None` if the topic does not exist.
     pub(super) id: Option<[u8; 16]>,
     pub(super) partition: Option<i32>,
 }
@@ -25,7 +25,7 @@ impl Target<'_> {
         self.filter(request, true, false)
     }
 
-    /// The request without those entries; `None` if it has no others.
+    /// The request without the entries that are about the target; `None` if no entries remain.
     pub(super) fn rest_of(&self, request: &Struct) -> Option<Struct> {
         self.filter(request, false, false)
     }
@@ -109,12 +109,13 @@ pub(super) fn has_errors_by_topic(response: &[Field]) -> bool {
 pub(super) struct Refusal {
     pub(super) encoding: Encoding,
     pub(super) code: i16,
-    /// Whether the levels above the innermost entries have the error too, where they have a code.
+    /// Whether to set the error code at every level of the response that has one, and not only in the innermost
+    /// entries.
     pub(super) is_of_whole: bool,
 }
 
 impl Refusal {
-    /// The response with these fields that refuses all entries of `request`.
+    /// Builds a response with the schema `fields` that has the error for every entry of `request`.
     pub(super) fn answer(self, fields: &'static [Field], request: &Struct) -> Struct {
         self.entry(fields, &request.fields, false)
     }
@@ -207,7 +208,8 @@ fn is_name(field: &Field) -> bool {
     field.kind == Kind::String && field.role != Role::ErrorMessage
 }
 
-/// The value that a response's field repeats from the request: one of the same name, else one of the same role.
+/// The value that a response field echoes from the request: that of the request field with the same name, or else with
+/// the same role.
 fn copied(field: &Field, asked: &[(&'static Field, Value)], is_first_name: bool) -> Option<Value> {
     let names = |field: &Field| {
         let untagged = field.fields.iter().filter(|it| it.tag.is_none());

@@ -1,4 +1,4 @@
-//! A request as the interceptor reads it, and how it is answered when it is to fail.
+//! A request as the interceptor decodes it, and the response that makes it fail.
 
 use bytes::{Buf as _, Bytes};
 use highwater_broker::api::api;
@@ -19,7 +19,7 @@ use super::refusal::{Refusal, Target, has_errors_by_topic};
 const MAX_LOGGED_TEXT_BYTES: usize = 255;
 const MAX_LOGGED_TOPICS: usize = 16;
 
-/// What is needed to read and write the messages of one exchange.
+/// The API, encoding and correlation id that a request and its response share.
 #[derive(Clone, Copy)]
 pub(super) struct Exchange {
     api: Api,
@@ -35,13 +35,13 @@ pub(super) struct Request {
     pub(super) body: Struct,
 }
 
-/// A request that fails, or of which a part does.
+/// A request split into the part that a fault fails and the part that is served normally.
 pub(super) struct Failure {
     /// The part of the request that fails, or all of it.
     pub(super) part: Struct,
     /// The response that refuses `part`.
     pub(super) refused: Struct,
-    /// What the broker is still to carry out.
+    /// The part of the request that the broker still has to process.
     pub(super) rest: Option<Struct>,
 }
 
@@ -55,7 +55,7 @@ impl Exchange {
 
     pub(super) fn decode(self, response: &ResponseBody) -> Option<Struct> {
         let frame = Bytes::from(response.to_vec());
-        // After the length and the correlation id.
+        // Skip the length and the correlation id.
         let mut reader = Reader::new(frame.get(8..)?);
         if self.api.response_header_version(self.encoding.version) > 0 {
             reader.skip_tagged_fields().ok()?;
@@ -66,7 +66,8 @@ impl Exchange {
 }
 
 impl Request {
-    /// `None` for a request that is not served or cannot be decoded; the broker refuses it.
+    /// Decodes a request. Returns `None` if its API or version is unsupported or it is malformed; the broker then
+    /// rejects it.
     pub(super) fn read(frame: &Bytes) -> Option<Self> {
         let mut rest = frame.clone();
         let (key, version) = (rest.try_get_i16().ok()?, rest.try_get_i16().ok()?);
@@ -76,7 +77,7 @@ impl Request {
         let api = Api::of(key)?;
         let encoding = api.encoding(version);
         let client_id = take_client_id(&mut rest, encoding.is_flexible).ok()?;
-        // The broker's own check comes first, because it bounds what a request may take in memory.
+        // The broker's own decoder runs first, because it limits how much memory a request may use.
         (served.decode)(version, rest.clone()).ok()?;
         let body = Struct::decode(api.request(), encoding, &rest).ok()?;
         let exchange = Exchange {
@@ -88,7 +89,7 @@ impl Request {
         Some(Request {
             exchange,
             header: frame.slice(..frame.len() - rest.len()),
-            // A slice would keep the whole frame alive.
+            // Copied, because a slice would keep the whole frame in memory.
             client_id: client_id.map(|id| id.to_string().into()),
             body,
         })
@@ -109,7 +110,8 @@ impl Request {
         frame.into()
     }
 
-    /// `None` if the request is not about `target`, or its response has no place for the error.
+    /// Prepares failing the request, or only its entries for `target`, with error `code`. Returns `None` if the request
+    /// is not about `target`, or its response has no field for the error.
     pub(super) fn fail(&self, target: Option<&Target<'_>>, code: i16) -> Option<Failure> {
         let Exchange { api, encoding, .. } = self.exchange;
         let key = ApiKey::try_from(api.key());
@@ -118,7 +120,8 @@ impl Request {
             |target| target.part_of(&self.body),
         )?;
         let target = target.filter(|_| has_errors_by_topic(api.response()));
-        // The code at the top of these two responses is only for errors of the session and of the bootstrap.
+        // In Fetch and Metadata responses, the top-level error code is used only for fetch session and rebootstrap
+        // errors.
         let is_of_top = [
             ResponseError::FetchSessionIdNotFound,
             ResponseError::InvalidFetchSessionEpoch,
@@ -140,7 +143,8 @@ impl Request {
         let refused = refusal.answer(api.response(), &part);
         refused.first_error()?;
         let mut rest = target.and_then(|target| target.rest_of(&self.body));
-        // Clients ignore metadata without brokers. In version 0, no topics would mean all.
+        // Clients ignore a Metadata response without brokers, so the broker still gets a request with an empty topic
+        // list. That is not possible in version 0, where an empty list means all topics.
         if key == Ok(ApiKey::Metadata) && !is_of_whole && encoding.version > 0 && rest.is_none() {
             rest.insert(self.body.clone())
                 .set("Topics", Value::Array(Vec::new()));
@@ -156,7 +160,7 @@ impl Request {
         })
     }
 
-    /// Whether it names this group or transactional id.
+    /// Whether the request names this group or transactional id.
     pub(super) fn names(&self, role: Role, id: &str) -> bool {
         let mut is_named = false;
         for role in [role, Role::CoordinatorKey] {

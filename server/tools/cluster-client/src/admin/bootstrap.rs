@@ -1,20 +1,20 @@
-//! `bootstrap.servers=host:port,host:port`.
+//! Parses and resolves `bootstrap.servers=host:port,host:port`.
 
 use std::net::ToSocketAddrs as _;
 
 use super::error::KafkaError;
 use crate::warnings::warn;
 
-/// Reads the list; IPv6 addresses are in brackets.
+/// Parses a comma-separated list of `host:port` entries. IPv6 addresses are in brackets.
 ///
 /// # Errors
-/// In Kafka's words, for an entry that is no host with a port.
+/// Kafka's error message if the list is empty or an entry is not `host:port`.
 pub(super) fn parse_bootstrap(list: &str) -> Result<Vec<(String, u16)>, KafkaError> {
     let entries = list.split(',').map(str::trim);
     let entries = entries.filter(|entry| !entry.is_empty());
     let nodes = entries.map(|entry| {
         parse_entry(entry).ok_or_else(|| {
-            // What stands before an @ in a URL is a login.
+            // The part of a URL before an @ holds credentials, which must not be printed.
             let text = match entry.rsplit_once('@') {
                 Some((_, host)) => format!("Invalid url in bootstrap.servers: [hidden]@{host}"),
                 None => format!("Invalid url in bootstrap.servers: {entry}"),
@@ -30,10 +30,10 @@ pub(super) fn parse_bootstrap(list: &str) -> Result<Vec<(String, u16)>, KafkaErr
     Ok(nodes)
 }
 
-/// Leaves out the hosts that do not resolve, with a warning for each.
+/// Removes the hosts whose DNS lookup fails, with a warning for each.
 ///
 /// # Errors
-/// In Kafka's words, when none resolves.
+/// Kafka's error message if no host resolves.
 pub(super) fn resolvable(nodes: Vec<(String, u16)>) -> Result<Vec<(String, u16)>, KafkaError> {
     let has_address = |(host, port): &(String, u16)| {
         let found = (host.as_str(), *port).to_socket_addrs();

@@ -28,14 +28,14 @@ use crate::warnings::warn;
 const DEFAULT_API_TIMEOUT_MS: u64 = 60_000;
 /// The versions of FindCoordinator that ask for one key.
 const FIND_ONE_COORDINATOR: RangeInclusive<i16> = 0..=3;
-/// FindCoordinator's type of key for a group.
+/// The FindCoordinator key type for a group.
 const GROUP_KEY: i8 = 0;
-/// DescribeCluster's type of endpoint for brokers.
+/// The DescribeCluster endpoint type for brokers.
 const BROKERS: i8 = 1;
-/// DescribeCluster's type of endpoint for controllers.
+/// The DescribeCluster endpoint type for controllers.
 pub(super) const CONTROLLERS: i8 = 2;
 
-/// What the bootstrap addresses are.
+/// Whether the bootstrap addresses belong to brokers or to controllers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Endpoint {
     /// `bootstrap.servers`.
@@ -48,15 +48,15 @@ pub enum Endpoint {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeInfo {
     pub id: i32,
-    /// Its advertised host.
+    /// The advertised host.
     pub host: String,
-    /// Its advertised port.
+    /// The advertised port.
     pub port: i32,
     /// `broker.rack`, if it is set.
     pub rack: Option<String>,
 }
 
-/// A node that is known, and the connection to it.
+/// A node from the metadata, and the connection to it.
 struct KnownNode {
     info: NodeInfo,
     client: Arc<Client>,
@@ -75,10 +75,10 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A client of the cluster that these addresses belong to. Nothing is connected yet.
+    /// Creates a client for the brokers at `bootstrap_servers`, without connecting yet.
     ///
     /// # Errors
-    /// When the addresses or the properties are wrong.
+    /// When an address or a property is invalid.
     pub fn new(
         bootstrap_servers: &str,
         properties: &ClientProperties,
@@ -87,10 +87,10 @@ impl Cluster {
         Self::of(Endpoint::Brokers, bootstrap_servers, properties, client_id)
     }
 
-    /// As [`new`](Self::new), with addresses of brokers or controllers.
+    /// Like [`new`](Self::new), where `endpoint` says whether the addresses belong to brokers or to controllers.
     ///
     /// # Errors
-    /// When the addresses or the properties are wrong.
+    /// When an address or a property is invalid.
     pub fn of(
         endpoint: Endpoint,
         bootstrap_servers: &str,
@@ -115,7 +115,7 @@ impl Cluster {
         })
     }
 
-    /// What DescribeCluster calls the nodes that the bootstrap addresses are.
+    /// The DescribeCluster endpoint type that matches the bootstrap addresses.
     pub fn endpoint_type(&self) -> i8 {
         match self.endpoint {
             Endpoint::Brokers => BROKERS,
@@ -123,11 +123,11 @@ impl Cluster {
         }
     }
 
-    /// Makes `attempt` until it succeeds, fails for good, or `default.api.timeout.ms` has passed. `call` is what
-    /// Java's AdminClient names the call in its message.
+    /// Repeats `attempt` until it succeeds, fails with a non-retriable error, or `default.api.timeout.ms` has passed.
+    /// `call` is the name that Java's AdminClient gives the call in its timeout message.
     ///
     /// # Errors
-    /// The first error that is not retriable, or a TimeoutException with the last one that was.
+    /// The first non-retriable error, or a TimeoutException that quotes the last retriable error.
     pub async fn retry<T>(
         &self,
         call: &str,
@@ -168,10 +168,11 @@ impl Cluster {
         Ok(rest)
     }
 
-    /// Asks any node that answers: what is known first, then the bootstrap addresses. Retried.
+    /// Sends a request to any node, with retries. Tries the nodes from the metadata first, then the bootstrap
+    /// addresses.
     ///
     /// # Errors
-    /// When none answers in time or the request cannot be made.
+    /// When no node responds before the timeout, or the request cannot be sent.
     pub async fn call_any<R: Request>(
         &self,
         call: &str,
@@ -181,7 +182,7 @@ impl Cluster {
     }
 
     /// Sends a request that only the controller serves. It goes to the active controller if the bootstrap addresses are
-    /// controllers, and otherwise to any broker, which forwards it. Retried.
+    /// controllers, and otherwise to any broker, which forwards it. Retries on retriable errors.
     ///
     /// # Errors
     /// When no node answers in time or the request cannot be made.
@@ -205,7 +206,8 @@ impl Cluster {
         .await
     }
 
-    /// One attempt of [`call_any`](Self::call_any): each node once, first those that are connected to.
+    /// One attempt of [`call_any`](Self::call_any): tries each node once, starting with nodes that have an open
+    /// connection.
     ///
     /// # Errors
     /// The error of the last node, or the first that is not retriable.
@@ -218,7 +220,8 @@ impl Cluster {
         }
     }
 
-    /// `error`, or its cause if all bootstrap servers want TLS or a login.
+    /// Replaces a disconnect error with a more helpful one if all bootstrap servers require TLS or SASL that the client
+    /// is not configured for.
     async fn explained(&self, error: KafkaError) -> KafkaError {
         if error.class != "DisconnectException" || !self.known.lock().is_empty() {
             return error;
@@ -233,10 +236,10 @@ impl Cluster {
         cause.unwrap_or(error)
     }
 
-    /// Tries once to reach a node. A failure that may pass is only reported as a warning.
+    /// Tries once to reach a node. A retriable failure is only reported as a warning.
     ///
     /// # Errors
-    /// When trying again cannot help, as after a refused login.
+    /// When the failure is not retriable, such as failed authentication.
     #[doc(hidden)]
     pub async fn check_connection(&self) -> Result<(), KafkaError> {
         match self.refresh().await {
@@ -246,17 +249,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// The connections to the nodes that the metadata has named, in the order of their ids.
+    /// The connections to the nodes in the cached metadata, sorted by node id.
     fn known_clients(&self) -> Vec<Arc<Client>> {
         let known = self.known.lock();
         let clients = known.values().map(|node| Arc::clone(&node.client));
         clients.collect()
     }
 
-    /// Asks one node. One attempt.
+    /// Sends a request to node `id`, without retries.
     ///
     /// # Errors
-    /// When it is not in the metadata, cannot be reached or does not answer.
+    /// When the node is not in the metadata, cannot be reached or does not respond.
     pub async fn try_node<R: Request>(
         &self,
         id: i32,
@@ -266,7 +269,7 @@ impl Cluster {
         Ok(client.call(request).await?)
     }
 
-    /// Asks one node. Retried.
+    /// Sends a request to node `id`, with retries.
     ///
     /// # Errors
     /// Those of [`try_node`](Self::try_node), once `default.api.timeout.ms` has passed.
@@ -280,10 +283,10 @@ impl Cluster {
             .await
     }
 
-    /// The connection to a node; the metadata is asked where the node is not known yet.
+    /// Returns the connection to a node. Refreshes the metadata if the node is not known yet.
     ///
     /// # Errors
-    /// When the metadata has no such node, or nobody answers.
+    /// When the metadata has no such node, or no node responds.
     pub async fn client(&self, id: i32) -> Result<Arc<Client>, KafkaError> {
         if let Some(client) = self.connection(id) {
             return Ok(client);
@@ -297,16 +300,16 @@ impl Cluster {
         })
     }
 
-    /// The connection to a node that the metadata has named.
+    /// The connection to a node, if the node is in the cached metadata.
     pub(crate) fn connection(&self, id: i32) -> Option<Arc<Client>> {
         let known = self.known.lock();
         known.get(&id).map(|node| Arc::clone(&node.client))
     }
 
-    /// All nodes, in the order of their ids. Retried.
+    /// Lists all nodes, sorted by id, with retries.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub async fn nodes(&self) -> Result<Vec<NodeInfo>, KafkaError> {
         self.retry("listNodes", async || self.refresh().await)
             .await?;
@@ -314,13 +317,13 @@ impl Cluster {
         Ok(known.values().map(|node| node.info.clone()).collect())
     }
 
-    /// A node that the metadata has named.
+    /// Looks up a node in the cached metadata.
     pub fn info(&self, id: i32) -> Option<NodeInfo> {
         let known = self.known.lock();
         known.get(&id).map(|node| node.info.clone())
     }
 
-    /// Asks for the nodes. One attempt.
+    /// Refreshes the list of nodes, without retries.
     async fn refresh(&self) -> Result<(), KafkaError> {
         match self.endpoint {
             Endpoint::Brokers => {
@@ -347,10 +350,10 @@ impl Cluster {
         }
     }
 
-    /// Sends a Metadata request to any node and learns the nodes from its response. One attempt.
+    /// Sends a Metadata request to any node, without retries, and updates the cached nodes from the response.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub(crate) async fn try_metadata(
         &self,
         request: &MetadataRequest,
@@ -366,7 +369,7 @@ impl Cluster {
         Ok(response)
     }
 
-    /// Replaces what is known; the connections to nodes whose address has not changed are kept.
+    /// Replaces the cached nodes. Keeps the connections to nodes whose address has not changed.
     fn learn(&self, nodes: impl Iterator<Item = NodeInfo>) {
         let mut known = self.known.lock();
         let mut before = std::mem::take(&mut *known);
@@ -388,15 +391,15 @@ impl Cluster {
         }
     }
 
-    /// The broker that coordinates a group. One attempt.
+    /// Finds the broker that coordinates a group, without retries.
     ///
     /// # Errors
-    /// When nobody answers or no coordinator is available, which is retriable.
+    /// When no node responds or no coordinator is available, which is retriable.
     pub(crate) async fn try_coordinator(&self, group: &str) -> Result<i32, KafkaError> {
         self.find_coordinator(GROUP_KEY, group).await
     }
 
-    /// Finds the coordinator of a group and sends it a request. One attempt.
+    /// Finds the coordinator of a group and sends it a request. Does not retry.
     pub(crate) async fn try_group<R: Request>(
         &self,
         group: &str,
@@ -429,7 +432,8 @@ impl Cluster {
         Ok(coordinator)
     }
 
-    /// Asks the coordinator of a group, found again for each attempt. `ask` gets its id.
+    /// Calls `ask` with the broker id of a group's coordinator, with retries. Looks up the coordinator again for each
+    /// attempt.
     ///
     /// # Errors
     /// Those of [`retry`](Self::retry).
@@ -443,8 +447,8 @@ impl Cluster {
             .await
     }
 
-    /// Sends a request to the coordinator of a group, found again for each attempt. `error_code` takes the code out of
-    /// the response, so that the request is repeated while the coordinator moves or loads.
+    /// Sends a request to a group's coordinator, which is looked up again for each attempt. `error_code` extracts the
+    /// error code from the response, so that the request is retried while the coordinator is moving or loading.
     ///
     /// # Errors
     /// Those of [`retry`](Self::retry). Any other error code is left in the response.
@@ -470,7 +474,7 @@ impl Cluster {
     }
 }
 
-/// The end of a call that was retried, as Java's AdminClient words it, with the cause.
+/// The timeout error of a retried call, in the wording of Java's AdminClient, followed by the last cause.
 fn timed_out(call: &str, cause: &KafkaError) -> KafkaError {
     let message = match cause.code {
         0 => format!(

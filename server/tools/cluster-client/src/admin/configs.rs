@@ -1,4 +1,4 @@
-//! Configurations of resources, and their changes.
+//! Describing and altering the configuration of topics, brokers and other resources.
 
 use highwater_client::requests;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
@@ -10,7 +10,7 @@ use super::cluster::CONTROLLERS;
 use super::cluster::Cluster;
 use super::error::KafkaError;
 
-/// DEFAULT_CONFIG of `DescribeConfigs`' sources: nobody has set it.
+/// The config source DEFAULT_CONFIG in `DescribeConfigs`: the setting has not been set anywhere.
 pub const DEFAULT_SOURCE: i8 = 5;
 
 /// The type of a resource, as `DescribeConfigs` numbers it.
@@ -18,35 +18,36 @@ pub const DEFAULT_SOURCE: i8 = 5;
 #[repr(i8)]
 pub enum ResourceType {
     Topic = 2,
-    /// A broker, or with the empty name the defaults of all brokers.
+    /// A broker. The empty name means the cluster-wide broker defaults.
     Broker = 4,
     /// The log levels of a broker.
     BrokerLogger = 8,
-    /// A subscription of client metrics.
+    /// A client metrics subscription.
     ClientMetrics = 16,
     Group = 32,
 }
 
 impl ResourceType {
-    /// Whether each resource of the type is a node's own.
+    /// Whether resources of this type belong to individual nodes.
     fn is_of_nodes(self) -> bool {
         matches!(self, ResourceType::Broker | ResourceType::BrokerLogger)
     }
 
-    /// The node to ask about a resource that is a node's own.
+    /// The node that must receive requests about the resource `name`, if the resource belongs to one node.
     fn node(self, name: &str) -> Option<i32> {
         name.parse().ok().filter(|_| self.is_of_nodes())
     }
 }
 
-/// Settings with their new values. One without a value goes back to its default.
+/// Settings with their new values. `None` resets a setting to its default.
 pub type ConfigChanges = Vec<(String, Option<String>)>;
 
 impl Cluster {
-    /// The configurations of resources of one type, in the order of `names`. A broker is asked for its own. Retried.
+    /// Describes the configuration of resources of one type, in the order of `names`, with retries. A broker's
+    /// configuration is requested from that broker.
     ///
     /// # Errors
-    /// When nobody answers, or a resource is refused.
+    /// When no node responds, or the response has an error for a resource.
     pub async fn describe_configs(
         &self,
         kind: ResourceType,
@@ -78,10 +79,11 @@ impl Cluster {
 
     /// Changes the settings of resources of one type. The changes of a single broker go to that broker, and all others
     /// in one request to the controller. If the bootstrap addresses are controllers, a broker's settings go to the
-    /// active one too. Retried.
+    /// active one too. Retries on retriable errors.
     ///
     /// # Errors
-    /// When a node does not answer, or a resource is refused. The changes that were sent before stay.
+    /// When a node does not respond, or rejects a resource's changes. Changes that were already applied are not rolled
+    /// back.
     pub async fn alter_configs(
         &self,
         kind: ResourceType,
@@ -103,7 +105,7 @@ impl Cluster {
     }
 }
 
-/// The requests, each with the node that gets it, or none for the controller.
+/// Builds the IncrementalAlterConfigs requests, each with its destination: a node id, or `None` for the controller.
 fn alter_requests(
     kind: ResourceType,
     resources: &[(String, ConfigChanges)],

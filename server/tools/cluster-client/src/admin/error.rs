@@ -1,4 +1,4 @@
-//! The errors of the client, in Kafka's words.
+//! The client's errors, worded like those of Kafka's Java client.
 
 use highwater_client::{AuthenticationFailure, ClientError};
 use highwater_wire::kafka_names::constant_name;
@@ -10,16 +10,16 @@ use kafka_protocol::ResponseError;
 pub struct KafkaError {
     /// Simple name of Java's exception class.
     pub class: &'static str,
-    /// What is wrong, without the class.
+    /// The error message, without the class name.
     pub message: String,
-    /// The protocol's error code; 0 where the error is the client's own.
+    /// The protocol's error code; 0 for a client-side error.
     pub code: i16,
-    /// Whether asking again may help.
+    /// Whether a retry may succeed.
     pub is_retriable: bool,
 }
 
 impl KafkaError {
-    /// The error for a code that is not 0, with the broker's text if it has one.
+    /// The error for a non-zero error code, with the broker's error message if it sent one.
     pub fn new(code: i16, text: Option<&str>) -> Self {
         let (class, default_text) = super::exceptions::describe(code);
         let is_retriable = ResponseError::try_from_code(code).is_some_and(|error| {
@@ -33,12 +33,12 @@ impl KafkaError {
         }
     }
 
-    /// One of the protocol's errors, with a text in place of Kafka's usual one.
+    /// A protocol error with `text` instead of Kafka's default message.
     pub fn with_text(error: ResponseError, text: &str) -> Self {
         Self::new(error.code(), Some(text))
     }
 
-    /// The protocol's error; `None` where the error is the client's own.
+    /// The protocol error; `None` for a client-side error.
     pub fn kind(&self) -> Option<ResponseError> {
         ResponseError::try_from_code(self.code)
     }
@@ -62,7 +62,7 @@ impl KafkaError {
         }
     }
 
-    /// An error that the client itself finds; asking again does not help.
+    /// A client-side error that is not retriable.
     pub fn of_client(class: &'static str, message: impl Into<String>) -> Self {
         KafkaError {
             class,
@@ -72,12 +72,12 @@ impl KafkaError {
         }
     }
 
-    /// What the client finds wrong with its settings.
+    /// A ConfigException, for an invalid client setting.
     pub fn config(message: impl Into<String>) -> Self {
         Self::of_client("ConfigException", message)
     }
 
-    /// As [`of_client`](Self::of_client), where asking again may help.
+    /// Like [`of_client`](Self::of_client), but retriable.
     pub(crate) fn retriable(class: &'static str, message: impl Into<String>) -> Self {
         KafkaError {
             is_retriable: true,
@@ -104,12 +104,12 @@ impl KafkaError {
         self
     }
 
-    /// Whether a node is too old for what it was asked.
+    /// Whether the node does not support the API or version that the request needs.
     pub fn is_unsupported(&self) -> bool {
         self.class == "UnsupportedVersionException"
     }
 
-    /// Class with its package, and the text: how Java prints a throwable.
+    /// The fully qualified class name and the message, as Java prints a throwable.
     pub fn in_full(&self) -> String {
         format!("{}: {}", self.full_class(), self.message)
     }

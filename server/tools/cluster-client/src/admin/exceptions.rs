@@ -1,6 +1,6 @@
 //! Kafka's errors as its Java tools name them: the exception's class and its text for every error code.
 
-/// An error of the protocol: its code, the Java class that stands for it, and the text without a better one.
+/// A protocol error: its code, its Java exception class, and its default message.
 type Row = (i16, &'static str, &'static str);
 
 /// Java's exception class and message for each error code but 0.
@@ -145,7 +145,7 @@ const ERRORS: &[Row] = &[
     (136, "ControllerIdNotRegisteredException", "The given controller ID was not registered."),
 ];
 
-/// The class of Java's exception for an error code, and its text.
+/// The Java exception class and the default message for an error code.
 pub(super) fn describe(code: i16) -> (&'static str, &'static str) {
     let row = ERRORS.binary_search_by_key(&code, |row| row.0);
     let unknown = ERRORS[0];

@@ -1,4 +1,4 @@
-//! Requests that only the leaders of partitions answer.
+//! Routing requests to partition leaders.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::cluster::Cluster;
 use super::error::KafkaError;
 use super::topic_partition::{Results, TopicPartition, by_topic};
 
-/// How long a topic may be unknown: one that was just created may not be known to every broker.
+/// How long to retry for an unknown topic. A topic that was just created may not be known to every broker yet.
 const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
 const NO_LEADER: [ResponseError; 2] = [
     ResponseError::LeaderNotAvailable,
@@ -20,11 +20,12 @@ const NO_LEADER: [ResponseError; 2] = [
 ];
 
 impl Cluster {
-    /// Asks the leaders of these partitions. `ask` gets a leader and its partitions; those that fail with an error
-    /// that is retriable are asked again, of their leader then.
+    /// Groups the partitions by leader, and calls `ask` with each leader and its partitions. A partition that fails
+    /// with a retriable error is retried after its leader has been looked up again.
     ///
     /// # Errors
-    /// When no node answers at all, or `ask` fails for good; what fails for one partition is its result.
+    /// When no node responds at all, or `ask` fails with a non-retriable error. An error of a single partition is
+    /// returned in that partition's result.
     pub async fn ask_leaders<T>(
         &self,
         call: &str,
@@ -84,7 +85,7 @@ impl Cluster {
             .await;
         match outcome {
             Ok(()) => Ok(done),
-            // The time is over, so each partition that is still open gets its last error.
+            // The call has timed out, so each unfinished partition gets its last error.
             Err(error) if why_open.is_empty() => Err(error),
             Err(_) => {
                 let open = why_open.into_iter();
@@ -94,10 +95,10 @@ impl Cluster {
         }
     }
 
-    /// The leader of each partition, or why it has none. One attempt.
+    /// The leader of each partition, or why it has none. Does not retry.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub(crate) async fn leaders_now(
         &self,
         partitions: &BTreeSet<TopicPartition>,
@@ -108,10 +109,10 @@ impl Cluster {
         Ok(leaders_of(partitions, &response))
     }
 
-    /// Those of these partitions that exist and have no leader now. Retried until a node answers.
+    /// Returns the subset of `partitions` that exist but currently have no leader. Retries until a node responds.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub async fn without_leader(
         &self,
         partitions: &BTreeSet<TopicPartition>,

@@ -1,4 +1,4 @@
-//! The directories of brokers, and what is in them.
+//! The log directories of brokers, and the replicas in them.
 
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult,
@@ -10,11 +10,11 @@ use super::error::KafkaError;
 use super::topic_partition::TopicPartition;
 
 impl Cluster {
-    /// All directories of a broker; errors of single ones are in the response. `call` is what Java's AdminClient names
-    /// the call. Retried.
+    /// Describes all log directories of a broker, with retries. Errors of individual directories are left in the
+    /// response. `call` is the name of the call in Java's AdminClient.
     ///
     /// # Errors
-    /// When the broker does not answer, or refuses.
+    /// When the broker does not respond, or rejects the request.
     pub async fn describe_log_dirs(
         &self,
         call: &str,

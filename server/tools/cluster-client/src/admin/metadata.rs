@@ -11,19 +11,20 @@ use super::error::KafkaError;
 use super::topic_partition::TopicPartition;
 
 impl Cluster {
-    /// Metadata of these topics, or of all. Errors of single topics are in the response. Retried.
+    /// Fetches the metadata of `topics`, or of all topics if `None`, with retries. Errors of individual topics are left
+    /// in the response.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub async fn metadata(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, KafkaError> {
         self.metadata_of("metadata", &requests::metadata(topics))
             .await
     }
 
-    /// Sends a Metadata request to any node. Retried. `call` is what Java's AdminClient names the call.
+    /// Sends a Metadata request to any node, with retries. `call` is the name of the call in Java's AdminClient.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub(super) async fn metadata_of(
         &self,
         call: &str,
@@ -33,10 +34,10 @@ impl Cluster {
             .await
     }
 
-    /// The partitions of topics, each of which is named once. Retried.
+    /// Lists the partitions of `topics`, with retries. `topics` must not contain duplicates.
     ///
     /// # Errors
-    /// When there is no such topic, or nobody answers.
+    /// When there is no such topic, or no node responds.
     pub async fn partitions_of(
         &self,
         topics: &[&str],

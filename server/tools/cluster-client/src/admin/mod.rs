@@ -1,5 +1,5 @@
-//! A client of a whole cluster, as Kafka's AdminClient is one: finds the nodes, the leader of a partition and the
-//! coordinator of a group, and asks again where that may help.
+//! A client for a whole cluster, like Kafka's AdminClient. It discovers nodes, partition leaders and group
+//! coordinators, and retries requests that fail with retriable errors.
 
 mod bootstrap;
 mod cluster;
@@ -32,5 +32,5 @@ pub use topic_partition::{Results, TopicPartition, by_topic, flatten, offset_par
 pub use topics::{PartitionInfo, TopicDescription, TopicListing};
 pub use transactions::TransactionDescription;
 
-/// `request.timeout.ms` of Kafka's AdminClient, which a node is given for what it is asked to do.
+/// The default `request.timeout.ms` of Kafka's AdminClient. Sent in requests as the time that the node may take.
 pub const REQUEST_TIMEOUT_MS: i32 = 30_000;

@@ -18,11 +18,11 @@ use super::topic_partition::{Results, TopicPartition, by_topic, offset_parts};
 pub struct Committed {
     /// The offset of the next record to be read.
     pub offset: i64,
-    /// The leader epoch of the record before it, if it was reported.
+    /// The leader epoch of the last consumed record, if it was reported.
     pub leader_epoch: Option<i32>,
 }
 
-/// The group, and the member of it, in whose name offsets are committed.
+/// The group and the member on whose behalf offsets are committed.
 #[derive(Debug, Clone)]
 pub struct Committer {
     pub group: String,
@@ -32,7 +32,7 @@ pub struct Committer {
     pub generation: i32,
 }
 
-/// The first version of ListOffsets that accepts `timestamp`. Kafka has added the special ones below -2 in later
+/// The first version of ListOffsets that accepts `timestamp`. Kafka added the special timestamps below -2 in later
 /// versions.
 fn first_version_with(timestamp: i64) -> i16 {
     match timestamp {
@@ -45,7 +45,8 @@ fn first_version_with(timestamp: i64) -> i16 {
 }
 
 impl Cluster {
-    /// The offset at a timestamp, or at [`LATEST`](super::LATEST) or [`EARLIEST`](super::EARLIEST), of each partition; -1 where there is none.
+    /// Looks up each partition's offset for a timestamp, or for [`LATEST`](super::LATEST) or
+    /// [`EARLIEST`](super::EARLIEST). The offset is -1 if there is no match.
     ///
     /// # Errors
     /// When no node answers at all.
@@ -62,10 +63,10 @@ impl Cluster {
         .await
     }
 
-    /// As [`list_offsets`](Self::list_offsets), where all must be known.
+    /// Like [`list_offsets`](Self::list_offsets), but fails if any partition fails.
     ///
     /// # Errors
-    /// The error of the first partition that has one, too.
+    /// When no node responds, or the error of the first partition that failed.
     pub async fn all_offsets(
         &self,
         partitions: impl IntoIterator<Item = TopicPartition>,
@@ -81,7 +82,7 @@ impl Cluster {
     /// All offsets that a group has committed.
     ///
     /// # Errors
-    /// When the coordinator does not answer, or refuses.
+    /// When the coordinator does not respond, or rejects the request.
     pub async fn committed(
         &self,
         group: &str,
@@ -89,7 +90,8 @@ impl Cluster {
         self.fetch_offsets(group, None).await
     }
 
-    /// What a group has committed for these partitions, once no transaction has offsets for them pending (KIP-447).
+    /// A group's committed offsets for these partitions. Waits until no transaction has pending offsets for them
+    /// (KIP-447).
     pub(crate) async fn stable_offsets<'a>(
         &self,
         group: &str,
@@ -103,7 +105,8 @@ impl Cluster {
         self.fetch_offsets(group, Some(topics.collect())).await
     }
 
-    /// The offsets of all topics as they are, or the stable ones of these topics.
+    /// Fetches a group's stable offsets for `topics`. If `topics` is `None`, fetches the offsets of all topics without
+    /// waiting for pending transactions.
     async fn fetch_offsets(
         &self,
         group: &str,
@@ -120,7 +123,7 @@ impl Cluster {
                     .clone()
                     .with_require_stable(is_stable && version >= 7)
             };
-            // Later versions only add several groups, members and the ids of topics.
+            // Later versions only add batching of groups, member ids and topic ids.
             committed(&client.call_within(2..=7, request).await?.1)
         })
         .await
@@ -129,7 +132,7 @@ impl Cluster {
     /// Commits offsets.
     ///
     /// # Errors
-    /// When the coordinator does not answer, or the first partition that was refused.
+    /// When the coordinator does not respond, or the error of the first partition whose commit was rejected.
     pub async fn commit(
         &self,
         committer: &Committer,
@@ -148,7 +151,7 @@ impl Cluster {
     }
 }
 
-/// As [`Cluster::list_offsets`], of partitions that the node at the other end leads. One attempt.
+/// Like [`Cluster::list_offsets`], for partitions whose leader is the node of `client`. Does not retry.
 ///
 /// # Errors
 /// When the node cannot be reached or does not answer, which is retriable.

@@ -1,4 +1,4 @@
-//! The producers of a partition, and aborting a transaction there (KIP-664).
+//! Describing the producers of a partition, and aborting a hanging transaction in it (KIP-664).
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ pub struct AbortSpec {
     pub partition: TopicPartition,
     pub producer_id: i64,
     pub producer_epoch: i16,
-    /// At least the epoch in the producer's last marker.
+    /// Must be at least the coordinator epoch of the producer's last transaction marker.
     pub coordinator_epoch: i32,
 }
 
@@ -36,10 +36,11 @@ impl fmt::Display for AbortSpec {
 }
 
 impl Cluster {
-    /// The producers of these partitions on `broker`, or else on their leaders. Retried.
+    /// Describes the producers of these partitions, with retries. Asks `broker` if given, and otherwise each
+    /// partition's leader.
     ///
     /// # Errors
-    /// When nobody answers; what fails for one partition is its result.
+    /// When no node responds. An error of a single partition is returned in that partition's result.
     pub async fn describe_producers(
         &self,
         partitions: &[TopicPartition],
@@ -76,10 +77,11 @@ impl Cluster {
         }
     }
 
-    /// Has the partition's leader write an abort marker, without the coordinator. Retried.
+    /// Asks the partition's leader to write an abort marker, bypassing the transaction coordinator. Retries on
+    /// retriable errors.
     ///
     /// # Errors
-    /// When the leader refuses or does not answer.
+    /// When the leader rejects the request or does not respond.
     pub async fn abort_transaction(&self, spec: &AbortSpec) -> Result<(), KafkaError> {
         let topic = WritableTxnMarkerTopic::default()
             .with_name(topic_name(&spec.partition.topic))

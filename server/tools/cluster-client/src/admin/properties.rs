@@ -14,7 +14,7 @@ use kafka_protocol::protocol::StrBytes;
 use super::error::KafkaError;
 use crate::warnings::warn;
 
-/// Properties that are numbers of 64 bits in Kafka; all others have 32.
+/// The numeric properties that are 64-bit in Kafka. All others are 32-bit.
 const LONGS: &[&str] = &[
     "buffer.memory",
     "linger.ms",
@@ -32,7 +32,7 @@ const AT_LEAST_ONE: &[&str] = &[
     "max.poll.records",
 ];
 
-/// Properties that every client here knows.
+/// Properties that all clients in this crate support.
 const KNOWN: &[&str] = &[
     "bootstrap.servers",
     "client.id",
@@ -72,18 +72,19 @@ pub struct ClientProperties {
 }
 
 impl ClientProperties {
-    /// Reads a properties file; without one everything has its default.
+    /// Reads a properties file. If `file` is `None`, every property has its default.
     ///
     /// # Errors
-    /// When the file cannot be read or is no properties file, or asks for what this client does not speak.
+    /// When the file cannot be read or parsed, or asks for a protocol that this client does not support.
     pub fn load(file: Option<&Path>) -> Result<Self, KafkaError> {
         Self::load_with(file, &[])
     }
 
-    /// As [`load`](Self::load), with `overrides` over the file. References to config providers are resolved in both.
+    /// Like [`load`](Self::load), with `overrides` taking precedence over the file. Config provider references are
+    /// resolved in both.
     ///
     /// # Errors
-    /// Also when a config provider fails.
+    /// The errors of [`load`](Self::load), and when a config provider fails.
     pub fn load_with(file: Option<&Path>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
         let read = file.map(read_properties_file).transpose();
         let mut given = read
@@ -107,12 +108,12 @@ impl ClientProperties {
         Ok(properties)
     }
 
-    /// Sets a property over what was there.
+    /// Sets a property, overriding any earlier value.
     pub fn set(&mut self, key: &str, value: &str) {
         self.entries.push(Property::new(key, value));
     }
 
-    /// Sets a property unless it is set.
+    /// Sets a property unless it already has a value.
     pub fn set_default(&mut self, key: &str, value: &str) {
         self.entries.insert(0, Property::new(key, value));
     }
@@ -126,7 +127,7 @@ impl ClientProperties {
         self.entries.iter().rfind(|property| property.key == key)
     }
 
-    /// What the file and each override said for `key`, as it was written.
+    /// All values that the file and the overrides give for `key`, as they were written.
     pub fn given(&self, key: &str) -> impl Iterator<Item = &str> {
         let given = self
             .given
@@ -135,13 +136,15 @@ impl ClientProperties {
         given.map(|property| property.written.trim())
     }
 
-    /// The value for a message: the reference, not what a config provider gave for it.
+    /// The value of `key` to show in a message. A config provider reference stays unresolved, since it may resolve to a
+    /// secret.
     pub fn shown(&self, key: &str) -> &str {
         self.find(key)
             .map_or("", |property| property.written.trim())
     }
 
-    /// Refuses the value of `key` in Kafka's words, with its place in the file and a likelier cause if there is one.
+    /// Kafka's error for an invalid value of `key`, with the location in the file. If the line has a recognisable
+    /// mistake, that is reported instead of `reason`.
     pub(crate) fn invalid(&self, key: &str, reason: &str) -> KafkaError {
         let (property, value) = (self.find(key), self.shown(key));
         let mistake = property.and_then(Property::mistake);
@@ -152,7 +155,7 @@ impl ClientProperties {
         )
     }
 
-    /// Refuses a setting whose value may be a secret, with its place in the file.
+    /// An error for `key` with its location in the file, but without its value, which may be a secret.
     pub(super) fn unusable(&self, key: &str, reason: &str) -> KafkaError {
         self.placed(key, format!("{key}: {reason}"))
     }
@@ -164,7 +167,7 @@ impl ClientProperties {
         }
     }
 
-    /// A property that is `true` or `false`, in any case.
+    /// Parses a property as `true` or `false`, ignoring case.
     pub(crate) fn boolean(&self, key: &str) -> Result<Option<bool>, KafkaError> {
         let parsed = self.get(key).map(|text| text.to_ascii_lowercase().parse());
         parsed
@@ -177,9 +180,9 @@ impl ClientProperties {
         self.entries.iter().map(|property| property.key.as_str())
     }
 
-    /// Refuses what a client of Kafka knows and this one does not, rather than to do without it. A property that no such
-    /// client knows has no effect, and a warning says so, as Kafka's log does: a file may be meant for several clients.
-    /// `known` and `refused` are this client's own, besides those of all clients.
+    /// Rejects properties that Kafka's client supports and this client does not, rather than silently ignoring them. A
+    /// property that Kafka's client does not know either only causes a warning, as in Kafka, because one file may be
+    /// shared by several kinds of client. `known` and `refused` extend the lists that apply to all clients.
     ///
     /// # Errors
     /// For the first property that is refused.
@@ -222,7 +225,7 @@ impl ClientProperties {
                 )),
                 (None, Some(place)) if is_text => {
                     warn(&format!(
-                        "{place}: this is no {client} property and has no effect."
+                        "{place}: this is not a {client} property and has no effect."
                     ));
                 }
                 (None, _) => warn(&format!(
@@ -233,10 +236,10 @@ impl ClientProperties {
         Ok(())
     }
 
-    /// A property that is a number, 0 or more where it is set (some 1 or more).
+    /// Parses a numeric property, or returns `default` if it is not set. The minimum is 0, or 1 for some properties.
     ///
     /// # Errors
-    /// In Kafka's words when it is none, or too small or too large a one.
+    /// Kafka's error message if the value is not a number or is out of range.
     pub fn number<N: TryFrom<i64>>(&self, key: &str, default: N) -> Result<N, KafkaError> {
         let Some(value) = self.get(key) else {
             return Ok(default);
@@ -258,18 +261,18 @@ impl ClientProperties {
         number.ok_or_else(no_number)
     }
 
-    /// A property in milliseconds.
+    /// Parses a property as a duration in milliseconds.
     ///
     /// # Errors
-    /// When it is no number.
+    /// When the value is not a valid number.
     pub fn millis(&self, key: &str, default: u64) -> Result<Duration, KafkaError> {
         self.number(key, default).map(Duration::from_millis)
     }
 
-    /// How the network client is to behave.
+    /// The configuration of the underlying network client.
     ///
     /// # Errors
-    /// When a property does not parse, or a store or the JAAS entry cannot be used.
+    /// When a property is invalid, or the keystore, the truststore or the JAAS entry cannot be used.
     pub(super) fn client_config(&self, client_id: &str) -> Result<Arc<ClientConfig>, KafkaError> {
         let client_id = self.get("client.id").unwrap_or(client_id).to_owned();
         let defaults = ClientConfig::named(StrBytes::from_string(client_id));
@@ -286,12 +289,12 @@ impl ClientProperties {
     }
 }
 
-/// The entries of a properties file, in order, with a warning for each that was probably meant differently.
+/// Reads the entries of a properties file in order, and warns about each entry that looks like a mistake.
 ///
 /// # Errors
-/// When the file cannot be read or is no properties file; the text begins with its name.
+/// When the file cannot be read or parsed. The message begins with the file name.
 pub fn read_properties(file: &Path) -> Result<Vec<(String, String)>, String> {
-    // These take any characters: `key.separator=\ ` means a blank.
+    // Properties with these suffixes may contain any characters: `key.separator=\ ` means a space.
     const FREE_TEXT: [&str; 4] = [".separator", ".delimiter", ".literal", ".marker"];
     let mut entries = Vec::new();
     for property in read_properties_file(file).map_err(|error| error.to_string())? {

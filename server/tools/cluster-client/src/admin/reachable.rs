@@ -1,4 +1,4 @@
-//! The first of several nodes that can be reached.
+//! Finding a reachable node among several.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,18 +9,19 @@ use tokio::time::sleep;
 
 use super::error::KafkaError;
 
-/// How long a node is waited for before the next is connected to as well.
+/// How long a connection attempt runs before an attempt to the next node starts in parallel.
 const HEAD_START: Duration = Duration::from_millis(300);
 
-/// Asks one of these nodes after the other until one answers, first those that are connected to.
+/// Tries `ask` on one node after another until one responds, starting with nodes that have an open connection.
 ///
 /// # Errors
-/// The error of the last one, or the first that is not retriable.
+/// The last node's error, or the first error that is not retriable.
 pub(super) async fn ask_any<T>(
     mut clients: Vec<Arc<Client>>,
     ask: impl AsyncFn(&Client) -> Result<T, ClientError>,
 ) -> Result<T, KafkaError> {
-    let mut last = KafkaError::retriable("TimeoutException", "there is no node to ask");
+    let mut last =
+        KafkaError::retriable("TimeoutException", "no node is available for the request");
     while !clients.is_empty() {
         let index = first_reachable(&clients).await?;
         match ask(&clients.remove(index)).await {

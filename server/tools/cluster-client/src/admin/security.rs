@@ -1,4 +1,4 @@
-//! The TLS and the login that a client's properties ask for.
+//! Builds a client's TLS and SASL configuration from its properties.
 
 use highwater_client::ClientSecurity;
 use highwater_config::{SecurityProtocol, check_java_options, java_defaults, keys};
@@ -21,7 +21,8 @@ impl ClientProperties {
         })
     }
 
-    /// Reads the stores, and without `sasl.jaas.config` the JAAS file that the options for Java name.
+    /// Loads the keystore, the truststore and the SASL credentials. If `sasl.jaas.config` is not set, reads the JAAS
+    /// file that the Java system properties name.
     pub(super) fn security(&self, java: &SystemProperties) -> Result<ClientSecurity, KafkaError> {
         let protocol = self.security_protocol()?;
         let given =
@@ -68,7 +69,7 @@ impl ClientProperties {
         .map_err(|error| self.unusable(&error.key, &error.reason))
     }
 
-    /// For a key of TLS or SASL, whether `security.protocol` has a use for it.
+    /// Whether a TLS or SASL property applies to the configured `security.protocol`; `None` for any other property.
     pub(super) fn has_use_for(&self, key: &str) -> Option<bool> {
         let protocol = self.security_protocol().ok()?;
         let is_known =

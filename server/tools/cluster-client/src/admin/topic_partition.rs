@@ -31,10 +31,10 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// What there is for each partition: a value, or why there is none.
+/// A value or an error for each partition.
 pub type Results<T> = BTreeMap<TopicPartition, Result<T, KafkaError>>;
 
-/// The form in which [`highwater_client::requests`] takes an offset in each of some partitions.
+/// Converts per-partition offsets to the form that [`highwater_client::requests`] expects.
 pub fn offset_parts(
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> impl Iterator<Item = (&str, i32, i64)> {

@@ -20,17 +20,17 @@ use super::error::KafkaError;
 pub struct TopicListing {
     pub name: String,
     pub id: Uuid,
-    /// Its partitions, ascending.
+    /// The partition indexes, in ascending order.
     pub partitions: Vec<i32>,
 }
 
-/// All there is to know about a topic's partitions.
+/// A topic with the leader, replicas and ISR of each partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicDescription {
     pub name: String,
-    /// Its id; nil where the broker reports none.
+    /// The topic id; nil if the broker reports none.
     pub id: Uuid,
-    /// Its partitions, ascending.
+    /// The partitions, sorted by index.
     pub partitions: Vec<PartitionInfo>,
 }
 
@@ -38,20 +38,20 @@ pub struct TopicDescription {
 pub struct PartitionInfo {
     pub partition: i32,
     pub leader: Option<i32>,
-    /// The brokers of its replicas, the preferred leader first.
+    /// The broker ids of the replicas, the preferred leader first.
     pub replicas: Vec<i32>,
     pub isr: Vec<i32>,
-    /// Its eligible leader replicas (KIP-966), where the response reports them.
+    /// The eligible leader replicas (KIP-966), if the response reports them.
     pub elr: Option<Vec<i32>>,
     /// The last known eligible leader replicas, where the response reports them.
     pub last_known_elr: Option<Vec<i32>>,
 }
 
 impl Cluster {
-    /// All topics, by name. Retried.
+    /// Lists all topics, sorted by name, with retries.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no node responds.
     pub async fn list_topics(&self) -> Result<Vec<TopicListing>, KafkaError> {
         let response = self
             .metadata_of("listTopics", &requests::metadata(None))
@@ -62,10 +62,10 @@ impl Cluster {
         Ok(topics)
     }
 
-    /// These topics, in the order of their names, at most `limit` partitions a response. Retried.
+    /// Describes topics in the order of their names, with retries. Asks for at most `limit` partitions per response.
     ///
     /// # Errors
-    /// When nobody answers or a topic does not exist.
+    /// When no node responds or a topic does not exist.
     pub async fn describe_topics(
         &self,
         names: &[&str],
@@ -121,10 +121,10 @@ impl Cluster {
         Ok(topics)
     }
 
-    /// The topic with an id. Retried.
+    /// Describes the topic with this topic id, with retries.
     ///
     /// # Errors
-    /// When nobody answers or there is no such topic.
+    /// When no node responds or there is no such topic.
     pub async fn describe_topic_id(&self, id: Uuid) -> Result<TopicDescription, KafkaError> {
         let topic = MetadataRequestTopic::default()
             .with_topic_id(id)

@@ -14,7 +14,7 @@ use super::cluster::Cluster;
 use super::error::KafkaError;
 use super::topic_partition::TopicPartition;
 
-/// FindCoordinator's type of key for a transactional id.
+/// The FindCoordinator key type for a transactional id.
 const TRANSACTION_KEY: i8 = 1;
 
 /// A transactional id as its coordinator describes it.
@@ -26,7 +26,7 @@ pub struct TransactionDescription {
 }
 
 impl TransactionDescription {
-    /// The partitions that will still get a marker.
+    /// The transaction's partitions that have no commit or abort marker yet.
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
         self.state.topics.iter().flat_map(|topic| {
             let indexes = topic.partitions.iter();
@@ -36,10 +36,10 @@ impl TransactionDescription {
 }
 
 impl Cluster {
-    /// The transactional ids that pass the request's filters, each with its coordinator. Retried.
+    /// The transactional ids that pass the request's filters, each with its coordinator. Retries on retriable errors.
     ///
     /// # Errors
-    /// When a broker refuses or does not answer.
+    /// When a broker rejects the request or does not respond.
     pub async fn list_transactions(
         &self,
         request: &ListTransactionsRequest,
@@ -56,10 +56,10 @@ impl Cluster {
         Ok(listed)
     }
 
-    /// Describes a transactional id; `None` when the coordinator does not know it. Retried.
+    /// Describes a transactional id; `None` when the coordinator does not know it. Retries on retriable errors.
     ///
     /// # Errors
-    /// When the coordinator refuses or does not answer.
+    /// When the coordinator rejects the request or does not respond.
     pub async fn describe_transaction(
         &self,
         id: &str,
@@ -85,7 +85,7 @@ impl Cluster {
     /// Fences the producer of a transactional id and aborts its transaction. Returns the next producer id and epoch.
     ///
     /// # Errors
-    /// When the coordinator refuses or does not answer.
+    /// When the coordinator rejects the request or does not respond.
     pub async fn init_transactions(
         &self,
         id: &str,
@@ -109,8 +109,8 @@ impl Cluster {
         Ok((response.producer_id.0, response.producer_epoch))
     }
 
-    /// Sends a request to the coordinator of `id` until it succeeds or fails for good. `known` keeps the coordinator
-    /// from call to call.
+    /// Sends a request to the coordinator of the transactional id `id`, with retries. `known` caches the coordinator's
+    /// broker id between calls.
     pub(crate) async fn call_transaction_coordinator<R: Request + Clone>(
         &self,
         call: &str,

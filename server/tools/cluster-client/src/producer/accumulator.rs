@@ -1,4 +1,5 @@
-//! Records on their way into batches, and batches on their way to the leaders. No I/O: time is an argument.
+//! Collects records into batches, and queues the batches of each partition until they can be sent. This module does no
+//! I/O, and callers pass in the current time.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -15,7 +16,8 @@ struct Queue {
     open: Option<Batch>,
     ready: VecDeque<Batch>,
     in_flight: usize,
-    /// Something failed: nothing is sent before all that is on its way has come back, so that the order stays.
+    /// Set after a batch has failed. To preserve ordering, nothing more is sent until all in-flight batches have
+    /// returned.
     is_retrying: bool,
     not_before: Option<Instant>,
     next_sequence: i32,
@@ -26,14 +28,15 @@ impl Queue {
         self.ready.extend(self.open.take());
     }
 
-    /// The batch that takes the next record if it has room: also a complete one that waits to be sent may grow.
+    /// The batch to which the next record is appended if it fits. This may be a closed batch that has not been sent
+    /// yet.
     fn growing(&self) -> Option<&Batch> {
         self.open
             .as_ref()
             .or_else(|| self.ready.back().filter(|batch| batch.is_growing()))
     }
 
-    /// Makes the batch that may grow the open one.
+    /// Reopens the last closed batch, if no batch is open and that one can still accept records.
     fn reopen(&mut self) {
         if self.open.is_none() && self.growing().is_some() {
             self.open = self.ready.pop_back();
@@ -46,13 +49,13 @@ impl Queue {
         !(self.ready.is_empty() || rests || must_wait)
     }
 
-    /// The oldest batch that is not on its way.
+    /// The oldest batch that is not in flight.
     fn oldest(&self) -> Option<&Batch> {
         self.ready.front().or(self.open.as_ref())
     }
 }
 
-/// A batch that was not acknowledged in time.
+/// A batch that was not acknowledged within `delivery.timeout.ms`.
 #[derive(Debug)]
 pub(super) struct Expired {
     pub(super) partition: i32,
@@ -74,10 +77,10 @@ pub(super) struct Accumulator {
     batch_size: usize,
     linger: Duration,
     delivery_timeout: Duration,
-    /// What each batch starts from.
+    /// The template for new batches.
     empty: RecordBatchBuilder,
     queues: BTreeMap<i32, Queue>,
-    /// Bytes of the buffer that no batch takes.
+    /// The bytes of `buffer.memory` that are not allocated to a batch.
     available_memory: usize,
 }
 
@@ -97,18 +100,18 @@ impl Accumulator {
         }
     }
 
-    /// Bytes of the buffer that no batch takes.
+    /// The bytes of `buffer.memory` that are not allocated to a batch.
     pub(super) fn available_memory(&self) -> usize {
         self.available_memory
     }
 
-    /// Bytes that a batch takes of the buffer which this record begins, as in Kafka: a batch has all its memory from
-    /// the beginning.
+    /// The buffer memory that a new batch starting with `record` needs. As in Kafka, a batch reserves all its memory
+    /// when it is created.
     pub(super) fn memory_of_batch(&self, record: &Record) -> usize {
         memory_of_batch(record, self.batch_size)
     }
 
-    /// Whether there is a batch for the record, or memory for one.
+    /// Whether the record fits into an existing batch, or there is enough memory for a new batch.
     pub(super) fn has_capacity(&self, partition: i32, record: &Record) -> bool {
         let queue = self.queues.get(&partition);
         let has_batch = queue
@@ -117,14 +120,15 @@ impl Accumulator {
         has_batch || self.memory_of_batch(record) <= self.available_memory
     }
 
-    /// Whether every record is acknowledged or given up.
+    /// Whether every record has been acknowledged or has failed.
     pub(super) fn is_empty(&self) -> bool {
         self.queues
             .values()
             .all(|queue| queue.open.is_none() && queue.ready.is_empty() && queue.in_flight == 0)
     }
 
-    /// Adds a record, for which there must be [room](Self::has_capacity); whether a batch is complete with it.
+    /// Appends a record, and returns whether that closed a batch. The caller must have checked
+    /// [`has_capacity`](Self::has_capacity).
     pub(super) fn append(&mut self, partition: i32, record: &Record, now: Instant) -> bool {
         let queue = self.queues.entry(partition).or_default();
         let has_batch = queue
@@ -150,7 +154,7 @@ impl Accumulator {
         completes_another || (queue.open.is_none() && (is_full || !was_complete))
     }
 
-    /// Completes the batches that have waited long enough, or all.
+    /// Closes the batches that have been open for `linger.ms`, or every open batch if `all` is set.
     pub(super) fn close(&mut self, now: Instant, all: bool) {
         for queue in self.queues.values_mut() {
             let opened = queue.open.as_ref().map(|batch| batch.created);
@@ -160,7 +164,7 @@ impl Accumulator {
         }
     }
 
-    /// When after `now` a batch has waited long enough, may be tried again, or expires.
+    /// The next time after `now` at which a batch's linger time, retry backoff or delivery timeout ends.
     pub(super) fn next_deadline(&self, now: Instant) -> Option<Instant> {
         let of_queue = |queue: &Queue| {
             let opened = queue.open.as_ref().map(|batch| batch.created);
@@ -177,7 +181,7 @@ impl Accumulator {
         self.queues.values().filter_map(of_queue).min()
     }
 
-    /// Takes out the batches that are not on their way and for which the time for delivery is over.
+    /// Removes and returns the batches that have exceeded `delivery.timeout.ms` and are not in flight.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<Expired> {
         let mut expired = Vec::new();
         for (partition, queue) in &mut self.queues {
@@ -195,7 +199,7 @@ impl Accumulator {
                 });
             }
             if expired.len() > before {
-                // What failed may be gone.
+                // The batches that were waiting for a retry may just have expired.
                 queue.is_retrying &= queue.ready.iter().any(|batch| batch.failures > 0);
             }
         }
@@ -214,7 +218,7 @@ impl Accumulator {
         })
     }
 
-    /// Takes the next batch of each of these partitions that may be sent, up to so many bytes.
+    /// Removes the next sendable batch of each of these partitions, up to `max_bytes` in total.
     ///
     /// # Errors
     /// When a batch cannot be compressed.
@@ -245,7 +249,8 @@ impl Accumulator {
                 break;
             }
             if let Some(mut batch) = queue.ready.pop_front() {
-                // Not when it was sealed: one that expires before it is sent must leave no gap.
+                // The sequence advances when a batch is sent, not when it is sealed, so that a batch that expires
+                // unsent leaves no gap.
                 if !batch.is_in_sequence {
                     batch.is_in_sequence = true;
                     queue.next_sequence = increment_sequence(queue.next_sequence, batch.count());
@@ -260,7 +265,7 @@ impl Accumulator {
         Ok(taken)
     }
 
-    /// Notes that a batch that was on its way is acknowledged or given up.
+    /// Releases the memory of an in-flight batch that has been acknowledged or has failed permanently.
     pub(super) fn on_done(&mut self, partition: i32, batch: &Batch) {
         if let Some(queue) = self.queues.get_mut(&partition) {
             queue.in_flight = queue.in_flight.saturating_sub(1);
@@ -268,7 +273,7 @@ impl Accumulator {
         self.available_memory += batch.memory;
     }
 
-    /// Puts a batch back, before those that were sent after it.
+    /// Queues a failed batch for a retry, ahead of the batches that were sent after it.
     pub(super) fn on_retry(&mut self, partition: i32, mut batch: Batch, not_before: Instant) {
         let queue = self.queues.entry(partition).or_default();
         queue.in_flight = queue.in_flight.saturating_sub(1);
@@ -283,19 +288,19 @@ impl Accumulator {
         queue.ready.insert(place, batch);
     }
 
-    /// Whether a batch of the partition waits to be tried again.
+    /// Whether a batch of the partition is waiting for a retry.
     pub(super) fn is_retrying(&self, partition: i32) -> bool {
         self.queues
             .get(&partition)
             .is_some_and(|queue| queue.is_retrying)
     }
 
-    /// Whether nothing is on its way.
+    /// Whether no batch is in flight.
     pub(super) fn is_quiet(&self) -> bool {
         self.queues.values().all(|queue| queue.in_flight == 0)
     }
 
-    /// Begins all sequences again, for a new producer id. Only when nothing is on its way.
+    /// Restarts all sequence numbers at 0 for a new producer id. No batch may be in flight.
     pub(super) fn reset_sequences(&mut self) {
         for queue in self.queues.values_mut() {
             queue.next_sequence = 0;

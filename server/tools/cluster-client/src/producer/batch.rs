@@ -1,4 +1,4 @@
-//! A batch on its way from the first record to the answer.
+//! A producer's record batch, from its first record until the broker's response.
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{BatchError, RecordBatchBuilder};
@@ -13,20 +13,21 @@ pub(super) type ProducerId = (i64, i16);
 #[derive(Debug, Clone)]
 pub(super) struct Batch {
     builder: RecordBatchBuilder,
-    /// What is sent; made when it is sent first.
+    /// The encoded batch, which is built just before it is first sent.
     sealed: Option<Bytes>,
     pub(super) records: Vec<Pending>,
-    /// When it was begun, with its first record.
+    /// When the first record was appended.
     pub(super) created: Instant,
-    /// What it takes of the buffer, in bytes.
+    /// The bytes of `buffer.memory` that the batch has reserved.
     pub(super) memory: usize,
     pub(super) failures: u32,
-    /// Whether the sequence goes on after it: it was sent with the producer id that is used now.
+    /// Whether the batch has been sent with the current producer id, so that the partition's next sequence number
+    /// already accounts for it.
     pub(super) is_in_sequence: bool,
 }
 
 impl Batch {
-    /// An empty batch that takes so many bytes of the buffer.
+    /// An empty batch that reserves `memory` bytes of the buffer.
     pub(super) fn new(builder: RecordBatchBuilder, memory: usize, now: Instant) -> Self {
         Batch {
             builder,
@@ -39,7 +40,7 @@ impl Batch {
         }
     }
 
-    /// Bytes of its records before compression.
+    /// The size of the batch before compression.
     pub(super) fn uncompressed_size_in_bytes(&self) -> usize {
         self.builder.uncompressed_size_in_bytes()
     }
@@ -49,7 +50,7 @@ impl Batch {
         self.sealed.is_none() && self.failures == 0
     }
 
-    /// Adds a record, which is handed over now.
+    /// Appends a record that the application passed to the producer at `now`.
     pub(super) fn append(&mut self, record: &Record, now: Instant) {
         let headers = record.headers.iter();
         let headers: Vec<_> = headers
@@ -61,12 +62,12 @@ impl Batch {
         self.records.push(Pending::of(record, now));
     }
 
-    /// How many records it has, as sequences count them.
+    /// The number of records, by which the batch advances the sequence number.
     pub(super) fn count(&self) -> i32 {
         i32::try_from(self.records.len()).unwrap_or(i32::MAX)
     }
 
-    /// Whether its bytes are made.
+    /// Whether the batch has been encoded.
     pub(super) fn is_sealed(&self) -> bool {
         self.sealed.is_some()
     }
@@ -75,10 +76,10 @@ impl Batch {
         self.sealed.clone().unwrap_or_default()
     }
 
-    /// Makes the bytes, with this first sequence number.
+    /// Encodes the batch, with `sequence` as its base sequence number.
     ///
     /// # Errors
-    /// When it cannot be compressed.
+    /// When compression fails.
     pub(super) fn seal(&mut self, id: Option<ProducerId>, sequence: i32) -> Result<(), BatchError> {
         let mut builder = self.builder.clone();
         if let Some((id, epoch)) = id {
@@ -88,7 +89,7 @@ impl Batch {
         Ok(())
     }
 
-    /// Forgets the bytes, so that they are made again with another producer id.
+    /// Discards the encoded bytes, so that the batch is encoded again with a new producer id.
     pub(super) fn unseal(&mut self) {
         self.sealed = None;
         self.is_in_sequence = false;

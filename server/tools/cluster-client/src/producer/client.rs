@@ -18,14 +18,14 @@ use super::request;
 use super::transaction::Transaction;
 use crate::admin::{Cluster, KafkaError};
 
-/// A record that is acknowledged or given up.
+/// The result of a record that has been acknowledged or has failed.
 #[derive(Debug, Clone)]
 pub struct Completion {
-    /// What the producer remembered of the record.
+    /// The record's send time and sizes.
     pub record: Pending,
     /// When the outcome became known.
     pub at: Instant,
-    /// Why it was given up.
+    /// Why the record failed; `None` if it was acknowledged.
     pub error: Option<KafkaError>,
 }
 
@@ -34,38 +34,39 @@ pub struct Producer {
     pub(super) cluster: Arc<Cluster>,
     pub(super) config: ProducerConfig,
     pub(super) topic: String,
-    /// The leader of each partition, where it has one.
+    /// The leader of each partition, by index; `None` for a partition without a leader.
     pub(super) leaders: Vec<Option<i32>>,
-    /// The leaders have to be learned again.
+    /// Tracks whether the leaders need a metadata refresh.
     pub(super) leaders_refresh: Refresh,
     pub(super) id: Option<ProducerId>,
-    /// Another producer id is needed; nothing is sent before it is there.
+    /// Tracks whether a new producer id is needed. No batch is sent until the new id has arrived.
     pub(super) id_refresh: Refresh,
     pub(super) transaction: Option<Transaction>,
     pub(super) partitioner: Partitioner,
     pub(super) accumulator: Accumulator,
-    /// All that is asked of the cluster and not answered.
+    /// All requests and connection attempts in flight.
     pub(super) requests: FuturesUnordered<InFlight>,
-    /// Produce requests on their way to each leader.
+    /// The number of in-flight Produce requests to each leader.
     pub(super) in_flight: BTreeMap<i32, usize>,
-    /// Leaders to which a connection is made.
+    /// Leaders to which a connection attempt is in progress.
     pub(super) connecting: BTreeSet<i32>,
-    /// Leaders that could not be reached when that was tried last.
+    /// Leaders to which the last connection attempt failed.
     pub(super) unreachable: BTreeSet<i32>,
-    /// Leaders that have answered: only to them several requests are sent at a time, so that none overtakes another
-    /// while the connection is made.
+    /// Leaders that have sent a response. Only these get several requests at a time, so that requests cannot be
+    /// reordered while a connection is being established.
     pub(super) answered: BTreeSet<i32>,
-    /// Leaders that closed the connection after something that they do not answer (`acks=0`): nothing is sent to them
-    /// before the leaders are learned again.
+    /// Leaders that closed the connection after a request with `acks=0`, which is a broker's only way to report an
+    /// error for it. Nothing is sent to them until the metadata has been refreshed.
     pub(super) refusing: BTreeSet<i32>,
     pub(super) completions: VecDeque<Completion>,
 }
 
 impl Producer {
-    /// A producer to this topic, which may be created by asking for it.
+    /// Creates a producer for `topic`. Its Metadata request may auto-create the topic.
     ///
     /// # Errors
-    /// When the topic is not there in time, or an idempotent producer gets no id.
+    /// When the topic does not appear in the metadata within `max.block.ms`, or an idempotent producer cannot get a
+    /// producer id.
     pub async fn new(
         cluster: Cluster,
         topic: &str,
@@ -153,17 +154,17 @@ impl Producer {
         }
     }
 
-    /// Takes a record over; waits up to `max.block.ms` where the buffer has no room. One that is too large, or for which
-    /// there is no room in time, is given up.
+    /// Queues a record for sending. Waits up to `max.block.ms` if the buffer is full. A record that is too large, or
+    /// for which that wait times out, is reported as a failed completion.
     ///
     /// # Errors
-    /// When nothing can be sent any more, or no batch fits into the buffer.
+    /// When the producer has had a fatal error, or `batch.size` exceeds `buffer.memory`.
     pub async fn send(&mut self, record: Record) -> Result<(), KafkaError> {
         if let Some(error) = self.too_large(&record) {
             self.give_up(&record, error);
             return Ok(());
         }
-        // A record that is larger than the buffer was refused.
+        // A record larger than the buffer was rejected above, so only `batch.size` can exceed the buffer here.
         let (batch_size, buffer_memory) = (self.config.batch_size, self.config.buffer_memory);
         if batch_size > buffer_memory {
             return Err(KafkaError::of_client(
@@ -191,7 +192,7 @@ impl Producer {
                 self.give_up(&record, error);
                 return Ok(());
             }
-            // Nothing that lingers gets longer while all wait for room.
+            // Lingering batches cannot grow while the caller waits for buffer memory, so send them now.
             if self.accumulator.is_quiet() {
                 self.accumulator.close(Instant::now(), true);
             }
@@ -200,14 +201,14 @@ impl Producer {
         let now = Instant::now();
         if self.accumulator.append(partition, &record, now) {
             self.pump(now)?;
-            // Lets the runtime look at the sockets.
+            // Let the runtime poll the sockets.
             tokio::task::yield_now().await;
             self.take_answers()?;
         }
         Ok(())
     }
 
-    /// Fails a record that is in no batch.
+    /// Fails a record that has not been added to a batch.
     pub(super) fn give_up(&mut self, record: &Record, error: KafkaError) {
         if let Some(transaction) = &mut self.transaction {
             transaction.fail(&error);
@@ -252,10 +253,10 @@ impl Producer {
         ))
     }
 
-    /// Waits until every record is acknowledged or given up.
+    /// Waits until every record has been acknowledged or has failed.
     ///
     /// # Errors
-    /// When nothing can be sent any more.
+    /// When the producer has had a fatal error.
     pub async fn flush(&mut self) -> Result<(), KafkaError> {
         self.accumulator.close(Instant::now(), true);
         while !self.accumulator.is_empty() {
@@ -267,7 +268,8 @@ impl Producer {
     /// Commits the records that were sent since the last commit.
     ///
     /// # Errors
-    /// Without `transactional.id`, when one of the records was given up, or when the coordinator refuses.
+    /// When `transactional.id` is not set, a record of the transaction has failed, or the coordinator rejects the
+    /// commit.
     pub async fn commit_transaction(&mut self) -> Result<(), KafkaError> {
         self.flush().await?;
         let Some(transaction) = &mut self.transaction else {
@@ -281,10 +283,10 @@ impl Producer {
         Ok(())
     }
 
-    /// Works until this time.
+    /// Sends batches and handles responses until `deadline`.
     ///
     /// # Errors
-    /// When nothing can be sent any more.
+    /// When the producer has had a fatal error.
     pub async fn work_until(&mut self, deadline: Instant) -> Result<(), KafkaError> {
         while Instant::now() < deadline {
             self.step(Some(deadline)).await?;
@@ -292,12 +294,12 @@ impl Producer {
         Ok(())
     }
 
-    /// The records that were acknowledged or given up since the last call.
+    /// The records that have been acknowledged or have failed since the last call.
     pub fn completions(&mut self) -> impl Iterator<Item = Completion> {
         self.completions.drain(..)
     }
 
-    /// Sends what may be sent, and waits for an answer, for the next thing to do, or for `limit`.
+    /// Sends the batches that are ready, and waits for a response, the next timer or `limit`, whichever comes first.
     pub(super) async fn step(&mut self, limit: Option<Instant>) -> Result<(), KafkaError> {
         let now = Instant::now();
         self.pump(now)?;
@@ -329,7 +331,7 @@ impl Producer {
         self.take_answers()
     }
 
-    /// Takes the answers that are there.
+    /// Handles the responses that have already arrived and sends the batches that are ready, without waiting.
     pub(super) fn take_answers(&mut self) -> Result<(), KafkaError> {
         while let Some(Some(outcome)) = self.requests.next().now_or_never() {
             self.settle(outcome)?;

@@ -35,43 +35,43 @@ const REFUSED: &[&str] = &[
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct ProducerConfig {
-    /// How many replicas must have a batch before it is acknowledged: -1 for all in sync, 1 for the
-    /// leader, 0 for none: then it is acknowledged as soon as it is written to the socket.
+    /// Which replicas must have a batch before it is acknowledged: -1 for all in-sync replicas, and 1 for the leader.
+    /// With 0, a batch counts as acknowledged as soon as it is written to the socket.
     pub acks: i16,
     /// Size at which a batch is sent, in bytes before compression.
     pub batch_size: usize,
     /// How long a batch waits for more records.
     pub linger: Duration,
     pub compression: Compression,
-    /// Whether batches have sequence numbers, so that a repeated one is stored once (KIP-98).
+    /// Whether batches have sequence numbers, so that a retried batch is stored only once (KIP-98).
     pub(crate) is_idempotent: bool,
-    /// Requests that may wait for the response of one broker.
+    /// The maximum number of in-flight requests per broker.
     pub(crate) max_in_flight: usize,
     /// The largest record and the largest request, in bytes.
     #[doc(hidden)]
     pub max_request_size: usize,
-    /// Bytes of the batches that are not acknowledged, at most; each counts with at least its full size.
+    /// The memory limit for unacknowledged batches, in bytes. Each batch counts as at least `batch.size`.
     pub(crate) buffer_memory: usize,
-    /// Attempts after the first.
+    /// How many times a failed batch is retried.
     pub retries: u32,
     /// How long a batch may take from its first record to being acknowledged.
     pub(crate) delivery_timeout: Duration,
-    /// How long the metadata of the topic may take, and how long a record waits for room in the buffer.
+    /// How long to wait for the topic's metadata, or for free buffer memory.
     pub(crate) max_block: Duration,
     /// How long a broker may wait for its replicas.
     pub(crate) request_timeout: Duration,
     pub(crate) retry_backoff: Duration,
-    /// With one, all records are sent in transactions.
+    /// If set, all records are sent in transactions.
     pub(crate) transactional_id: Option<String>,
     /// How long a transaction may stay open before the coordinator aborts it.
     pub(crate) transaction_timeout_ms: i32,
 }
 
 impl ProducerConfig {
-    /// Reads the properties; what is not set has Kafka's default.
+    /// Parses the producer's properties, using Kafka's defaults for any that are not set.
     ///
     /// # Errors
-    /// For a property that is wrong or not supported.
+    /// When a property is invalid or not supported.
     pub fn of(properties: &ClientProperties) -> Result<Self, KafkaError> {
         properties.check_known("producer", KNOWN, REFUSED)?;
         let acks = match properties.get("acks").unwrap_or("all") {
@@ -124,7 +124,8 @@ fn transactional_id(
     }
 }
 
-/// A batch must be able to linger and be sent once; the default yields to that.
+/// Parses `delivery.timeout.ms`, which must be at least `least`, the time for a batch to linger and be sent once. The
+/// default is raised to that minimum, but a smaller explicit value is an error.
 fn delivery_timeout(
     properties: &ClientProperties,
     least: Duration,

@@ -11,33 +11,33 @@ use tokio::time::Instant;
 use super::batch::{Batch, ProducerId};
 use crate::admin::KafkaError;
 
-/// What became of something that was asked.
+/// The result of a request or a connection attempt.
 pub(super) enum Outcome {
-    /// Of a Produce request: the error of each partition that has one, or the one of the whole request.
+    /// The result of a Produce request: the errors of individual partitions, or an error for the whole request.
     Produced {
         leader: i32,
         batches: Vec<(i32, Batch)>,
         result: Result<BTreeMap<i32, KafkaError>, KafkaError>,
     },
-    /// Of the attempt to connect to a leader.
+    /// The result of connecting to a leader.
     Connected {
         leader: i32,
         result: Result<(), ClientError>,
     },
-    /// The leader of each partition.
+    /// The result of a metadata refresh: the leader of each partition.
     Leaders(Result<BTreeMap<usize, Option<i32>>, KafkaError>),
-    /// Another producer id.
+    /// The result of requesting a new producer id.
     Id(Result<ProducerId, KafkaError>),
 }
 
 pub(super) type InFlight = Pin<Box<dyn Future<Output = Outcome>>>;
 
-/// Something that the cluster has to be asked for, again and again until it is there.
+/// The state of a request for metadata or for a producer id, which is retried until it succeeds.
 #[derive(Debug, Default)]
 pub(super) struct Refresh {
     pub(super) is_needed: bool,
     pub(super) is_in_flight: bool,
-    /// The backoff after an attempt that did not help.
+    /// When the backoff after an unsuccessful attempt ends.
     pub(super) not_before: Option<Instant>,
 }
 
@@ -46,7 +46,7 @@ impl Refresh {
         self.is_needed = true;
     }
 
-    /// Whether to ask now; it is noted that this is done.
+    /// Returns whether the request should be sent now, and if so marks it as in flight.
     pub(super) fn begin(&mut self, now: Instant) -> bool {
         let begins =
             self.is_needed && !self.is_in_flight && self.not_before.is_none_or(|at| now >= at);

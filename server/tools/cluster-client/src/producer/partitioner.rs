@@ -2,8 +2,8 @@
 
 use highwater_wire::java::partition_of_key;
 
-/// Records with a key go where the key's hash says; those without stay with one partition for a batch's size of bytes
-/// (KIP-794), and prefer partitions that have a leader.
+/// Partitions records with a key by the key's hash. Records without a key stick to one partition for `batch.size` bytes
+/// (KIP-794), preferring partitions that have a leader.
 #[derive(Debug)]
 pub(super) struct Partitioner {
     batch_size: usize,
@@ -23,8 +23,8 @@ impl Partitioner {
         }
     }
 
-    /// The partition of a record of so many bytes, of a topic whose partitions are led by `leaders`. `random` chooses the
-    /// next for those without a key; it is asked only when there is one to choose.
+    /// Chooses the partition for a record of size `bytes`. `leaders` has the leader of each partition. `random` is
+    /// called only when a new sticky partition must be chosen.
     pub(super) fn choose(
         &mut self,
         key: Option<&[u8]>,

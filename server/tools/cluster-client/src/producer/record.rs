@@ -1,4 +1,4 @@
-//! A record, and what is remembered of it.
+//! A record to produce, and the details that the producer keeps until the record completes.
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{BATCH_HEADER_BYTES, varint_size_in_bytes};
@@ -9,14 +9,15 @@ pub struct Record {
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Vec<(Bytes, Option<Bytes>)>,
-    /// The time in ms.
+    /// Milliseconds since the Unix epoch.
     pub timestamp: i64,
 }
 
 impl Record {
-    /// Bytes that it takes in a batch, at most.
+    /// An upper bound on the record's size in a batch.
     pub(crate) fn size_in_bytes(&self) -> usize {
-        /// Length, attributes, timestamp, offset, lengths and count of headers at their largest.
+        /// The maximum size of the record length, attributes, timestamp, offset, key and value lengths, and header
+        /// count.
         const OVERHEAD: usize = 36;
         let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
         let headers = self.headers.iter();
@@ -26,9 +27,9 @@ impl Record {
         OVERHEAD + length(&self.key) + length(&self.value) + headers
     }
 
-    /// Bytes of a batch that has nothing but this record, at most, as Kafka's producer reckons.
+    /// An upper bound on the size of a batch with only this record, estimated as Kafka's producer does.
     pub(crate) fn size_of_own_batch(&self) -> usize {
-        /// Header of a batch, and what a record has at most besides its key, value and headers.
+        /// The batch header, plus a record's maximum size without its key, value and headers.
         const OVERHEAD: usize = BATCH_HEADER_BYTES + 21;
         let number = |count: usize| varint_size_in_bytes(i32::try_from(count).unwrap_or(i32::MAX));
         let prefixed = |bytes: &Bytes| number(bytes.len()) + bytes.len();
@@ -42,19 +43,19 @@ impl Record {
     }
 }
 
-/// What is remembered of a record until it is acknowledged.
+/// The details of a record that the producer keeps until the record is acknowledged or fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pending {
-    /// When it was handed over.
+    /// When the record was passed to the producer.
     pub since: Instant,
-    /// Bytes of its key, -1 for null.
+    /// The key's size, or -1 for a null key.
     pub key_bytes: i64,
-    /// Bytes of its value, -1 for null.
+    /// The value's size, or -1 for a null value.
     pub value_bytes: i64,
 }
 
 impl Pending {
-    /// What is remembered of this record, which is handed over now.
+    /// The details of a record that was passed to the producer at `now`.
     pub fn of(record: &Record, now: Instant) -> Self {
         let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(-1, |bytes| bytes.len() as i64);
         Pending {

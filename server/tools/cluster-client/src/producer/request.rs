@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use super::batch::{Batch, ProducerId};
 use crate::admin::{Cluster, KafkaError};
 
-/// The versions that name topics; later ones have ids.
+/// The Produce versions that identify topics by name. Later versions use topic ids.
 pub(super) const VERSIONS: RangeInclusive<i16> = 3..=12;
 
 pub(super) fn produce(
@@ -27,7 +27,8 @@ pub(super) fn produce(
     requests::produce(topic, batches, acks, timeout_ms)
 }
 
-/// Asks for the leader of each partition, `None` where there is none; the topic may be created by that. One attempt.
+/// Fetches the leader of each partition, or `None` if it has no leader. The request may auto-create the topic. Does not
+/// retry.
 pub(super) async fn leaders(
     cluster: &Cluster,
     topic: &str,
@@ -46,7 +47,7 @@ pub(super) async fn leaders(
     Ok(leaders.collect())
 }
 
-/// Asks for an id of an idempotent producer. One attempt.
+/// Requests a producer id for an idempotent producer, without retries.
 pub(super) async fn producer_id(cluster: &Cluster) -> Result<ProducerId, KafkaError> {
     let request = InitProducerIdRequest::default()
         .with_transactional_id(None)
@@ -58,7 +59,7 @@ pub(super) async fn producer_id(cluster: &Cluster) -> Result<ProducerId, KafkaEr
     Ok((response.producer_id.0, response.producer_epoch))
 }
 
-/// The partitions that have an error.
+/// The errors in a Produce response, by partition.
 pub(super) fn errors(response: &ProduceResponse) -> BTreeMap<i32, KafkaError> {
     let topics = response.responses.iter();
     topics

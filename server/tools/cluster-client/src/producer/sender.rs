@@ -1,4 +1,4 @@
-//! What a producer asks of the cluster, and what becomes of it.
+//! Sends a producer's requests, and handles their responses, retries and timeouts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::admin::KafkaError;
 use crate::warnings::warn;
 
 impl Producer {
-    /// Gives up what has waited too long and asks for whatever may be asked for now.
+    /// Fails the batches that have expired, and starts every request that can be sent now.
     pub(super) fn pump(&mut self, now: Instant) -> Result<(), KafkaError> {
         self.expire(now);
         if let Some(transaction) = &self.transaction {
@@ -60,22 +60,23 @@ impl Producer {
         }
     }
 
-    /// A batch that has a sequence number is given up: those after it need a new producer id.
+    /// Handles a gap in the sequence numbers, which a failed batch leaves. The broker would reject the later batches,
+    /// so they need a new producer id.
     fn on_gap(&mut self) {
         if self.config.is_idempotent && self.transaction.is_none() {
             self.id_refresh.request();
         }
     }
 
-    /// The partitions of a leader.
+    /// The partitions that broker `leader` leads.
     fn led_by(&self, leader: i32) -> Vec<i32> {
         let leaders = self.leaders.iter().zip(0..);
         let led = leaders.filter_map(|(found, index)| (*found == Some(leader)).then_some(index));
         led.collect()
     }
 
-    /// Sends the batches of the partitions that a leader has, or connects to it: a batch is not on its way before there
-    /// is a connection, so that an attempt to connect is none to send.
+    /// Sends the ready batches of the partitions `led` to their leader, or connects to the leader first. Batches stay
+    /// queued until there is a connection, so that a failed connection attempt does not count against `retries`.
     fn send_to(&mut self, leader: i32, led: &[i32], now: Instant) -> Result<(), KafkaError> {
         if self.connecting.contains(&leader) {
             return Ok(());
@@ -116,8 +117,8 @@ impl Producer {
         Ok(())
     }
 
-    /// Whether this leader has closed the connection since something was sent to it that it does not answer. As it may
-    /// not lead any more, the leaders are learned again.
+    /// Whether the leader has closed the connection after a request with `acks=0`. The broker may have lost leadership,
+    /// so this also requests a metadata refresh.
     fn refuses(&mut self, leader: i32) -> bool {
         if let Some(client) = self.cluster.connection(leader)
             && client.has_lost_connection()
@@ -139,7 +140,7 @@ impl Producer {
         *self.in_flight.entry(leader).or_default() += 1;
         self.requests.push(Box::pin(async move {
             let result = match acks {
-                // All there is to know is that it was written.
+                // With `acks=0` there is no response, so writing to the socket counts as success.
                 0 => client
                     .send_unanswered_within(versions, |_| request)
                     .await
@@ -160,10 +161,10 @@ impl Producer {
         }));
     }
 
-    /// Takes an outcome.
+    /// Handles the result of a request or a connection attempt.
     ///
     /// # Errors
-    /// When nothing can be sent any more.
+    /// When the result is a fatal error for the producer.
     pub(super) fn settle(&mut self, outcome: Outcome) -> Result<(), KafkaError> {
         let now = Instant::now();
         let backoff = self.config.retry_backoff;
@@ -195,7 +196,7 @@ impl Producer {
         Ok(())
     }
 
-    /// Notes who leads which partition.
+    /// Updates the cached partition leaders.
     pub(super) fn learn(&mut self, leaders: BTreeMap<usize, Option<i32>>) {
         let count = leaders.len().max(self.leaders.len());
         self.leaders.resize(count, None);
@@ -224,7 +225,7 @@ impl Producer {
                 if self.unreachable.insert(leader) {
                     warn(&format!("{error}; trying again"));
                 }
-                // It may not lead any more.
+                // The unreachable broker may no longer be the leader.
                 self.leaders_refresh.request();
             }
             Err(error) => return Err(error.into()),
@@ -272,7 +273,7 @@ impl Producer {
             || error.is(ResponseError::UnknownProducerId);
         if is_lost_sequence && !self.accumulator.is_retrying(partition) {
             if self.transaction.is_some() {
-                // Sequences cannot begin again inside a transaction.
+                // Sequence numbers cannot be reset inside a transaction.
                 return self.complete(partition, &batch, Some(error), now);
             }
             self.on_gap();

@@ -18,10 +18,11 @@ pub(super) struct Transaction {
     pub(super) id: TransactionalId,
     pub(super) producer: ProducerId,
     coordinator: Option<i32>,
-    /// Leaders add their partitions themselves, and each transaction has a new epoch.
+    /// Whether transaction version 2 is used, in which leaders add their partitions to the transaction, and each
+    /// transaction gets a new producer epoch.
     is_version_2: bool,
     partitions: BTreeSet<i32>,
-    /// Why a record was given up; after that nothing may be committed.
+    /// The error of the first record that failed. Once this is set, the transaction cannot be committed.
     failure: Option<KafkaError>,
 }
 
@@ -47,7 +48,7 @@ impl Transaction {
         })
     }
 
-    /// A leader tells the two protocols apart by the version of Produce.
+    /// The Produce versions to use. The leader infers the transaction version from the request version.
     pub(super) fn produce_versions(&self) -> RangeInclusive<i16> {
         if self.is_version_2 { 12..=12 } else { 3..=11 }
     }
@@ -60,7 +61,7 @@ impl Transaction {
         self.failure.clone().map_or(Ok(()), Err)
     }
 
-    /// Must succeed before a record for the partition is sent.
+    /// Adds a partition to the transaction. Must succeed before a record is sent to that partition.
     pub(super) async fn add(
         &mut self,
         cluster: &Cluster,
@@ -97,7 +98,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// Only when no record is on its way.
+    /// Commits the transaction. No record may be in flight.
     pub(super) async fn commit(&mut self, cluster: &Cluster) -> Result<(), KafkaError> {
         self.check()?;
         if self.partitions.is_empty() {

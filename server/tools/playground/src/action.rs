@@ -1,22 +1,22 @@
-//! What can be done to the cluster: by a person on the page, or by a lesson.
+//! The actions that the page's user or a lesson can perform on the cluster.
 
 use serde::{Deserialize, Serialize};
 
 use crate::plan::{BROKERS, CONTROLLER};
 
-/// The most records of one request, and the most a second.
+/// The maximum number of records per request, and (below) per second.
 const MAX_COUNT: u32 = 500;
 const MAX_RATE: u32 = 200;
 
-/// One thing to do. As JSON: `{"do": "kill", "broker": 1}`.
+/// One action. As JSON: `{"do": "kill", "broker": 1}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Action {
-    /// Ends a broker as a crash does.
+    /// Kills a broker, simulating a crash.
     Kill {
         broker: i32,
     },
-    /// Starts a broker that is down, on the data that it has.
+    /// Restarts a broker that is down, with its existing data.
     Start {
         broker: i32,
     },
@@ -24,42 +24,42 @@ pub(crate) enum Action {
     Freeze {
         broker: i32,
     },
-    /// Lets a frozen broker go on.
+    /// Resumes a frozen broker.
     Thaw {
         broker: i32,
     },
-    /// Cuts what one node sends to another, or lets it pass.
+    /// Blocks or unblocks the traffic from one node to another.
     Cut {
         from: i32,
         to: i32,
         cut: bool,
     },
-    /// Cuts a broker from all other nodes, both ways.
+    /// Cuts a broker off from all other nodes, in both directions.
     Isolate {
         broker: i32,
     },
-    /// Makes the links of a broker whole again.
+    /// Restores the cut links of a broker.
     Reconnect {
         broker: i32,
     },
-    /// Makes all links whole and quick.
+    /// Restores all cut and throttled links.
     Heal,
-    /// Slows what a broker fetches from the others, or does not.
+    /// Throttles a broker's replica fetches, or removes the throttle.
     Slow {
         broker: i32,
         slow: bool,
     },
     /// Produces records now.
     Produce {
-        /// How many, in one request.
+        /// The number of records, which are sent in one request.
         count: u32,
-        /// 0, 1 or -1 for all; as is set on the page when not given.
+        /// 0, 1, or -1 for all. Defaults to the page's setting.
         #[serde(default)]
         acks: Option<i16>,
-        /// To which broker; to the leader when not given.
+        /// The broker to send the request to. Defaults to the leader.
         #[serde(default)]
         to: Option<i32>,
-        /// What the values begin with; `m` when not given.
+        /// The prefix of the record values. Defaults to `m`.
         #[serde(default)]
         prefix: Option<String>,
     },
@@ -69,12 +69,12 @@ pub(crate) enum Action {
         beside: i32,
         offset: i64,
     },
-    /// Produces so many records a second from now on.
+    /// Sets the rate of the background producer, in records per second.
     Rate {
         /// 0 stops the producer.
         per_second: u32,
     },
-    /// Sets acks of what is produced from now on.
+    /// Sets `acks` for all later produce requests.
     Acks {
         /// 0, 1 or -1 for all.
         acks: i16,
@@ -87,12 +87,12 @@ pub(crate) enum Action {
     Unclean {
         on: bool,
     },
-    /// Lets the preferred replica lead.
+    /// Runs a preferred leader election.
     Elect,
     Lesson {
         name: String,
     },
-    /// Does the next step of the lesson, or the same again when it failed.
+    /// Runs the lesson's next step, or retries the step that failed.
     Next,
     Leave,
 }
@@ -113,7 +113,7 @@ impl Action {
         let node = |id: i32| if id == CONTROLLER { Ok(()) } else { broker(id) };
         let acks = |acks: i16| match acks {
             -1..=1 => Ok(()),
-            other => Err(format!("acks is 0, 1 or -1 for all, not {other}")),
+            other => Err(format!("acks must be 0, 1 or -1 (all), not {other}")),
         };
         match self {
             Action::Kill { broker: id }
@@ -124,7 +124,9 @@ impl Action {
             | Action::Reconnect { broker: id }
             | Action::Consume { beside: id, .. }
             | Action::Slow { broker: id, .. } => broker(*id),
-            Action::Cut { from, to, .. } if from == to => Err("a link has two ends".to_owned()),
+            Action::Cut { from, to, .. } if from == to => {
+                Err("a link must connect two different nodes".to_owned())
+            }
             Action::Cut { from, to, .. } => node(*from).and_then(|()| node(*to)),
             Action::Produce {
                 count,
@@ -133,17 +135,19 @@ impl Action {
                 ..
             } => {
                 if !(1..=MAX_COUNT).contains(count) {
-                    return Err(format!("1 to {MAX_COUNT} records, not {count}"));
+                    return Err(format!(
+                        "count must be 1 to {MAX_COUNT} records, not {count}"
+                    ));
                 }
                 given.map_or(Ok(()), acks)?;
                 to.map_or(Ok(()), broker)
             }
-            Action::Rate { per_second } if *per_second > MAX_RATE => {
-                Err(format!("at most {MAX_RATE} records a second"))
-            }
+            Action::Rate { per_second } if *per_second > MAX_RATE => Err(format!(
+                "the rate must be at most {MAX_RATE} records a second"
+            )),
             Action::Acks { acks: given } => acks(*given),
             Action::MinIsr { value } if !(1..=3).contains(value) => {
-                Err("min.insync.replicas is 1, 2 or 3 here".to_owned())
+                Err("min.insync.replicas must be 1, 2 or 3 in the playground".to_owned())
             }
             _ => Ok(()),
         }

@@ -1,5 +1,5 @@
-//! What the playground asks of the cluster itself: topics, their configuration, elections. Any broker hands it on to the
-//! controller.
+//! The playground's admin requests: creating, deleting and configuring topics, and electing leaders. They can be sent
+//! to any broker, which forwards them to the controller.
 
 use std::time::Duration;
 
@@ -34,11 +34,11 @@ async fn within<T>(
 ) -> Result<T, String> {
     match timeout(TIMEOUT, answer).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),
-        Err(_) => Err("no answer in time".to_owned()),
+        Err(_) => Err("the request to the broker timed out".to_owned()),
     }
 }
 
-/// Makes a topic of one partition on these brokers, the first of which is to lead.
+/// Creates a topic with one partition on the brokers `replicas`. The first of them becomes the leader.
 pub(crate) async fn create_topic(
     client: &Client,
     topic: &str,
@@ -53,14 +53,20 @@ pub(crate) async fn create_topic(
     };
     let request = requests::create_topic(&topic, TIMEOUT_MS);
     let response = within(client.call(&request)).await?;
-    let created = response.topics.first().ok_or("an empty answer")?;
+    let created = response
+        .topics
+        .first()
+        .ok_or("the broker's response is empty")?;
     check(created.error_code, created.error_message.as_ref())
 }
 
 pub(crate) async fn delete_topic(client: &Client, topic: &str) -> Result<(), String> {
     let answer = client.call_within(6..=6, |_| requests::delete_topics(&[topic], TIMEOUT_MS));
     let (_, response) = within(answer).await?;
-    let deleted = response.responses.first().ok_or("an empty answer")?;
+    let deleted = response
+        .responses
+        .first()
+        .ok_or("the broker's response is empty")?;
     check(deleted.error_code, deleted.error_message.as_ref())
 }
 
@@ -75,11 +81,14 @@ pub(crate) async fn set_config(
         requests::altered_resource(ResourceType::Topic.id(), topic, [(key, Some(value))]);
     let request = requests::alter_configs(vec![resource]);
     let response = within(client.call(&request)).await?;
-    let altered = response.responses.first().ok_or("an empty answer")?;
+    let altered = response
+        .responses
+        .first()
+        .ok_or("the broker's response is empty")?;
     check(altered.error_code, altered.error_message.as_ref())
 }
 
-/// Lets the preferred replica lead.
+/// Runs a preferred leader election for the topic's partition.
 pub(crate) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), String> {
     let request = requests::elect_leaders(ElectionType::Preferred, Some(&[(topic, 0)]), TIMEOUT_MS);
     let response = within(client.call(&request)).await?;
@@ -88,14 +97,14 @@ pub(crate) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), 
     let results = results.find_map(|topic| topic.partition_result.first());
     match results {
         Some(result) if result.error_code == ResponseError::ElectionNotNeeded.code() => {
-            Err("the preferred replica leads already".to_owned())
+            Err("the preferred replica is already the leader".to_owned())
         }
         Some(result) => check(result.error_code, result.error_message.as_ref()),
         None => Ok(()),
     }
 }
 
-/// What a broker believes of the partition; `None` when it knows of no such topic.
+/// The partition's state in one broker's metadata, which may be stale; `None` if the broker does not know the topic.
 pub(crate) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief>, String> {
     let request = requests::metadata(Some(&[topic]));
     let response = client
@@ -113,7 +122,7 @@ pub(crate) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief
     }))
 }
 
-/// How many brokers are in the metadata, which leaves out the fenced ones.
+/// The number of brokers in the Metadata response, which omits fenced brokers.
 pub(crate) async fn active_brokers(client: &Client) -> Result<usize, String> {
     let request = requests::metadata(Some(&[]));
     let response = within(client.call(&request)).await?;

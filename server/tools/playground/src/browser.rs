@@ -15,7 +15,7 @@ pub fn open_in_browser(url: &str) {
             // Waiting keeps the child from becoming a zombie. Its exit status does not matter.
             std::thread::spawn(move || drop(child.wait()));
         }
-        Err(error) => tracing::debug!(%error, program, "the page is not opened"),
+        Err(error) => tracing::debug!(%error, program, "cannot open the playground in a browser"),
     }
 }
 

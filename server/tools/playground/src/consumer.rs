@@ -1,4 +1,5 @@
-//! Consuming as a client with `client.rack` does: it asks the leader, and then the replica that the leader names.
+//! Consumes like a client with `client.rack`: fetches from the leader, and then from the preferred read replica that
+//! the leader names.
 
 use highwater_client::requests::{self, FETCH_BY_NAME};
 use highwater_console::offsets::error_name;
@@ -16,13 +17,13 @@ const MAX_BYTES: i32 = 1 << 20;
 /// What a consumer has read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Consumed {
-    /// The broker that served it.
+    /// The broker that served the records.
     pub(crate) broker: i32,
     /// The offset after the last record.
     pub(crate) end_offset: i64,
 }
 
-/// Reads partition 0 from `offset` on, from the rack of broker `beside`.
+/// Reads partition 0 starting at `offset`, as a consumer in the same rack as broker `beside`.
 pub(crate) async fn consume(
     plan: &Plan,
     leader: i32,
@@ -48,14 +49,14 @@ pub(crate) async fn consume(
     Ok(Consumed { broker, end_offset })
 }
 
-/// Uses a connection of its own, since a fetch that waits holds up all requests behind it.
+/// Sends a fetch on a new connection, because a waiting fetch would block later requests on a shared one.
 async fn fetch(port: u16, request: FetchRequest) -> Result<PartitionData, String> {
     let client = producer::client(port);
     let answer = client.call_within(FETCH_BY_NAME..=FETCH_BY_NAME, |_| request);
     let (_, response) = answer.await.map_err(|error| error.to_string())?;
     let topics = response.responses.into_iter();
     let partition = topics.flat_map(|topic| topic.partitions).next();
-    let partition = partition.ok_or("an empty answer")?;
+    let partition = partition.ok_or("the broker's response is empty")?;
     match partition.error_code {
         0 => Ok(partition),
         code => Err(error_name(code)),

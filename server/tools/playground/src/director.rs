@@ -1,4 +1,4 @@
-//! Does what is asked for, by a person or by a lesson.
+//! Carries out the actions of the user and of lessons.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,9 @@ use crate::producer::{self, Outcome, Produced};
 use crate::view::Process;
 use crate::world::{LAG_MS, World};
 
-/// Bytes a second that a slow broker fetches.
+/// The fetch bandwidth of a throttled broker.
 const SLOW_BYTES_PER_SECOND: u32 = 200;
-/// How many requests of the steady producer may be unanswered at once.
+/// The maximum number of in-flight requests of the background producer.
 const MAX_ON_THEIR_WAY: usize = 64;
 /// How long a lesson's step may take until the cluster shows what its text says.
 const STEP_TIMEOUT: Duration = Duration::from_secs(45);
@@ -31,10 +31,10 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 const LOOK: Duration = Duration::from_millis(100);
 
 impl World {
-    /// Does one thing. Lessons and their steps go on after this has returned.
+    /// Performs one action. Preparing a lesson and running a step continue in the background after this returns.
     ///
     /// # Errors
-    /// A sentence that says why it cannot be done.
+    /// A message for the user that says why the action failed.
     pub(crate) async fn act(self: &Arc<Self>, action: Action) -> Result<(), String> {
         action.check()?;
         match action {
@@ -53,14 +53,14 @@ impl World {
         match action {
             Action::Kill { broker } => {
                 if self.process(broker) == Process::Down {
-                    return Err(format!("broker {broker} is down already"));
+                    return Err(format!("broker {broker} is already down"));
                 }
                 self.say(format!("Broker {broker} is killed."));
                 self.kill(broker).await
             }
             Action::Start { broker } => {
                 if self.process(broker) != Process::Down {
-                    return Err(format!("broker {broker} is there already"));
+                    return Err(format!("broker {broker} has already been started"));
                 }
                 self.say(format!("Broker {broker} is started."));
                 let lag_ms = self.lag_ms();
@@ -68,7 +68,7 @@ impl World {
             }
             Action::Freeze { broker } => {
                 if self.process(broker) != Process::Running {
-                    return Err(format!("broker {broker} does not run"));
+                    return Err(format!("broker {broker} is not running"));
                 }
                 self.say(format!("Broker {broker} is frozen."));
                 self.set_frozen(broker, true)
@@ -77,7 +77,7 @@ impl World {
                 if self.process(broker) != Process::Frozen {
                     return Err(format!("broker {broker} is not frozen"));
                 }
-                self.say(format!("Broker {broker} goes on."));
+                self.say(format!("Broker {broker} resumes."));
                 self.set_frozen(broker, false)
             }
             Action::Cut { from, to, cut } => {
@@ -98,12 +98,12 @@ impl World {
                 Ok(())
             }
             Action::Reconnect { broker } => {
-                self.say(format!("All links of broker {broker} are whole."));
+                self.say(format!("All links of broker {broker} are restored."));
                 self.set_cut_off(broker, false);
                 Ok(())
             }
             Action::Heal => {
-                self.say("All links are whole.".to_owned());
+                self.say("All links are restored.".to_owned());
                 self.cluster.network.change(Links::heal);
                 Ok(())
             }
@@ -111,7 +111,7 @@ impl World {
                 let how = if slow {
                     format!("slow: {SLOW_BYTES_PER_SECOND} bytes a second")
                 } else {
-                    "quick again".to_owned()
+                    "no longer slowed".to_owned()
                 };
                 self.say(format!("What broker {broker} fetches is {how}."));
                 let rate = slow.then_some(SLOW_BYTES_PER_SECOND);
@@ -163,11 +163,11 @@ impl World {
             }
             Action::Elect => {
                 let topic = self.topic()?;
-                self.say("A preferred election is asked for.".to_owned());
+                self.say("A preferred leader election is requested.".to_owned());
                 admin::elect_preferred(self.any_client()?, &topic).await
             }
             Action::Lesson { .. } | Action::Next | Action::Leave => {
-                Err("a lesson is no part of a lesson".to_owned())
+                Err("a step of a guided script cannot start, advance or leave a script".to_owned())
             }
         }
     }
@@ -188,7 +188,7 @@ impl World {
     fn topic(&self) -> Result<String, String> {
         let topic = self.state.lock().topic.clone();
         if topic.is_empty() {
-            Err("the topic is not there yet".to_owned())
+            Err("the topic has not been created yet".to_owned())
         } else {
             Ok(topic)
         }
@@ -207,7 +207,7 @@ impl World {
         self.rate.send_replace(per_second);
     }
 
-    /// Produces so many records in one request, and takes note of what became of it.
+    /// Produces `count` records in one request, and records the outcome for the page.
     async fn produce(&self, count: u32, acks: i16, to: Option<i32>, prefix: Option<&str>) {
         let (topic, number, first, isr, broker) = {
             let mut state = self.state.lock();
@@ -238,7 +238,7 @@ impl World {
                 let port = self.plan.client_port(id);
                 producer::produce(client, port, &topic, acks, &values).await
             }
-            None => Outcome::Failed("no broker is there".to_owned()),
+            None => Outcome::Failed("no broker is available".to_owned()),
         };
         let produced = Produced {
             number,
@@ -283,11 +283,12 @@ impl World {
                 "acks=all is refused before anything is written while the ISR is smaller than min.insync.replicas."
             }
             "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => {
-                "The ISR shrank below min.insync.replicas after the record was written: written, but not as safe as asked."
+                "The ISR shrank below min.insync.replicas after the record was written, so it has fewer copies than \
+                 required."
             }
             "NOT_LEADER_OR_FOLLOWER" => {
-                "Only the leader takes records. Here one whose session with the controller has expired refuses acks=0 and 1 \
-                 too; Apache Kafka's goes on until it hears of the next leader."
+                "Only the leader accepts writes. Here a leader whose session with the controller has expired refuses \
+                 acks=0 and 1 too; in Apache Kafka it accepts them until it hears of the next leader."
             }
             "REQUEST_TIMED_OUT" => {
                 "The record is written on the leader, and an in-sync replica did not fetch it in time: the outcome is not known."
@@ -297,7 +298,7 @@ impl World {
         Event::new(Kind::Refused, text, rule)
     }
 
-    /// Produces at the rate that is set, one record a request.
+    /// Runs the background producer at the configured rate, with one record per request.
     pub(crate) async fn produce_at_rate(self: Arc<Self>) {
         let mut rate = self.rate.subscribe();
         let places = Arc::new(Semaphore::new(MAX_ON_THEIR_WAY));
@@ -309,7 +310,8 @@ impl World {
             ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
             while *self.rate.borrow() == per_second {
                 ticks.tick().await;
-                // As many as a client has on their way at most; with acks=all they may wait for a slow replica.
+                // Limit the in-flight requests, as a real client does. With acks=all they may pile up behind a slow
+                // replica.
                 let Ok(permit) = Arc::clone(&places).acquire_owned().await else {
                     return;
                 };
@@ -330,7 +332,7 @@ impl World {
             let mut state = self.state.lock();
             let stage = state.lesson.as_ref().map(|progress| &progress.stage);
             if matches!(stage, Some(Stage::Preparing | Stage::Running(_))) {
-                return Err("a step is being done".to_owned());
+                return Err("a step of the guided script is still running".to_owned());
             }
             state.lessons_begun += 1;
             let run = state.lessons_begun;
@@ -347,7 +349,8 @@ impl World {
         Ok(())
     }
 
-    /// Makes the cluster whole, with a new topic, so that what a lesson tells is what happens.
+    /// Removes all faults, starts all brokers and creates a new topic, so that a lesson begins in the state that its
+    /// text assumes.
     pub(crate) async fn prepare(
         self: &Arc<Self>,
         lag_ms: u32,
@@ -368,7 +371,7 @@ impl World {
         min_isr: i32,
     ) -> Result<(), String> {
         self.set_rate(0);
-        // What becomes of it is no part of the story.
+        // Forget the old topic first, so that changes to it during the preparation are not narrated.
         let old = std::mem::take(&mut self.state.lock().topic);
         self.cluster.network.change(Links::heal);
         for broker in BROKERS {
@@ -389,7 +392,9 @@ impl World {
         let deadline = Instant::now() + READY_TIMEOUT;
         while admin::active_brokers(self.any_client()?).await? < BROKERS.len() {
             if Instant::now() > deadline {
-                return Err("the controller does not let all brokers in".to_owned());
+                return Err(
+                    "timed out waiting for the controller to unfence all brokers".to_owned(),
+                );
             }
             sleep(LOOK).await;
         }
@@ -409,7 +414,8 @@ impl World {
         };
         self.interest.notify_one();
         let ready = self.until(READY_TIMEOUT, is_ready).await;
-        ready.map_err(|()| "the replicas of the new topic do not get in sync".to_owned())
+        ready
+            .map_err(|()| "timed out waiting for the new topic's replicas to be in sync".to_owned())
     }
 
     fn begin_step(self: &Arc<Self>) -> Result<(), String> {
@@ -417,8 +423,10 @@ impl World {
             let mut state = self.state.lock();
             let number = state.produced_in_all;
             let before = state.view.clone();
-            let progress = state.lesson.as_mut().ok_or("no lesson is being taken")?;
-            let step = progress.begin_step().ok_or("there is no step to do now")?;
+            let progress = state.lesson.as_mut().ok_or("no guided script is running")?;
+            let step = progress
+                .begin_step()
+                .ok_or("the guided script has no step that can start now")?;
             let run = progress.run;
             state.consumed = None;
             (step, before, number, run)
@@ -428,7 +436,8 @@ impl World {
         Ok(())
     }
 
-    /// Does a step of lesson number `run`, and looks until it is so or the lesson is left.
+    /// Performs a step of lesson number `run`, and polls the step's check until it passes or times out, or the user
+    /// leaves the lesson.
     async fn do_step(
         self: &Arc<Self>,
         run: u64,
@@ -473,7 +482,7 @@ impl World {
         }
     }
 
-    /// Changes lesson number `run`; `false` when it was left.
+    /// Applies `change` to the progress of lesson number `run`. Returns `false` if the user has left that lesson.
     pub(crate) fn in_lesson(&self, run: u64, change: impl FnOnce(&mut Progress)) -> bool {
         let mut state = self.state.lock();
         let progress = state.lesson.as_mut();

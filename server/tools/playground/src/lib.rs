@@ -41,7 +41,7 @@ use self::plan::{BROKERS, Plan};
 use self::site::{Gate, PlaygroundSite};
 use self::world::{LAG_MS, World};
 
-/// The filter that lets the lines about single partitions through, which the narrator reads.
+/// A log filter that enables the per-partition debug lines, which the narrator reads.
 pub const LOG_FILTER: &str = "info,highwater_replication::runtime::partition=debug";
 
 /// The cluster and the server of its page.
@@ -54,10 +54,10 @@ pub struct Playground {
 impl Playground {
     /// Serves the page on the socket that [`take_ports`] has returned. No node runs yet.
     ///
-    /// `log_lines` brings what the nodes log under [`LOG_FILTER`]: the name of a node, and a line of JSON.
+    /// `log_lines` receives what the nodes log under [`LOG_FILTER`], as pairs of a node name and a line of JSON.
     ///
     /// # Errors
-    /// When a port has been taken meanwhile.
+    /// When another process has taken one of the ports in the meantime.
     pub fn new(
         page_socket: std::net::TcpListener,
         data_dir: PathBuf,
@@ -91,7 +91,7 @@ impl Playground {
     /// Starts the nodes and waits until the first topic is served.
     ///
     /// # Errors
-    /// When a node does not start, or the topic cannot be made.
+    /// When a node fails to start, or the topic cannot be created.
     pub async fn start(&self) -> anyhow::Result<()> {
         let world = &self.world;
         for broker in BROKERS {
@@ -102,8 +102,8 @@ impl Playground {
         task::spawn(Arc::clone(world).produce_at_rate());
         let prepared = world.prepare(LAG_MS, &BROKERS, 2).await;
         prepared
-            .map_err(|error| anyhow::anyhow!("{error}; --logs tells more"))
-            .context("the cluster does not come to serve")
+            .map_err(|error| anyhow::anyhow!("{error}; run with --logs for details"))
+            .context("the playground's cluster failed to start")
     }
 
     /// The address of the page, with the token that it requires.

@@ -1,4 +1,4 @@
-//! The end of a broker's log as it lies on disk: also of one that does not run.
+//! Reads the last records of a replica's log from disk, which also works while the broker is down.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -10,14 +10,14 @@ use highwater_storage::record_batch::{Batches, RecordReader};
 
 use crate::view::TailRecord;
 
-/// Records that are shown of a log.
+/// How many records of each log are shown.
 const TAIL_RECORDS: usize = 14;
-/// The most that is read at a time, in bytes.
+/// The maximum size of one read.
 const READ_BYTES: u64 = 1 << 20;
-/// The longest part of a value that is shown, in letters.
+/// How many characters of a record's value are shown.
 const VALUE_LETTERS: usize = 24;
 
-/// Reads a log again and again, each time only what is new.
+/// Follows a log file, reading only the new batches each time.
 #[derive(Debug, Default)]
 pub(crate) struct LogTail {
     file: Option<PathBuf>,
@@ -29,10 +29,10 @@ pub(crate) struct LogTail {
 }
 
 impl LogTail {
-    /// Reads what is new in the log in `dir`. A log that was cut, or another of that name, is read anew.
+    /// Reads the new batches of the log in `dir`. Starts over if the log has been truncated or replaced.
     ///
     /// # Errors
-    /// When the log is there and cannot be read.
+    /// When the log exists but cannot be read.
     pub(crate) fn read(&mut self, dir: &Path) -> io::Result<()> {
         let Some(path) = last_segment(dir)? else {
             *self = LogTail::default();
@@ -45,7 +45,8 @@ impl LogTail {
             (&file).take(READ_BYTES).read_to_end(&mut bytes)?;
             io::Result::Ok(Bytes::from(bytes))
         };
-        // A log is cut in place and may have grown again since, so only its contents tell.
+        // A log is truncated in place and may have grown again since, so the file size does not reveal a truncation.
+        // Check that the last known batch is still there.
         let known = self.last_batch.len();
         if self.file.as_ref() != Some(&path)
             || !read_from(self.position - known as u64)?.starts_with(&self.last_batch)
@@ -60,7 +61,7 @@ impl LogTail {
         Ok(())
     }
 
-    /// Takes in whole batches; what follows them is read the next time.
+    /// Parses the complete batches in `bytes`. A partial batch at the end is left for the next read.
     fn take(&mut self, bytes: &Bytes) {
         let mut batches = Batches::new(bytes);
         while let Some(Ok((header, batch))) = batches.next() {
@@ -90,7 +91,7 @@ impl LogTail {
         self.records.iter().cloned().collect()
     }
 
-    /// The offset after the last of them; `None` when there is no log.
+    /// The offset after the last record; `None` if there is no log.
     pub(crate) fn end(&self) -> Option<i64> {
         self.file.as_ref().map(|_| self.end)
     }
@@ -107,7 +108,7 @@ fn last_segment(dir: &Path) -> io::Result<Option<PathBuf>> {
         .flatten()
         .map(|entry| entry.path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "log"));
-    // Their names are numbers of the same length.
+    // Segment names are zero-padded offsets, so they sort in offset order.
     Ok(segments.max())
 }
 
@@ -115,14 +116,14 @@ fn base_offset(segment: &Path) -> Option<i64> {
     segment.file_stem()?.to_str()?.parse().ok()
 }
 
-/// The leader epochs of a log and where they begin, from its checkpoint; none when it cannot be read.
+/// A log's leader epochs and their start offsets, from `leader-epoch-checkpoint`. Empty if the file cannot be read.
 pub(crate) fn epochs(dir: &Path) -> Vec<(i32, i64)> {
     let text = std::fs::read_to_string(dir.join("leader-epoch-checkpoint")).unwrap_or_default();
     parse_epochs(&text)
 }
 
 fn parse_epochs(checkpoint: &str) -> Vec<(i32, i64)> {
-    // Version and count come first.
+    // The first two lines are the format version and the number of entries.
     let lines = checkpoint.lines().skip(2);
     lines
         .filter_map(|line| {

@@ -1,5 +1,5 @@
-//! A line of text for each thing that happens, with the rule that made it happen. Pure: the controller's decisions, log
-//! lines of the nodes and views in, events out.
+//! Turns the controller's decisions, the nodes' log lines and views of the cluster into events. Each event is a line of
+//! text with the replication rule that caused it. This module does no I/O.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::view::View;
 
-/// What an event is about; the page marks each with a sign and a word.
+/// The category of an event, which the page shows as an icon and a label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// An action of the user or of a lesson.
@@ -42,9 +42,9 @@ impl Kind {
 pub(crate) struct Event {
     pub(crate) kind: Kind,
     pub(crate) text: String,
-    /// The rule that did it; empty where nothing but a person did.
+    /// The replication rule that caused the event. Empty for a user's action.
     pub(crate) rule: &'static str,
-    /// A move of the high watermark from here; moves in a row are one line.
+    /// If the event is a move of the high watermark, the previous offset. Consecutive moves are merged into one event.
     pub(crate) moved_from: Option<i64>,
 }
 
@@ -58,7 +58,7 @@ impl Event {
         }
     }
 
-    /// This line in place of `before`, when both are moves of the high watermark.
+    /// One event that combines `before` and this event, if both are moves of the high watermark.
     pub(crate) fn merged(&self, before: &Event) -> Option<Event> {
         let from = before.moved_from?;
         let own_from = self.moved_from?;
@@ -73,8 +73,9 @@ impl Event {
     }
 }
 
-/// What one commit of the controller has changed in the topic's partition. The metadata before and after it hold the
-/// cause, which two looks at the brokers do not: any number of decisions may lie between those.
+/// The events for the changes that one controller commit made to the topic's partition. The metadata before and after a
+/// single commit reveals the cause of a change. Polling the brokers would not, because any number of commits may happen
+/// between two polls.
 pub(crate) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &str) -> Vec<Event> {
     let (Some(was), Some(is)) = (before.partition(topic, 0), after.partition(topic, 0)) else {
         return Vec::new();
@@ -98,11 +99,11 @@ pub(crate) fn of_decision(before: &ClusterImage, after: &ClusterImage, topic: &s
     of_change(was, is, &circumstances)
 }
 
-/// What the metadata say beside the partition.
+/// The metadata outside the partition that is needed to explain a change to it.
 struct Circumstances {
     /// The brokers that are fenced or shutting down after the change.
     inactive: Vec<BrokerId>,
-    /// The brokers that have registered anew in the change.
+    /// The brokers that re-registered in this change.
     restarted: Vec<BrokerId>,
     allows_unclean: bool,
 }
@@ -131,10 +132,10 @@ fn of_change(
         );
         let rule = match winner {
             None if is.leader.is_some() => {
-                "The leader stays. A new leader epoch fences the requests that are on their way."
+                "The leader stays. A new leader epoch fences the requests that are in flight."
             }
             None => {
-                "No replica that is sure to have everything that is committed can lead, so nobody does."
+                "No available replica is known to have all committed records, so there is no leader."
             }
             Some(winner) if was.isr.contains(&winner) => {
                 "The controller elects from the in-sync replicas and adds one to the leader epoch."
@@ -149,7 +150,7 @@ fn of_change(
                     && is_last_leader_back =>
             {
                 "All in-sync and eligible replicas have crashed, and the last leader is back. The controller compares the logs and \
-                 elects the most complete one. Only what no disk has kept is lost."
+                 elects the most complete one. Records that no replica kept are lost."
             }
             Some(_) => {
                 "An unclean election: the new leader was neither in sync nor eligible, and what it lacks is lost."
@@ -182,7 +183,7 @@ fn of_change(
                  everything that is committed."
             }
             Some(id) if is.isr.contains(id) => {
-                "A replica that is back in the ISR needs no other claim to lead."
+                "A replica that is back in the ISR no longer needs to be listed as eligible."
             }
             Some(_) if is.isr.len() > was.isr.len() => {
                 "With the new ISR, the replicas outside it may miss committed records."
@@ -194,7 +195,7 @@ fn of_change(
                 "A reassignment has taken the replica off its broker."
             }
             Some(_) => {
-                "With another min.insync.replicas the high watermark may move on, so the controller forgets who was eligible."
+                "After min.insync.replicas changes, the high watermark may advance, so the eligible set is cleared."
             }
         };
         events.push(Event::new(Kind::Isr, text, rule));
@@ -207,7 +208,7 @@ fn changed_set(name: &str, was: &[BrokerId], is: &[BrokerId]) -> Option<String> 
     (was != is).then(|| format!("{name}: {was} → {is}."))
 }
 
-/// How the high watermark of one leader has moved between two looks at the cluster.
+/// The event for a move of the same leader's high watermark between two views.
 pub(crate) fn of_views(before: &View, now: &View) -> Option<Event> {
     let (from, to) = (
         before.leader_high_watermark()?,
@@ -226,13 +227,13 @@ fn who(leader: Option<BrokerId>) -> String {
     leader.map_or_else(|| "nobody".to_owned(), |leader| format!("broker {leader}"))
 }
 
-/// `{1, 2}`.
+/// Formats broker ids as a sorted set, such as `{1, 2}`.
 pub(crate) fn set(ids: &[i32]) -> String {
     let ids = Vec::from_iter(BTreeSet::from_iter(ids).into_iter().map(i32::to_string));
     format!("{{{}}}", ids.join(", "))
 }
 
-/// What a line of a node's log, as JSON, means for the topic; `None` for what is of no interest here.
+/// The event for one JSON line of a node's log; `None` if the line is not relevant to the topic.
 pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
     let line: Value = serde_json::from_str(line).ok()?;
     let field = |name: &str| match line.get(name) {
@@ -243,8 +244,8 @@ pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
     let message = line.get("message")?.as_str()?;
     if message == "fenced a broker that is silent" {
         let text = format!("The controller fences broker {}.", field("broker_id"));
-        let rule = "Its heartbeats have stopped for broker.session.timeout.ms, or its process is gone and their connection with \
-                    it. A fenced broker leads nothing and is in no ISR.";
+        let rule = "Its heartbeats have stopped for broker.session.timeout.ms, or its connection to the controller \
+                    has closed. A fenced broker leads nothing and is in no ISR.";
         return Some(Event::new(Kind::Fenced, text, rule));
     }
     let partition = format!("{topic}-0");
@@ -296,11 +297,11 @@ pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
             let (from, to) = (field("log_end_offset"), field("offset"));
             let text = if from == to {
                 format!(
-                    "{node} has nothing to truncate: up to its log end {to} the leader of epoch {epoch} has the same."
+                    "{node} has nothing to truncate: its log matches the leader of epoch {epoch} up to its end, {to}."
                 )
             } else {
                 format!(
-                    "{node} truncates its log from {from} to {to}: there the leader's log of epoch {epoch} goes another way."
+                    "{node} truncates its log from {from} to {to}, where it diverges from the leader of epoch {epoch}."
                 )
             };
             Event::new(
@@ -309,7 +310,8 @@ pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
                 "Followers truncate where the leader epochs diverge, never at their high watermark.",
             )
         }
-        // The playground's own, which it tells itself, or which are of no interest.
+        // Skip the playground's own requests: the director reports rejected produces, and offset lookups are of no
+        // interest.
         "refused"
             if matches!(
                 field("who").as_str(),
@@ -330,20 +332,22 @@ pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
 fn refusal_rule(reason: &str) -> &'static str {
     match reason {
         "stale_leader_epoch" => {
-            "Who speaks in an older leader epoch is fenced: it has not heard of the new leader yet."
+            "A request with an older leader epoch is fenced: its sender has not heard of the new leader yet."
         }
         "future_leader_epoch" => {
-            "Who speaks in a newer leader epoch knows more than this broker, which must not answer for it."
+            "The request has a newer leader epoch, so this broker's metadata is stale."
         }
-        "stale_broker_epoch" => "A run of a broker that is over changes nothing any more.",
+        "stale_broker_epoch" => {
+            "A request with a stale broker epoch, from before a restart, is rejected."
+        }
         "not_leader" => {
             "Only the leader serves this. A leader whose session with the controller has expired may have been replaced."
         }
         "not_enough_replicas_after_append" => {
-            "The ISR shrank below min.insync.replicas after the append: the record is written, but not as safe as asked."
+            "The ISR shrank below min.insync.replicas after the append: the record is written, but has too few copies."
         }
         "stale_partition_epoch" => {
-            "A change of the ISR is made from the state that it changes, or not at all."
+            "An ISR change that is based on a stale partition epoch is rejected."
         }
         _ => "",
     }

@@ -1,5 +1,5 @@
-//! Looks at the cluster while somebody watches: each broker is asked on its port for clients what it believes and where
-//! its log ends, and its log is read from disk.
+//! Polls the cluster while a page or a lesson needs it. Asks each broker on its client port for its metadata and
+//! offsets, and reads the broker's log from disk.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +13,12 @@ use crate::view::{BrokerView, Process, View};
 use crate::world::World;
 use crate::{admin, log_tail, narrator};
 
-/// How often the cluster is looked at.
+/// How often the cluster is polled.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// Time for a broker to answer; one that takes longer is shown as one that does not.
+/// A broker that takes longer than this to respond is shown as not responding.
 const TIMEOUT: Duration = Duration::from_millis(800);
 
-/// Looks again and again; nothing is asked while nobody watches.
+/// Polls the cluster in a loop, and pauses while nothing needs its views.
 pub(crate) async fn observe(world: Arc<World>) {
     loop {
         if !world.is_watched() {
@@ -29,7 +29,7 @@ pub(crate) async fn observe(world: Arc<World>) {
     }
 }
 
-/// Looks once, and tells what has changed.
+/// Polls the brokers once, updates the view, and narrates what has changed.
 async fn look(world: &Arc<World>) {
     let topic = world.state.lock().topic.clone();
     if topic.is_empty() {
@@ -88,7 +88,7 @@ async fn broker(world: &Arc<World>, id: i32, topic: &str) -> BrokerView {
         let mut tails = world.tails.lock();
         let tail = tails.entry(id).or_default();
         if let Err(error) = tail.read(&dir) {
-            tracing::debug!(%error, dir = %dir.display(), "a log cannot be read");
+            tracing::debug!(%error, dir = %dir.display(), "cannot read a replica's log");
         }
         (tail.records(), tail.end(), log_tail::epochs(&dir))
     });

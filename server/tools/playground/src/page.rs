@@ -1,4 +1,4 @@
-//! The page of the playground, with style and script in it.
+//! The playground's HTML page, with its CSS and JavaScript inlined.
 
 /// The page; `{nonce}` is filled in when it is sent.
 pub(crate) const PLAYGROUND: &str = concat!(

@@ -1,4 +1,4 @@
-//! Which nodes the playground has, on which ports, with which settings: from the arguments alone.
+//! The playground's nodes, ports and settings, all derived from the command-line arguments.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
@@ -9,13 +9,14 @@ use highwater_test_cluster::plan::{self, Settings};
 
 pub(crate) const BROKERS: [i32; 3] = [1, 2, 3];
 pub(crate) const NODES: [i32; 4] = [1, 2, 3, CONTROLLER];
-/// Ports from the first one on: the page, three for clients, three for brokers, the controller, three consoles.
+/// The number of consecutive ports. In order: the page, three client listeners, three inter-broker listeners, the
+/// controller, and three consoles.
 pub(crate) const PORTS: u16 = 11;
 /// How long a broker may be silent before the controller fences it, in ms.
 pub(crate) const SESSION_TIMEOUT_MS: u32 = 3000;
-/// Where a free block is looked for: below the ports that outgoing connections take theirs from.
+/// The range that is searched for a free block of ports. It is below the ephemeral ports of outgoing connections.
 const FREE_PORTS: std::ops::Range<u16> = 10_000..32_000;
-/// How often a free block of ports is looked for.
+/// How many blocks of ports are tried before giving up.
 const ATTEMPTS: usize = 50;
 
 /// The ports and settings of the playground's nodes.
@@ -26,7 +27,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Port for clients of a broker.
+    /// The port of a broker's client listener.
     pub(crate) fn client_port(&self, broker: i32) -> u16 {
         self.first_port + offset(broker)
     }
@@ -35,7 +36,7 @@ impl Plan {
         self.first_port + 7 + offset(broker)
     }
 
-    /// The cluster, with its data in this folder.
+    /// The plan of the underlying test cluster, with its data in `data_dir`.
     pub(crate) fn cluster(&self, data_dir: PathBuf) -> plan::Plan {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         plan::Plan {
@@ -44,7 +45,7 @@ impl Plan {
             first_port: Some(self.client_port(1)),
             settings: settings([
                 ("broker.session.timeout.ms", SESSION_TIMEOUT_MS.to_string()),
-                // Where unclean elections become allowed, one is held soon, not within five minutes.
+                // Once unclean elections are enabled, hold one within a second instead of the default five minutes.
                 ("unclean.leader.election.interval.ms", "1000".to_owned()),
                 ("unclean.recovery.timeout.ms", "3000".to_owned()),
                 ("replica.selector.class", selector.to_owned()),
@@ -54,7 +55,7 @@ impl Plan {
         }
     }
 
-    /// The settings of one broker; a follower of it leaves the ISR when it lags for `lag_ms`.
+    /// The settings of one broker, with `lag_ms` as its `replica.lag.time.max.ms`.
     pub(crate) fn own_settings(&self, broker: i32, lag_ms: u32) -> Settings {
         // In lessons with a long lag time, a follower's fetch waits longer at the leader, so that it is still there
         // when the lesson holds back the requests behind it.
@@ -84,12 +85,12 @@ fn offset(broker: i32) -> u16 {
     u16::try_from(broker).unwrap_or_default()
 }
 
-/// What the port at this distance from the first is for, as an error message says it.
+/// The purpose of port `first_port + at`, for error messages.
 fn purpose(at: u16) -> &'static str {
     match at {
         0 => "the page",
-        1..=3 => "clients of a broker",
-        4..=6 => "the brokers among themselves",
+        1..=3 => "a broker's client listener",
+        4..=6 => "an inter-broker listener",
         7 => "the controller",
         _ => "the console of a broker",
     }
@@ -119,7 +120,7 @@ pub fn take_ports(first_port: u16) -> Result<TcpListener, String> {
 fn check_ports(first_port: u16) -> Result<TcpListener, String> {
     if first_port.checked_add(PORTS - 1).is_none() {
         return Err(format!(
-            "{PORTS} ports from {first_port} on do not fit below 65536"
+            "the playground needs {PORTS} consecutive ports starting at {first_port}, but all must be below 65536"
         ));
     }
     let mut sockets = Vec::new();

@@ -1,4 +1,4 @@
-//! Producing: one request at a time, without retries, so that each refusal is seen.
+//! Sends single produce requests without retries, so that the user sees every error.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,24 +21,24 @@ const PRODUCE_BY_NAME: i16 = 11;
 const CLIENT_ID: &str = "playground";
 const HOST: &str = "127.0.0.1";
 
-/// What became of a request.
+/// The outcome of a produce request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// Acknowledged; the records begin at this offset.
     Acknowledged(i64),
-    /// Sent with acks=0: nobody answers.
+    /// Sent with acks=0, which has no response.
     Sent,
-    /// Refused, with Kafka's name of the error.
+    /// Rejected by the broker. Holds the Kafka error name.
     Refused(String),
     /// There was no answer, so the records may or may not be written; or there was no broker to send them to.
     Failed(String),
 }
 
-/// One request and what became of it.
+/// A produce request and its outcome.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Produced {
     pub(crate) number: u64,
-    /// First value and how many there are.
+    /// The value of the first record.
     pub(crate) first: String,
     pub(crate) count: usize,
     /// The broker that the request was sent to.
@@ -46,7 +46,7 @@ pub(crate) struct Produced {
     /// 0, 1 or -1 for all.
     pub(crate) acks: i16,
     pub(crate) outcome: Outcome,
-    /// How many in-sync replicas there were, as far as was known.
+    /// The last known size of the ISR when the request was sent.
     pub(crate) isr: usize,
 }
 
@@ -59,11 +59,11 @@ impl Produced {
         matches!(self.outcome, Outcome::Acknowledged(_))
     }
 
-    /// The row of the page.
+    /// The request and its outcome as a JSON row for the page.
     pub(crate) fn to_row(&self) -> (String, Value) {
         let (kind, text) = match &self.outcome {
             Outcome::Acknowledged(offset) => ("ok", format!("acknowledged at offset {offset}")),
-            Outcome::Sent => ("sent", "sent, nobody answers".to_owned()),
+            Outcome::Sent => ("sent", "sent, no ack expected".to_owned()),
             Outcome::Refused(error) => ("refused", error.clone()),
             Outcome::Failed(reason) => ("failed", reason.clone()),
         };
@@ -88,7 +88,7 @@ pub(crate) fn acks_name(acks: i16) -> String {
     }
 }
 
-/// A client of the playground's own for a broker's port for clients.
+/// Creates a client for the broker whose client listener is on `port`.
 pub(crate) fn client(port: u16) -> Client {
     Client::new(HOST, port, config())
 }
@@ -124,7 +124,7 @@ pub(crate) async fn produce(
     let answer = client.call_within(PRODUCE_BY_NAME..=PRODUCE_BY_NAME, |_| request);
     let answer = match timeout(TIMEOUT, answer).await {
         Ok(answer) => answer,
-        Err(_) => return Outcome::Failed("no answer in time".to_owned()),
+        Err(_) => return Outcome::Failed("request timed out".to_owned()),
     };
     match answer {
         Ok((_, response)) => {
@@ -134,21 +134,19 @@ pub(crate) async fn produce(
                     Outcome::Acknowledged(partition.base_offset)
                 }
                 Some(partition) => Outcome::Refused(error_name(partition.error_code)),
-                None => Outcome::Failed("an empty answer".to_owned()),
+                None => Outcome::Failed("empty response".to_owned()),
             }
         }
         Err(error) => Outcome::Failed(reason(&error)),
     }
 }
 
-/// A short reason; the address is shown elsewhere.
+/// A short description of `error`, without the broker's address, since the page shows the broker elsewhere.
 fn reason(error: &ClientError) -> String {
     match error {
         ClientError::Connect { .. } => "no connection".to_owned(),
-        ClientError::Closed { .. } => {
-            "the connection broke: written or not, nobody knows".to_owned()
-        }
-        ClientError::TimedOut { .. } => "no answer: written or not, nobody knows".to_owned(),
+        ClientError::Closed { .. } => "connection lost: the write may have succeeded".to_owned(),
+        ClientError::TimedOut { .. } => "timed out: the write may have succeeded".to_owned(),
         other => other.to_string(),
     }
 }

@@ -1,7 +1,7 @@
-//! The page and its control calls, on a port of its own, for whoever has the token.
+//! Serves the page and its control calls on a separate port. Requests must have the playground's token.
 //!
-//! A page of another site cannot use them: it has no token, requests that name another host are refused (so that a name
-//! that is made to lead here gains nothing), and so are those that come from another origin.
+//! A page of another site cannot use the calls. It does not have the token, cross-origin requests are rejected, and so
+//! are requests with a foreign `Host` header, which defeats DNS rebinding.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,9 +21,9 @@ use crate::plan::BROKERS;
 use crate::world::{LAG_MS, World};
 
 const TOKEN_HEADER: &str = "x-playground-token";
-/// The largest JSON of an action.
+/// The maximum size of an action's JSON.
 const MAX_BODY_BYTES: usize = 4096;
-/// How often the page learns of changes at most.
+/// The minimum interval between updates that are sent to the page.
 const WATCH_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Answers the requests to the playground's port.
@@ -37,7 +37,8 @@ impl PlaygroundSite {
         PlaygroundSite { world, gate }
     }
 
-    /// The control API of a test cluster. After a reset the page needs a new topic.
+    /// Passes a request to the test cluster's control API. A reset deletes the page's topic, so a new one is then
+    /// created.
     fn call_api(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         let world = Arc::clone(&self.world);
         let is_reset = request.uri().path().ends_with("/reset");
@@ -63,7 +64,7 @@ impl PlaygroundSite {
         let Ok(permit) = Arc::clone(&self.world.watchers).try_acquire_owned() else {
             return text(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "too many pages are open already\n",
+                "too many pages are open already; close another playground tab\n",
             );
         };
         self.world.interest.notify_one();
@@ -93,16 +94,17 @@ impl Handler for PlaygroundSite {
                 return Box::pin(control(world, request));
             }
             (_, path) if path.starts_with(api::PREFIX) => return self.call_api(request),
-            (_, "/" | "/events" | "/control") => {
-                text(StatusCode::METHOD_NOT_ALLOWED, "not with this method\n")
-            }
-            _ => text(StatusCode::NOT_FOUND, "nothing is here\n"),
+            (_, "/" | "/events" | "/control") => text(
+                StatusCode::METHOD_NOT_ALLOWED,
+                "this HTTP method is not allowed for this path\n",
+            ),
+            _ => text(StatusCode::NOT_FOUND, "page not found\n"),
         };
         Box::pin(std::future::ready(answer))
     }
 }
 
-/// Reads an action and does it.
+/// Parses an action from the request body and performs it.
 async fn control(world: Arc<World>, request: Request<Incoming>) -> Response<Body> {
     let body = Limited::new(request.into_body(), MAX_BODY_BYTES);
     let body = match body.collect().await {
@@ -111,7 +113,12 @@ async fn control(world: Arc<World>, request: Request<Incoming>) -> Response<Body
     };
     let action: Action = match serde_json::from_slice(&body) {
         Ok(action) => action,
-        Err(error) => return text(StatusCode::BAD_REQUEST, format!("no action: {error}\n")),
+        Err(error) => {
+            return text(
+                StatusCode::BAD_REQUEST,
+                format!("invalid action: {error}\n"),
+            );
+        }
     };
     match world.act(action).await {
         Ok(()) => text(StatusCode::OK, "done\n"),
@@ -131,7 +138,7 @@ impl Gate {
         Gate { token, port }
     }
 
-    /// Refuses what is not from the page that was opened with the token.
+    /// Rejects a request that has a foreign host or origin, or lacks the correct token.
     fn check(&self, headers: &HeaderMap, query: &str) -> Result<(), &'static str> {
         api::check_origin(headers, self.port)?;
         let in_header = headers.get(TOKEN_HEADER);
@@ -144,13 +151,13 @@ impl Gate {
         match given {
             Some(token) if is_same(token.as_bytes(), self.token.as_bytes()) => Ok(()),
             _ => Err(
-                "the address that the playground has printed has a token, which is missing here",
+                "the token is missing or wrong; open the full URL that the playground printed at startup",
             ),
         }
     }
 }
 
-/// Compares in a time that tells nothing of where the first difference is.
+/// Compares in constant time, so that the timing does not reveal how much of a guessed token is right.
 fn is_same(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len() && one.iter().zip(other).fold(0, |sum, (a, b)| sum | (a ^ b)) == 0
 }

@@ -1,4 +1,4 @@
-//! What is seen of the cluster at one time, and the rows of the page. Pure.
+//! A snapshot of the cluster, and its conversion to the page's JSON rows. This module does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ impl Process {
     }
 }
 
-/// What a broker believes of the partition, as its metadata say.
+/// The partition's state in one broker's metadata, which may be stale.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Belief {
     pub(crate) leader: Option<i32>,
@@ -40,7 +40,7 @@ pub(crate) struct Belief {
     pub(crate) replicas: Vec<i32>,
 }
 
-/// A record as it lies in a broker's log.
+/// A record read from a broker's log on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TailRecord {
     pub(crate) offset: i64,
@@ -52,18 +52,18 @@ pub(crate) struct TailRecord {
 pub(crate) struct BrokerView {
     pub(crate) id: i32,
     pub(crate) process: Process,
-    /// `None` when it did not answer, or knows of no such topic.
+    /// `None` if the broker did not respond, or does not know the topic.
     pub(crate) belief: Option<Belief>,
     /// As the broker reports it, or else as its log on disk shows it.
     pub(crate) log_end_offset: Option<i64>,
     pub(crate) high_watermark: Option<i64>,
     /// The broker has not reported a high watermark this time, so the one above is from an earlier view.
     pub(crate) is_high_watermark_old: bool,
-    /// The last records of its log, as they lie on disk.
+    /// The last records of the broker's log on disk.
     pub(crate) tail: Vec<TailRecord>,
-    /// Leader epochs and where they begin, as on disk.
+    /// The leader epochs and their start offsets, from the checkpoint on disk.
     pub(crate) epochs: Vec<(i32, i64)>,
-    /// Whether it is cut off from the controller.
+    /// Whether the broker is cut off from the controller.
     pub(crate) is_cut_off: bool,
 }
 
@@ -83,13 +83,13 @@ impl BrokerView {
         }
     }
 
-    /// Whether a record with this value is in the tail of its log.
+    /// Whether a record with this value is among the last records of the broker's log.
     pub(crate) fn has(&self, value: &str) -> bool {
         self.tail.iter().any(|record| record.value == value)
     }
 }
 
-/// Topic, brokers and links at one time.
+/// A snapshot of the topic's partition on all brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct View {
     pub(crate) topic: String,
@@ -101,7 +101,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// A view before anything was seen.
+    /// The view before the first poll.
     pub(crate) fn empty(topic: &str) -> Self {
         View {
             topic: topic.to_owned(),
@@ -113,8 +113,8 @@ impl View {
         }
     }
 
-    /// Lets brokers that do not say how much is committed keep what they said in an earlier view, and keeps what was
-    /// decided by then.
+    /// Carries over from `earlier` the last known partition state, and the high watermark of each broker that has not
+    /// reported one this time.
     pub(crate) fn remember(&mut self, earlier: &View) {
         if self.topic != earlier.topic {
             return;
@@ -132,9 +132,9 @@ impl View {
         self.brokers.iter().find(|broker| broker.id == id)
     }
 
-    /// What the controller has decided, as far as a broker that answers has heard: of the latest leader epoch, and not
-    /// from a broker that is cut off where there is another. A broker that has missed what was known before does not
-    /// undo it.
+    /// The newest partition state that a responding broker reports. The highest leader epoch wins, and within an epoch
+    /// a broker that is connected to the controller is preferred. A state older than that of an earlier view is
+    /// ignored, so that a stale broker cannot make the page go back in time.
     pub(crate) fn decided(&self) -> Option<&Belief> {
         let known = self.brokers.iter();
         let known = known.filter_map(|broker| Some((broker, broker.belief.as_ref()?)));
@@ -163,7 +163,7 @@ impl View {
         self.decided().map_or(-1, |decided| decided.leader_epoch)
     }
 
-    /// The in-sync replicas; none when they are not known.
+    /// The in-sync replicas; empty if they are not known.
     pub(crate) fn isr(&self) -> &[i32] {
         self.decided().map_or(&[], |decided| &decided.isr)
     }
@@ -247,7 +247,7 @@ impl View {
             "in_sync": self.isr().contains(&broker.id),
             "eligible": self.eligible.contains(&broker.id),
             "cut_off": broker.is_cut_off,
-            // What it believes where that is out of date.
+            // The leader and epoch in the broker's metadata, only if they are stale.
             "believes": is_behind.then(|| believes.map(|b| json!({"leader": b.leader, "leader_epoch": b.leader_epoch}))),
             "answers": believes.is_some(),
             "log_end_offset": broker.log_end_offset,

@@ -1,4 +1,4 @@
-//! The cluster of the playground and what is known of it: its brokers, its network, its clients.
+//! The playground's shared state: the cluster, the clients of its brokers, the latest view and the event history.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ use crate::plan::{BROKERS, CONTROLLER, Plan};
 use crate::producer::{self, Produced};
 use crate::view::{Process, View};
 
-/// Pages that may be open at the same time.
+/// How many pages may be open at the same time.
 const MAX_WATCHERS: usize = 6;
 /// How many events, and how many produce requests, the page keeps.
 const MAX_EVENTS: usize = 200;
@@ -53,7 +53,7 @@ pub(crate) struct State {
     pub(crate) consumed: Option<Consumed>,
     pub(crate) lesson: Option<Progress>,
     pub(crate) lessons_begun: u64,
-    /// The cluster is being prepared, for a lesson or at the start.
+    /// Whether the cluster is being prepared, for a lesson or at startup.
     pub(crate) is_preparing: bool,
     events: VecDeque<(u64, Instant, Event)>,
     events_in_all: u64,
@@ -109,8 +109,8 @@ impl World {
         }
     }
 
-    /// Whether the observer is needed: a page is open, or a preparation, the steady producer or a lesson depends on its
-    /// views.
+    /// Whether the observer is needed: a page is open, or a preparation, the background producer or a lesson depends on
+    /// its views.
     pub(crate) fn is_watched(&self) -> bool {
         let state = self.state.lock();
         let is_needed = state.is_preparing || *self.rate.borrow() > 0 || state.lesson.is_some();
@@ -157,7 +157,7 @@ impl World {
         }
     }
 
-    /// Takes in a line of a node's log.
+    /// Narrates a line of a node's log, if it is relevant.
     pub(crate) fn on_log(&self, node: &str, line: &str) {
         let name = match node.strip_prefix("broker-") {
             Some(broker) => format!("Broker {broker}"),
@@ -172,7 +172,7 @@ impl World {
         }
     }
 
-    /// Takes in a change that the controller has committed.
+    /// Narrates a metadata change that the controller has committed.
     pub(crate) fn on_decision(&self, before: &ClusterImage, after: &ClusterImage) {
         let topic = self.state.lock().topic.clone();
         for event in narrator::of_decision(before, after, &topic) {
@@ -180,7 +180,7 @@ impl World {
         }
     }
 
-    /// Gives a broker `replica.lag.time.max.ms`, which it reads when it starts.
+    /// Sets a broker's `replica.lag.time.max.ms`, which applies the next time that the broker starts.
     pub(crate) fn set_lag(&self, broker: i32, lag_ms: u32) {
         self.cluster
             .set_own_settings(broker, self.plan.own_settings(broker, lag_ms));
@@ -206,7 +206,7 @@ impl World {
         started.map_err(|error| error.to_string())
     }
 
-    /// Freezes a broker, or lets it go on.
+    /// Freezes or resumes a broker.
     pub(crate) fn set_frozen(&self, broker: i32, is_frozen: bool) -> Result<(), String> {
         let done = self.cluster.set_paused(broker, is_frozen);
         done.map_err(|error| error.to_string())
@@ -226,7 +226,7 @@ impl World {
         timeout(time_limit, looking).await.map_err(|_| ())
     }
 
-    /// A broker that answers and is not cut off, to ask the cluster for something.
+    /// A client for admin requests, of any broker that is running and can reach the controller.
     pub(crate) fn any_client(&self) -> Result<&Client, String> {
         let links = self.cluster.network.links();
         let is_usable = |id: &i32| {
@@ -234,10 +234,10 @@ impl World {
         };
         let id = BROKERS.into_iter().find(is_usable);
         id.and_then(|id| self.clients.get(&id))
-            .ok_or_else(|| "no broker is there that reaches the controller".to_owned())
+            .ok_or_else(|| "no running broker can reach the controller".to_owned())
     }
 
-    /// Makes a new topic in place of an old one.
+    /// Creates a new topic and deletes the topic `old`.
     pub(crate) async fn new_topic(
         &self,
         old: &str,
@@ -254,7 +254,11 @@ impl World {
         if !old.is_empty()
             && let Err(error) = admin::delete_topic(client, old).await
         {
-            tracing::debug!(topic = old, error, "the topic before is not deleted");
+            tracing::debug!(
+                topic = old,
+                error,
+                "cannot delete the playground's previous topic"
+            );
         }
         let configs = [
             ("min.insync.replicas", min_isr.to_string()),
@@ -272,14 +276,14 @@ impl World {
         Ok(())
     }
 
-    /// What the page shows.
+    /// All data that the page shows, as JSON rows.
     pub(crate) fn rows(&self) -> Rows {
         let links = self.cluster.network.links();
         let consoles = BROKERS.map(|id| (id, self.plan.console_port(id)));
         let state = self.state.lock();
         let mut rows = state.view.rows(&links, &consoles.into());
         for id in BROKERS {
-            // The view may be a moment older.
+            // Use the broker's current state, since the view may be slightly stale.
             if let Some(row) = rows.get_mut(&format!("broker/{id}")) {
                 row["process"] = json!(self.process(id).name());
             }
@@ -313,7 +317,7 @@ impl World {
         rows
     }
 
-    /// Takes note of a request to produce.
+    /// Adds a produce request and its outcome to the page's history.
     pub(crate) fn on_produced(&self, produced: Produced) {
         let mut state = self.state.lock();
         state.produced.push_back(produced);

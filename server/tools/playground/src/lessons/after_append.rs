@@ -1,4 +1,5 @@
-//! The second window in which acks=all fails: the record is in the leader's log, and the producer gets an error.
+//! A produce with acks=all can fail after the append: the producer gets an error, but the record is in the leader's
+//! log.
 
 use super::{Lesson, Seen, Step, hold, produce, when};
 use crate::action::Action;
@@ -24,7 +25,7 @@ pub(super) static LESSON: Lesson = Lesson {
                 when(
                     timed_out && has_record(seen, 1) && has_record(seen, 2),
                     || "REQUEST_TIMED_OUT, and the record is in two logs.".to_owned(),
-                    "a time-out, and the record on brokers 1 and 2",
+                    "a timeout, and the record on brokers 1 and 2",
                 )
             },
         },

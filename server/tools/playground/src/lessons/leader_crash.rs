@@ -52,7 +52,7 @@ pub(super) static LESSON: Lesson = Lesson {
             },
         },
         Step {
-            title: "Two go on",
+            title: "Two brokers continue",
             text: "Two in-sync replicas are enough for min.insync.replicas=2: the high watermark moves again. Everything \
                    that was acknowledged is in the new leader's log, because it was in the ISR.",
             acts: Vec::new,
@@ -61,7 +61,7 @@ pub(super) static LESSON: Lesson = Lesson {
                     >= seen.before.leader_high_watermark().map(|hw| hw + 5);
                 when(
                     moved,
-                    || "New records are committed by two.".to_owned(),
+                    || "New records are committed by two replicas.".to_owned(),
                     "five more committed records",
                 )
             },

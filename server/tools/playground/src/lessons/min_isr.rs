@@ -32,23 +32,23 @@ pub(super) static LESSON: Lesson = Lesson {
             },
         },
         Step {
-            title: "… so it is",
-            text: "One record with acks=all to the two.",
+            title: "… two are enough",
+            text: "One record with acks=all is acknowledged by the two replicas.",
             acts: || vec![produce(1, -1, None)],
             check: |seen| acknowledged_with(seen, 2),
         },
         Step {
             title: "1 in sync: refused",
-            text: "Broker 2 is killed too. The leader is alone, and still takes part: the controller is a node of its \
-                   own, so the ISR really shrinks to one.",
+            text: "Broker 2 is killed too. Only the leader is left. The controller is a separate node and still runs, \
+                   so the ISR really shrinks to one.",
             acts: || vec![Action::Kill { broker: 2 }],
             check: only_first_is_in_sync,
         },
         Step {
             title: "… NOT_ENOUGH_REPLICAS",
             text: "The same record with acks=all: refused before anything is written, the log end offset stays. With \
-                   acks=1 the next one is taken: min.insync.replicas is only for acks=all. Taken, but not committed: the \
-                   high watermark does not move while the ISR is too small.",
+                   acks=1 the next one is accepted: min.insync.replicas is only for acks=all. Written, but not \
+                   committed: the high watermark does not move while the ISR is too small.",
             acts: || vec![produce(1, -1, None), produce(1, 1, None)],
             check: |seen| {
                 let refused = seen
@@ -76,7 +76,7 @@ pub(super) static LESSON: Lesson = Lesson {
         },
         Step {
             title: "… refused",
-            text: "One record with acks=all to the broker that is there. It does not lead. A real client \
+            text: "One record with acks=all to the only running broker. It does not lead. A real client \
                    looks for the leader again and again until delivery.timeout.ms is over.",
             acts: || vec![produce(1, -1, None)],
             check: |seen| {
@@ -107,7 +107,7 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "3 in sync: acknowledged",
             text: "One record with acks=all, as in the beginning. Nothing that was acknowledged with acks=all was ever \
-                   lost; what was taken with acks=1 survived because broker 1 did.",
+                   lost; what was written with acks=1 survived because broker 1 did.",
             acts: || vec![produce(1, -1, None)],
             check: |seen| match acknowledged_with(seen, 3) {
                 Check::Done(_) if !seen.now.same_logs(&[1, 2, 3]) => {

@@ -1,5 +1,5 @@
-//! Guided scripts: steps that are done on the real cluster, each of which looks at the cluster to see whether what it
-//! tells has happened. Pure: actions out, views in.
+//! Lessons, which the page calls guided scripts. Each step acts on the real cluster, and then checks that what its text
+//! describes has happened. This module does no I/O: steps return actions and inspect views.
 
 mod after_append;
 mod eligible_replicas;
@@ -22,14 +22,14 @@ use crate::view::View;
 /// A guided script.
 #[derive(Debug)]
 pub(crate) struct Lesson {
-    /// Its name in the page's address and in requests.
+    /// The lesson's identifier in the page's URL and in requests.
     pub(crate) name: &'static str,
     pub(crate) title: &'static str,
-    /// What it shows, in a sentence or two.
+    /// What the lesson shows, in a sentence or two.
     pub(crate) about: &'static str,
-    /// `replica.lag.time.max.ms` of its brokers.
+    /// The brokers' `replica.lag.time.max.ms` during the lesson.
     pub(crate) lag_ms: u32,
-    /// Replicas of its topic; the first leads.
+    /// The replicas of the lesson's topic. The first is the initial leader.
     pub(crate) replicas: &'static [i32],
     pub(crate) min_isr: i32,
     pub(crate) steps: &'static [Step],
@@ -46,7 +46,7 @@ pub(crate) struct Step {
     pub(crate) check: fn(&Seen<'_>) -> Check,
 }
 
-/// What a step is judged by.
+/// The observations that a step's check is given.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Seen<'a> {
     /// The cluster now.
@@ -118,7 +118,7 @@ fn produce_named(count: u32, acks: i16, to: Option<i32>, prefix: Option<&str>) -
     }
 }
 
-/// Holds what `from` sends to `to`.
+/// An action that blocks the traffic from node `from` to node `to`.
 fn hold(from: i32, to: i32) -> Action {
     Action::Cut {
         from,
@@ -135,7 +135,7 @@ fn let_through(from: i32, to: i32) -> Action {
     }
 }
 
-/// All of them, in the order in which they are best taken.
+/// All lessons, in the recommended order.
 pub(crate) static LESSONS: [&Lesson; 10] = [
     &high_watermark::LESSON,
     &slow_follower::LESSON,
@@ -153,14 +153,14 @@ pub(crate) fn find(name: &str) -> Option<&'static Lesson> {
     LESSONS.iter().copied().find(|lesson| lesson.name == name)
 }
 
-/// How far a lesson is.
+/// The state of a lesson in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// The cluster is being prepared for the lesson.
     Preparing,
     /// The preparation has failed, for this reason.
     NotReady(String),
-    /// The next step may be done.
+    /// The next step can be started.
     Ready,
     /// A step is running. The text says what it waits for.
     Running(String),
@@ -168,13 +168,14 @@ pub(crate) enum Stage {
     Failed(String),
 }
 
-/// A lesson that is being taken.
+/// The user's progress through a lesson.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    /// Counts the lessons that were begun, so that a late result of a lesson that was left is not taken for this one's.
+    /// A serial number for each started lesson, so that a late result from an abandoned lesson is not applied to this
+    /// one.
     pub(crate) run: u64,
     pub(crate) lesson: &'static Lesson,
-    /// What was seen at each step that is done.
+    /// What was observed at each completed step.
     pub(crate) seen: Vec<String>,
     pub(crate) stage: Stage,
 }
@@ -189,7 +190,7 @@ impl Progress {
         }
     }
 
-    /// The step that is next or being done; `None` after the last.
+    /// The running step, or else the next one; `None` after the last step.
     pub(crate) fn step(&self) -> Option<&'static Step> {
         self.lesson.steps.get(self.seen.len())
     }
@@ -211,7 +212,7 @@ impl Progress {
         }
     }
 
-    /// Takes note of how the step stands; `is_late` gives it up when it is not done.
+    /// Records the result of the running step's check. If the step is not done and `is_late` is set, the step fails.
     pub(crate) fn on_check(&mut self, check: Check, is_late: bool) {
         if !matches!(self.stage, Stage::Running(_)) {
             return;
@@ -226,7 +227,7 @@ impl Progress {
         };
     }
 
-    /// The row of the page.
+    /// The lesson's progress as JSON for the page.
     pub(crate) fn to_row(&self) -> Value {
         let at = self.seen.len();
         let steps: Vec<Value> = (0..)

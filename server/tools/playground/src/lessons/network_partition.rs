@@ -1,4 +1,5 @@
-//! An isolated leader takes writes that nobody else has; they are gone when it is back, without a new write.
+//! An isolated leader accepts writes that no other replica has. It truncates them when it reconnects, even if nothing
+//! new is produced.
 
 use super::{Lesson, Step, produce, produce_named, when};
 use crate::action::Action;
@@ -61,7 +62,7 @@ pub(super) static LESSON: Lesson = Lesson {
                    leader epoch. Broker 1 cannot hear of it: look at what it believes. But its session with the \
                    controller has expired on its side too, and from then on it refuses acks=0 and acks=1, which need \
                    no other replica. (Apache Kafka's leader goes on acknowledging them until it hears of the new \
-                   epoch: more dirty writes, the same end.)",
+                   epoch: more dirty writes, lost the same way.)",
             acts: Vec::new,
             check: |seen| {
                 let leader = seen.now.leader().map(|leader| leader.id);
@@ -104,14 +105,14 @@ pub(super) static LESSON: Lesson = Lesson {
                 when(
                     clean && refused,
                     || "Broker 1 answers NOT_LEADER_OR_FOLLOWER.".to_owned(),
-                    "two new records on brokers 2 and 3, and a refusal of broker 1",
+                    "two new records on brokers 2 and 3, and an error from broker 1",
                 )
             },
         },
         Step {
             title: "Healed: the dirty writes go",
-            text: "The links are whole, and nothing is written. Broker 1 hears of the new leader epoch and becomes a \
-                   follower. Its fetch names offset and epoch of what it has last, the leader answers where that epoch \
+            text: "The links are restored, and nothing is written. Broker 1 hears of the new leader epoch and becomes a \
+                   follower. Its fetch names its last offset and epoch, the leader answers where that epoch \
                    ended, and broker 1 truncates the dirty records and fetches the clean ones. They were acknowledged with \
                    acks=1, which promised no more than this.",
             acts: || vec![Action::Heal],

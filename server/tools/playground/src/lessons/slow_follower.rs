@@ -1,10 +1,11 @@
-//! A slow follower leaves the ISR after a time, however many records it lacks, holds nobody up any more, and comes back.
+//! A slow follower leaves the ISR after `replica.lag.time.max.ms`, however many records it is behind. It then no longer
+//! delays commits, and rejoins when it has caught up.
 
 use super::{Lesson, Step, when};
 use crate::action::Action;
 
 const SLOW: i32 = 3;
-/// Records that make it plain that the high watermark goes on.
+/// Enough records to show clearly that the high watermark keeps advancing.
 const PLAIN: i64 = 20;
 
 pub(super) static LESSON: Lesson = Lesson {

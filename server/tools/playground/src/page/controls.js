@@ -1,4 +1,4 @@
-// The playground's controls: each is a call to the playground, which does it on the real brokers.
+// The playground's controls. Each sends an action to the playground, which performs it on the real brokers.
 
 let noticeTimer = 0;
 
@@ -27,7 +27,7 @@ function linkRow({from, name, cuts}) {
       onclick: () => act({do: 'cut', from, to, cut: !cuts.includes(to)})}, cuts.includes(to) ? '✂ held' : 'open'))));
 }
 
-/** Shows a setting, unless somebody is about to change it. */
+/** Updates a setting's control, unless the user is changing it. */
 function show(id, value) {
   const control = byId(id);
   if (document.activeElement === control && control.matches(':active')) return;

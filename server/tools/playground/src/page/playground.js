@@ -1,4 +1,4 @@
-// The playground's picture: lanes of records by offset, the lesson, the answers to the producer, the events.
+// Renders the playground: one lane of records for each broker, the lesson, the produce responses and the events.
 
 const CELLS = 12, CELLS_ON_A_PHONE = 6, EPOCH_COLOURS = 6;
 const token = new URLSearchParams(location.search).get('token') || '';
@@ -76,7 +76,7 @@ function who({broker, isolated, cuts, slow}) {
     ` Believes that ${believes.leader === broker.id ? 'it leads' : believes.leader === null ? 'nobody leads' : `broker ${believes.leader} leads`} in leader epoch ${believes.leader_epoch}.`));
 }
 
-/** Each part of a lane is drawn by itself, so that a button stays the same while records come. */
+/** Redraws each part of a lane separately, so that arriving records do not replace its buttons. */
 function drawLane(broker, links, last) {
   const id = broker.id;
   let item = byId(`lane-${id}`);
@@ -87,7 +87,7 @@ function drawLane(broker, links, last) {
   item.className = `lane ${broker.role} ${broker.process}`;
   const isolated = isCutOff(links, id);
   const slow = links.some(link => link.slow && link.to === id);
-  // Links to one that is cut off from all are told there.
+  // A cut link to a fully isolated broker is shown only in that broker's lane.
   const cuts = links.filter(link => link.cut && (link.from === id || link.to === id)
     && (isolated || !isCutOff(links, link.from === id ? link.to : link.from))).length;
   const {tail, epochs, console, process, ...facts} = broker;
@@ -142,20 +142,20 @@ function drawLesson(lesson) {
   say(byId('lesson-about'), lesson.about);
   keyed(byId('steps'), lesson.steps.map((step, at) => [at, {
     step,
-    // Before it is done the next step is read, after it what was seen.
+    // The current step is the next one to run, or the last one once the lesson has finished.
     current: at === lesson.at && lesson.stage !== 'preparing' || lesson.finished && at === lesson.steps.length - 1,
   }]), stepItem);
   const details = {
-    preparing: 'The cluster is made ready: all brokers up, all links whole, a new topic …',
+    preparing: 'Preparing the cluster: all brokers up, all links restored, a new topic …',
     'not ready': `The cluster is not ready: ${lesson.detail}`,
     ready: lesson.finished ? '✓ Done: every step was checked against the brokers.' : '',
     running: `Waiting for: ${lesson.detail}`,
-    failed: `This did not come: ${lesson.detail}`,
+    failed: `The step did not complete. It stopped at: ${lesson.detail}`,
   };
   say(byId('lesson-detail'), details[lesson.stage]);
   const next = byId('next');
   const title = lesson.steps[lesson.at] && lesson.steps[lesson.at].title;
-  // Not disabled: who has reached it by keys is to stay there.
+  // aria-disabled instead of disabled, so that the button keeps the keyboard focus.
   next.setAttribute('aria-disabled', String(lesson.stage === 'preparing' || lesson.stage === 'running'));
   next.hidden = false;
   if (lesson.finished) say(next, 'Back to the scripts');

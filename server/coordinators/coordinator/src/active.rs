@@ -135,7 +135,10 @@ impl<S: StateMachine> Active<S> {
                 Poll::Ready(Ok(())) => {}
                 Poll::Ready(Err(error)) => {
                     let (topic, partition) = (S::TOPIC, self.partition);
-                    tracing::debug!(topic, partition, %error, "a coordinator's append may be lost");
+                    tracing::debug!(
+                        topic, partition, %error,
+                        "cannot tell whether a coordinator's append was committed; unloading the partition"
+                    );
                     return Err(Diverged);
                 }
             }
@@ -262,7 +265,10 @@ fn log_refusal(topic: &str, partition: i32, error: ResponseError) {
         | ResponseError::TransactionCoordinatorFenced => {
             tracing::debug!(topic, partition, %error, "a transaction's append was fenced");
         }
-        _ => tracing::warn!(topic, partition, %error, "a coordinator's append was refused"),
+        _ => tracing::warn!(
+            topic, partition, %error,
+            "a coordinator's append was refused: the records were not written to its internal topic"
+        ),
     }
 }
 

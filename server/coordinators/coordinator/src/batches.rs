@@ -82,7 +82,10 @@ pub fn append_batches(
     let mut commits = Vec::from_iter(first.commit);
     for batch in batches {
         let appended = append(batch).map_err(|error| {
-            tracing::warn!(%error, "a later batch of a coordinator's append was refused");
+            tracing::warn!(
+                %error,
+                "a later batch of a coordinator's append was refused; reloading the partly written state from the log"
+            );
             PARTLY_WRITTEN
         })?;
         commits.extend(appended.commit);

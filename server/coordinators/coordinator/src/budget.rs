@@ -115,7 +115,7 @@ impl Charge {
             budget.account.admit(api, bytes, growth).inspect_err(|message| {
                 let minute = highwater_host::clock::now_ms() / 60_000;
                 if budget.warned_in.swap(minute, Relaxed) != minute {
-                    tracing::warn!("{message} Requests that add to the state are refused until it has shrunk.");
+                    tracing::warn!("{message} Requests that add coordinator state are refused until memory is freed.");
                 }
             })?;
         }

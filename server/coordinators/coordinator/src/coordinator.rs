@@ -231,7 +231,8 @@ impl<S: StateMachine> Coordinator<S> {
             tracing::error!(
                 topic = S::TOPIC,
                 partition,
-                "not loading a coordinator's partition: the topic had {before} partitions and now has {partitions}"
+                "not loading a coordinator's partition: the topic had {before} partitions and now has {partitions}; \
+                 the partition count of this internal topic must not change"
             );
             self.on_resigned(partition);
         }
@@ -330,7 +331,11 @@ impl<S: StateMachine> Coordinator<S> {
                 | ResponseError::NotLeaderOrFollower
                 | ResponseError::FencedLeaderEpoch,
             ) => {
-                tracing::debug!(topic, partition, "leadership ended while loading");
+                tracing::debug!(
+                    topic,
+                    partition,
+                    "this broker lost leadership of a coordinator's partition while loading it"
+                );
             }
             Err(error) => {
                 tracing::error!(topic, partition, %error, "a coordinator's partition cannot be loaded");

@@ -140,7 +140,10 @@ pub(crate) fn loaded(
     if let Err(error) = &decoded
         && let Some(group) = key.and_then(group_of_membership)
     {
-        tracing::warn!(partition, offset, %group, %error, "passing over a group record that cannot be read");
+        tracing::warn!(
+            partition, offset, %group, %error,
+            "passing over a group record that cannot be read; the group's offsets will not expire"
+        );
         return Ok(Some(LoadedRecord::UnreadableMembership(group)));
     }
     Ok(match decoded.map_err(|error| unreadable(&error))? {

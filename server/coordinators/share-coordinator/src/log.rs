@@ -30,7 +30,7 @@ impl ShareLog {
             // The next leader prunes.
             Ok(()) | Err(ResponseError::NotLeaderOrFollower) => {}
             Err(error) => {
-                tracing::warn!(partition, offset, %error, "old share state cannot be deleted");
+                tracing::warn!(partition, offset, %error, "cannot prune old records from __share_group_state");
             }
         }
     }
@@ -104,7 +104,10 @@ impl CoordinatorLog<ShareShard> for ShareLog {
             match ShareRecord::decode(key, record.value.as_deref()) {
                 Ok(record) => Ok(Some(record)),
                 Err(error @ RecordError::Type(_)) => {
-                    tracing::warn!(partition, offset, %error, "passing over a record of share state; the log is not pruned beyond it");
+                    tracing::warn!(
+                        partition, offset, %error,
+                        "skipping a record of unknown type in __share_group_state; the log is not pruned beyond it"
+                    );
                     self.unknown.lock().insert((partition, offset));
                     Ok(None)
                 }

@@ -89,7 +89,7 @@ impl Operation {
         };
         if !(1..=MAX_GROUP_ID_BYTES).contains(&key.group_id.len()) {
             return Err(invalid(format!(
-                "The group id must have 1 to {MAX_GROUP_ID_BYTES} bytes."
+                "The group id must be 1 to {MAX_GROUP_ID_BYTES} bytes long."
             )));
         }
         not_negative("partition id", key.partition)?;
@@ -108,7 +108,7 @@ impl Operation {
                     let (first, last) = (batch.first_offset, batch.last_offset);
                     if !(0..=last).contains(&first) {
                         return Err(invalid(format!(
-                            "{first} to {last} is not a range of offsets."
+                            "{first} to {last} is not a valid offset range for a state batch."
                         )));
                     }
                     not_negative("delivery count", batch.delivery_count.into())

@@ -166,7 +166,10 @@ fn is_settled(
     result: Result<(), ResponseError>,
 ) -> bool {
     if let Err(error) = result {
-        tracing::warn!(transactional_id, %partition, %error, "a marker was fenced");
+        tracing::warn!(
+            transactional_id, %partition, %error,
+            "a transaction marker was fenced by a newer producer epoch or coordinator epoch"
+        );
     }
     matches!(result, Ok(()) | Err(ResponseError::InvalidProducerEpoch))
 }

@@ -62,12 +62,15 @@ impl CoordinatorLog<TransactionShard> for TransactionLog {
             match TransactionRecord::decode(key, record.value.as_deref()) {
                 Ok(record) => {
                     if record.is_unreadable {
-                        tracing::warn!(partition, offset, id = &*record.id, "a transactional id has a record of a later release");
+                        tracing::warn!(
+                            partition, offset, id = &*record.id,
+                            "a transactional id has a record of a later release, which this Highwater version cannot read"
+                        );
                     }
                     Ok(Some(record))
                 }
                 Err(error @ RecordError::Type(_)) => {
-                    tracing::warn!(partition, offset, %error, "passing over a transaction record");
+                    tracing::warn!(partition, offset, %error, "skipping a record of unknown type in __transaction_state");
                     Ok(None)
                 }
                 // Fail the load. Continuing from an older record could abort a transaction that was committed.

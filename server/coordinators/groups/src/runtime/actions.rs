@@ -49,7 +49,9 @@ impl Actions {
                 let _ = shard.run(|groups, now| ((), groups.on_regexes_matched(matches, now)));
             }
             Err(error) if error.is_cancelled() => {}
-            Err(error) => tracing::error!(%error, "the search for a group's topics failed"),
+            Err(error) => {
+                tracing::error!(%error, "failed to match topics against a group's regex subscriptions")
+            }
         }
     }
 }

@@ -33,7 +33,9 @@ impl Round {
                 Ok(Ended::NoState) => _ = outcome.lost.insert(*partition),
                 Ok(Ended::FencedBy(epoch)) => {
                     outcome.fenced_by = outcome.fenced_by.max(Some(epoch));
-                    let message = format!("The partition's state has the epoch {epoch} already.");
+                    let message = format!(
+                        "The share partition cannot be initialized because its state epoch is already {epoch}."
+                    );
                     let failure = Failure::new(ResponseError::FencedStateEpoch, message);
                     outcome.failures.insert(*partition, failure);
                 }
@@ -45,7 +47,10 @@ impl Round {
 
     /// The outcome of a round whose first records were refused.
     pub(crate) fn not_begun(&self, error: ResponseError) -> Outcome {
-        let failure = Failure::new(error, "The group could not be stored.");
+        let failure = Failure::new(
+            error,
+            "The group could not be stored in __consumer_offsets.",
+        );
         let failures = self.calls.keys().map(|each| (*each, failure.clone()));
         Outcome {
             failures: failures.collect(),

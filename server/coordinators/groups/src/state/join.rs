@@ -61,7 +61,7 @@ impl GroupShard {
                 tracing::warn!(
                     group = &*group_id,
                     bytes,
-                    "a member's protocols are too large to be stored"
+                    "JoinGroup is refused: the member's protocol metadata (its subscription) is too large to be stored"
                 );
                 effects.join(token, JoinReply::error(TOO_LARGE, &request.member_id));
             }
@@ -262,7 +262,7 @@ impl Group {
         };
         if rejoins {
             let reason = &request.reason;
-            let reason = format!("member {member_id} joins again; client reason: {reason}");
+            let reason = format!("member {member_id} rejoined; client reason: {reason}");
             self.update_member(step, &member_id, request, token);
             self.rebalance_or_complete_join(step, &reason);
         } else {
@@ -319,7 +319,7 @@ impl Group {
             group = &*self.id,
             old_member = &*old_member_id,
             member = &*member_id,
-            "static member is back with a new member id"
+            "static member rejoined with a new member id"
         );
         self.add(member);
         if was_leader {
@@ -327,7 +327,7 @@ impl Group {
         }
         self.touch(step, &member_id);
         let reason = format!(
-            "static member {member_id} is back; client reason: {}",
+            "static member {member_id} rejoined; client reason: {}",
             request.reason
         );
         self.update_member(step, &member_id, request, token);

@@ -156,7 +156,7 @@ impl Group {
             tracing::debug!(
                 group = &*self.id,
                 member = member_id,
-                "member id was never used"
+                "removing a pending member that did not rejoin with its assigned member id"
             );
             self.complete_join_after_removal(step);
             return;

@@ -32,7 +32,10 @@ impl Group {
         if self.members.len() > step.config.max_size {
             self.prepare_rebalance(step, "group is larger than group.max.size");
         } else if self.state_timestamp_ms.is_none() {
-            self.prepare_rebalance(step, "group was a consumer group");
+            self.prepare_rebalance(
+                step,
+                "group was downgraded from the consumer protocol to the classic protocol",
+            );
         }
     }
 
@@ -180,7 +183,7 @@ impl Group {
             tracing::debug!(
                 group = &*self.id,
                 timeout_ms,
-                "no member joined; waiting for another rebalance time-out"
+                "no member joined; waiting for another rebalance timeout"
             );
             self.schedule_join_timer(step, timeout_ms, None);
             return;

@@ -224,7 +224,10 @@ impl Group {
                     answer_removed(step.effects, member);
                 }
             }
-            self.prepare_rebalance(step, "members did not ask for their assignment in time");
+            self.prepare_rebalance(
+                step,
+                "members did not send SyncGroup within the rebalance timeout",
+            );
         }
     }
 }

@@ -40,9 +40,9 @@ impl Acknowledgement {
             {
                 "The acknowledged offsets are not ascending."
             } else if one.types.len() != 1 && !is_for_each() {
-                "A range needs one acknowledge type, or one for each of its offsets."
+                "An acknowledgement batch needs one acknowledge type, or one for each of its offsets."
             } else if !one.types.iter().all(|kind| types.contains(kind)) {
-                "An acknowledge type is unknown, or renews in a request without IsRenewAck."
+                "An acknowledge type is unknown, or is RENEW in a request without IsRenewAck."
             } else {
                 previous_offset = one.last_offset;
                 continue;
@@ -154,12 +154,17 @@ impl SharePartition {
                 return Err(Failure::new(ResponseError::InvalidRequest, message));
             }
             if previous_offset.replace(one.last_offset) == Some(first_offset) {
-                return refuse(first_offset, "the request has it twice");
+                return refuse(first_offset, "it appears twice in the request");
             }
             let runs = self.window.from(first_offset);
             for (offset, run) in runs.take_while(|(offset, _)| *offset <= one.last_offset) {
                 match &run.lock {
-                    None => return refuse(offset, "it is not acquired, or its lock has ended"),
+                    None => {
+                        return refuse(
+                            offset,
+                            "it is not acquired, or its acquisition lock has expired",
+                        );
+                    }
                     Some(lock) if *lock.member_id != *member_id => {
                         return refuse(offset, "another member has acquired it");
                     }

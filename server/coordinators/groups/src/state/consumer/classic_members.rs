@@ -119,7 +119,7 @@ impl Change<'_> {
         }
         let assignment = encode_assignment(current.assigned.keys(), metadata, &self.cluster.image);
         let assignment = assignment.map_err(|error| {
-            tracing::warn!(group = &*self.id, %error, "a member's assignment cannot be written");
+            tracing::warn!(group = &*self.id, %error, "cannot encode a member's assignment for the classic protocol");
             ResponseError::UnknownServerError
         })?;
         self.keep_alive(&member_id, classic.session_timeout_ms, |_, _| None);

@@ -30,7 +30,7 @@ impl Change<'_> {
 
     /// Handles a static member's temporary leave. The member keeps its partitions until its session times out.
     fn leave_for_a_while(&mut self, member_id: &MemberId) {
-        self.note(format!("static member {member_id:?} is away"));
+        self.note(format!("static member {member_id:?} left temporarily and keeps its assignment until its session times out"));
         let mut current = self.group.stored.current(member_id).clone();
         current.epoch = LEAVE_FOR_A_WHILE;
         current.pending_revocation.clear();
@@ -57,7 +57,7 @@ impl Change<'_> {
             };
             found.push((
                 member_id.map_err(|refusal| refusal.error)?,
-                "LeaveGroup named it",
+                "a LeaveGroup request asked for its removal",
             ));
             Ok(())
         };

@@ -87,7 +87,9 @@ impl Change<'_> {
             previous_epoch: 0,
             ..stored.current(old_id).clone()
         };
-        self.note(format!("static member {old_id:?} is back as {new_id:?}"));
+        self.note(format!(
+            "static member {old_id:?} rejoined with member id {new_id:?}"
+        ));
         let taken_over = [
             ConsumerRecord::Member(new_id.clone(), subscription),
             ConsumerRecord::Target(new_id.clone(), Some(target)),

@@ -148,7 +148,10 @@ impl Change<'_> {
             let metadata = member.metadata(group.protocol_name.as_deref());
             member.assignment =
                 encode_assignment(assigned, &metadata, image).unwrap_or_else(|error| {
-                    tracing::warn!(group = &*self.id, %error, "a member's assignment cannot be written");
+                    tracing::warn!(
+                        group = &*self.id, %error,
+                        "cannot encode a member's assignment for the classic protocol"
+                    );
                     Bytes::new()
                 });
         }

@@ -101,7 +101,7 @@ impl Change<'_> {
         Some(if deadlines.session_ms <= now_ms {
             "its session timed out"
         } else {
-            "it did not follow a rebalance in time"
+            "it exceeded its rebalance timeout"
         })
     }
 }

@@ -329,7 +329,8 @@ impl Change<'_> {
             tracing::warn!(
                 group = &*self.id,
                 partitions = lost.len(),
-                "partitions of a share group have lost their state and begin again at their first record"
+                "partitions of a share group have lost their state and will be consumed again from \
+                 their first record"
             );
             states.initializing.extend(lost);
         }
@@ -379,7 +380,7 @@ impl Change<'_> {
                 group = &*self.id,
                 partitions = outcome.failures.len(),
                 reason = failure.message,
-                "the state of a share group's partitions could not be changed"
+                "could not initialize or delete the state of a share group's partitions at the share coordinator"
             );
         }
         rounds.pause_ms = (2 * rounds.pause_ms).clamp(FIRST_PAUSE_MS, LONGEST_PAUSE_MS);

@@ -215,7 +215,8 @@ impl Change<'_> {
             }
             if tasks.lacks_standbys {
                 self.note(format!(
-                    "a task gets only {} standbys, since a group can have {} tasks in all. queued.max.request.bytes raises that limit",
+                    "each stateful task gets only {} standbys, because a Streams group is limited to {} tasks \
+                     in total. Increasing queued.max.request.bytes raises that limit",
                     tasks.standbys,
                     self.shard.max_tasks()
                 ));

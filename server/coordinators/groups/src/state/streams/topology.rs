@@ -54,7 +54,10 @@ impl Topology {
                 ));
             }
             if !ids.insert(&subtopology.id) {
-                return Err(format!("Subtopology {} is there twice.", subtopology.id));
+                return Err(format!(
+                    "Subtopology {} appears twice in the topology.",
+                    subtopology.id
+                ));
             }
             subtopology.check()?;
         }
@@ -134,7 +137,7 @@ impl Subtopology {
         let mut topics = groups.flat_map(|group| self.copartitioned(group));
         if topics.any(|topic| topic.is_none()) {
             return Err(format!(
-                "A copartition group of subtopology {id} has an index that is not one of a source topic."
+                "A copartition group of subtopology {id} has an index that does not refer to a source topic."
             ));
         }
         Ok(())

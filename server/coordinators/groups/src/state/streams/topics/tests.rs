@@ -152,7 +152,7 @@ fn an_invalid_topology_is_refused_and_does_no_harm_when_stored() {
         (changed("a", |it| it.epoch = -1), "must be non-negative"),
         (
             changed("a; b", |it| it.subtopologies[1].id = "0".into()),
-            "is there twice",
+            "appears twice in the topology",
         ),
         (
             changed("a", |it| it.subtopologies[0].id = "0".repeat(256).into()),

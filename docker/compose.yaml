@@ -1,10 +1,10 @@
 # Three brokers and three controllers. From the host the brokers are at localhost:9092, 9094 and 9096, from other
-# containers at kafka1:19092, kafka2:19092 and kafka3:19092. Pages for people and Prometheus: localhost:9644, 9645, 9646.
+# containers at kafka1:19092, kafka2:19092 and kafka3:19092. Web console and metrics: localhost:9644, 9645, 9646.
 #
 #   docker compose up -d --build      # start
 #   docker compose down -v            # stop, and remove the data
 #
-# The controllers are nodes of their own, so that the cluster still tells who leads when two of three brokers are down.
+# The controllers run as separate nodes, so that leader elections still work when two of the three brokers are down.
 
 x-image: &image
   image: ${HIGHWATER_IMAGE:-highwater:latest}
@@ -22,7 +22,7 @@ x-cluster: &cluster
   KAFKA_CONTROLLER_QUORUM_VOTERS: 101@controller1:9093,102@controller2:9093,103@controller3:9093
   KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
-  # What new topics get: the controllers make them.
+  # Defaults for new topics. They are set here because the controllers create the topics.
   KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
   KAFKA_MIN_INSYNC_REPLICAS: "2"
 

@@ -1,87 +1,91 @@
 # docs/kubernetes.md is the manual of this chart.
 
-# Brokers, with the ids 0, 1, 2 and so on: three or more, or one for development. The first three are also the
-# controllers. Drain a broker before you lower this. If you set `replicaCount`, that counts in its place.
+# The number of brokers: three or more, or one for development. Broker ids start at 0, and the first three brokers are
+# also the controllers. Before you lower this number, move all partitions off the brokers that will be removed.
+# `replicaCount` is an alternative name for this value.
 replicas: 3
 
-# The name of the cluster's objects is the release's, or RELEASE-nameOverride, or fullnameOverride.
-# Never change it: under another name the cluster gets new, empty volumes.
+# The Kubernetes objects are named after the Helm release, or RELEASE-nameOverride or fullnameOverride if you set one.
+# Never change the name after installation: under another name, the cluster gets new, empty volumes.
 nameOverride: ""
 fullnameOverride: ""
 
 image:
-  # Goes before the repository.
+  # The registry host, which is prepended to the repository.
   registry: ""
   repository: highwater
-  # The chart's version if empty. The images with and without "-minimal" both work.
+  # Defaults to the chart's version. The images with and without "-minimal" both work.
   tag: ""
-  # Such as sha256:…, which then decides in place of the tag.
+  # An image digest, such as sha256:…. If set, the digest overrides the tag.
   digest: ""
   pullPolicy: ""
-  # `imagePullSecrets` at the top adds to these.
+  # Entries of the top-level value `imagePullSecrets` are added to this list.
   pullSecrets: []
 
-# Settings under Kafka's keys. A change restarts the pods, one at a time. Quote numbers of more than 15 digits.
+# Broker settings, with Kafka's configuration keys. Changing a setting causes a rolling restart of the pods.
+# Put numbers with more than 15 digits in quotes.
 # With one broker, the replication factors and the minimum of in-sync replicas are lowered to 1.
 config:
   default.replication.factor: 3
-  # Counts only in a new cluster. Later, change it with `highwater configs`.
+  # This value applies only when the cluster is created. Afterwards, change it with `highwater configs`.
   min.insync.replicas: 2
   offsets.topic.replication.factor: 3
   transaction.state.log.replication.factor: 3
   share.coordinator.state.topic.replication.factor: 3
 
-# More variables, in the form of a container's `env`. A setting can use one as ${env:NAME}. `extraEnvVars` adds to it.
+# Additional environment variables, in the format of a container's `env`. A setting in `config` can refer to a variable
+# as ${env:NAME}. Entries of `extraEnvVars` are added to this list.
 env: []
 
-# If empty, it is made of the namespace and the cluster's name, so it stays the same in every upgrade and reinstall.
-# Never change it: the volumes belong to one id.
+# By default, the cluster id is derived from the namespace and the cluster's name, so it stays the same across upgrades
+# and reinstalls. Never change the cluster id: the volumes work only with the id that they were formatted with.
 clusterId: ""
 clusterDomain: cluster.local
 
-# Kubernetes allows no change of these after the install.
+# Kubernetes does not allow these storage values to be changed after installation.
 storage:
   size: 20Gi
-  # The default class if empty.
+  # If empty, the default StorageClass is used.
   className: ""
 
-# The broker derives its budgets from the memory limit. The page cache counts towards that limit too.
+# The broker derives its memory budgets from this memory limit. The page cache counts towards that limit too.
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Set this to null, or add `enabled: false`, where the platform assigns user and group.
+# Set this to null, or add `enabled: false`, if your platform assigns the user and group ids itself.
 podSecurityContext:
   runAsUser: 1000
   runAsGroup: 1000
   fsGroup: 1000
 
-# More fields for the broker's container, which has a read-only root and no capabilities.
+# Additional securityContext fields for the broker's container, which has a read-only root file system and no
+# capabilities.
 securityContext: {}
 
 spread:
   # Whether two controllers may share a machine. All pods prefer the machine with the fewest brokers.
-  #   Strict: never. For production.
+  #   Strict: never. Use this in production.
   #   DoNotSchedule: only while Kubernetes has fewer than three machines, counting drained and tainted ones.
-  #   ScheduleAnyway: yes. For one or two workers beside a tainted control plane.
+  #   ScheduleAnyway: yes. Use this if you have only one or two worker nodes and a tainted control plane.
   nodes: DoNotSchedule
   # How strictly all pods are spread evenly over zones: DoNotSchedule or ScheduleAnyway. With DoNotSchedule, nodes
   # without a zone get no pod.
   zones: ScheduleAnyway
 
-# These go into the pods under the same names, in addition to what the chart puts there.
+# The following values are copied to the pod fields of the same names, in addition to what the chart sets there.
 nodeSelector: {}
 tolerations: []
 affinity: {}
-# One for zones takes the place of the chart's, if it has the same whenUnsatisfiable.
+# A zone constraint in this list replaces the chart's zone constraint if both have the same whenUnsatisfiable.
 topologySpreadConstraints: []
 priorityClassName: ""
 schedulerName: ""
 runtimeClassName: ""
-# 30 s for the handover, and time to flush the logs.
+# Allows 30 s for the controlled shutdown to move partition leadership, plus time to flush the logs.
 terminationGracePeriodSeconds: 120
 initContainers: []
-# `extraVolumes` and `extraVolumeMounts` add to these two.
+# Entries of `extraVolumes` and `extraVolumeMounts` are added to these two lists.
 volumes: []
 volumeMounts: []
 
@@ -89,32 +93,33 @@ volumeMounts: []
 sidecars: []
 podLabels: {}
 podAnnotations: {}
-# For every object of the chart. The pods get the labels too.
+# Labels and annotations for every object that the chart creates. The pods get the labels too.
 commonLabels: {}
 commonAnnotations: {}
 
-# Each takes initialDelaySeconds, periodSeconds, timeoutSeconds and failureThreshold.
+# Each probe accepts initialDelaySeconds, periodSeconds, timeoutSeconds and failureThreshold.
 livenessProbe: {}
 readinessProbe: {}
 
 serviceAccount:
   create: false
-  # If empty, the namespace's default account, or with `create` one that is named like the cluster.
+  # If empty, the pods use the namespace's default ServiceAccount or, with `create`, one named after the cluster.
   name: ""
   annotations: {}
-  # The broker itself needs no token.
+  # The broker itself needs no ServiceAccount token.
   automount: false
 
-# A broker's rack is the zone of its node, where Kubernetes copies that label to pods: from 1.35 on, or with the feature
-# gate PodTopologyLabelsAdmission. Elsewhere, list the zone of each broker's volume here, by id.
+# By default, broker.rack is the zone of the pod's node. That requires Kubernetes to copy the zone label to pods, which
+# it does from 1.35 on, or with the feature gate PodTopologyLabelsAdmission. Otherwise, list the zone of each broker's
+# volume here, in the order of the broker ids.
 racks: []
 
-# How long a broker has to be caught up before its pod is ready, which both updates and evictions wait for. It lets the
-# caches of DNS forget the address that the pod had. A single broker does not wait.
+# How long a broker must have been caught up before its pod becomes ready. Rolling updates and evictions both wait for
+# readiness, so this delay lets the pod's old address expire from DNS caches. A single-broker cluster does not wait.
 minReadySeconds: 30
 
 updateStrategy:
-  # With OnDelete, an upgrade restarts no pod, and you delete them in an order of your own.
+  # With OnDelete, an upgrade restarts no pod, and you delete the pods yourself, in the order that you choose.
   type: RollingUpdate
 
 # The PodDisruptionBudget, which lets one pod be evicted at a time.
@@ -124,15 +129,15 @@ pdb:
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager makes it. It turns TLS on for every listener.
   secret: ""
-  # An entry of that Secret with both key and certificate, such as tls-combined.pem. The brokers then take up a renewed
-  # certificate while they run. Without it they have to be restarted.
+  # The key in that Secret that holds both the private key and the certificate, such as tls-combined.pem. If it is set,
+  # the brokers reload a renewed certificate while they run. Otherwise they have to be restarted.
   combined: ""
-  # A ConfigMap or a Secret with the authorities that the brokers trust, in place of ca.crt above. It can hold the old
-  # and the new one while you renew the authority. The brokers take up a change while they run.
+  # A ConfigMap or a Secret with the CA certificates that the brokers trust, instead of ca.crt in tls.secret. It can
+  # hold both the old and the new CA during a CA rotation. The brokers reload changes without a restart.
   trust:
     configMap: ""
     secret: ""
-    # Its entry; ca.crt if empty.
+    # The key in that ConfigMap or Secret that holds the CA certificates. Defaults to ca.crt.
     key: ""
 
 sasl:
@@ -140,31 +145,32 @@ sasl:
   secret: ""
   mechanism: SCRAM-SHA-512
 
-# The Service at which clients in the cluster begin.
+# The bootstrap Service for clients inside the Kubernetes cluster.
 service:
   port: 9092
   annotations: {}
 
-# Leaves port 9093 to the cluster's own pods, and allows all other ports, even where another policy denies them.
+# A NetworkPolicy that allows only Highwater's own pods to reach the controller port, 9093. The policy allows traffic to
+# all other ports, even if another NetworkPolicy would block it.
 networkPolicy:
   enabled: false
-  # Who may use the other ports, in the form of a policy's `from`. Everybody if empty.
+  # The sources that may reach the ports other than 9093, as in a NetworkPolicy's `from`. If empty, all sources may.
   from: []
 
 # A Service for each broker, for clients outside the cluster. "{id}" stands for the broker's id in host and annotations.
 external:
-  # NodePort or LoadBalancer; none if empty.
+  # NodePort or LoadBalancer. If empty, no external Services are created.
   type: ""
-  # What clients connect to. For NodePort it is by default the address of the pod's node. A LoadBalancer needs a name
+  # The advertised host. For NodePort it defaults to the address of the pod's node. A LoadBalancer needs a name
   # for each broker, such as "kafka-{id}.example.org", with port 9094.
   host: ""
-  # The port of broker 0 with NodePort; the others follow.
+  # With NodePort, the port of broker 0. The other brokers use the ports that follow it.
   firstNodePort: 30094
   annotations: {}
 
-# For the Prometheus Operator. Without it, the pods have the annotations prometheus.io/*.
+# A PodMonitor for the Prometheus Operator. If it is disabled, the pods get prometheus.io/* annotations instead.
 podMonitor:
   enabled: false
   labels: {}
-  # More fields of its endpoint, such as basicAuth and tlsConfig for a protected HTTP port.
+  # Additional fields for the PodMonitor's endpoint, such as basicAuth and tlsConfig for a protected HTTP port.
   endpoint: {}

@@ -88,7 +88,7 @@ def until(condition, what, seconds=60):
         if found:
             return found
         time.sleep(0.1)
-    sys.exit(f"not within {seconds} s: {what}")
+    sys.exit(f"timed out after {seconds} s while waiting for this condition: {what}")
 
 
 def send(topic, value, acks="all", **settings):
@@ -115,7 +115,7 @@ def read_all(topic):
     """The records of partition 0 that consumers may see: a list of offset and text."""
     consumer = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": "demo", "enable.auto.commit": False, **QUIET})
     try:
-        end = until(lambda: end_of(consumer, topic), "the leader tells where the log ends")[0]
+        end = until(lambda: end_of(consumer, topic), "the leader reports the log end offset")[0]
         consumer.assign([TopicPartition(topic, 0, 0)])
         records = []
         deadline = time.monotonic() + 60

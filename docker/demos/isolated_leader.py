@@ -26,40 +26,40 @@ def main():
     others = {"bootstrap.servers": ",".join(address for broker, address in BROKERS.items() if broker != leader)}
     send(TOPIC, "shared")
 
-    say("1. The leader is cut off from all others. Until its session ends it cannot know.")
+    say("1. The leader is isolated from all other nodes. It does not notice until its session times out.")
     docker("network", "create", OUTSIDE)
     try:
         docker("network", "connect", OUTSIDE, service)
         docker("network", "disconnect", network, service)
         try:
             dirty = send(TOPIC, "dirty", acks=1, **only)
-            check(dirty == 1, "acks=1: it acknowledges a record at offset 1 that nobody else has")
+            check(dirty == 1, "acks=1: the isolated leader acknowledges a record at offset 1 that no follower has")
             held = records_on(leader)
-            check(held == ["shared", "dirty"], "it is in its log")
+            check(held == ["shared", "dirty"], "the record is in the isolated leader's log")
 
-            say("2. The controllers have another lead, which takes another record for the same offset.")
+            say("2. The controller elects a new leader, which writes a different record at the same offset.")
             second = until(lambda: (lambda now: now if now["leader"] not in (-1, leader) else None)(
                 partition(TOPIC, ask=successor)), "another leader")
             clean = send(TOPIC, "clean", **others)
-            check(clean == 1, f"broker {second['leader']} leads in leader epoch {second['epoch']} and takes offset 1")
+            check(clean == 1, f"broker {second['leader']} leads in leader epoch {second['epoch']} and writes offset 1")
             believed = partition(TOPIC, ask=leader)
             say(f"  the isolated broker believes: leader {believed['leader']}, leader epoch {believed['epoch']}")
             until(lambda: wire.produce(BROKERS[leader], TOPIC, "late", acks=1)[0] == "NOT_LEADER_OR_FOLLOWER",
-                  "its session is over")
-            say("  -> its session is over, it acknowledges nothing any more, not even with acks=1: NOT_LEADER_OR_FOLLOWER")
+                  "the isolated leader's session has expired")
+            say("  -> the old leader's session has expired, so it rejects even acks=1 writes: NOT_LEADER_OR_FOLLOWER")
         finally:
             say("3. The network is healed. Nothing is written.")
             docker("network", "connect", "--alias", service, network, service)
             docker("network", "disconnect", OUTSIDE, service)
     finally:
         docker("network", "rm", OUTSIDE)
-    until(lambda: leader in partition(TOPIC, ask=successor)["isr"], "it is in sync again")
-    until(lambda: partition(TOPIC, ask=leader)["leader"] == second["leader"], "it has heard who leads")
+    until(lambda: leader in partition(TOPIC, ask=successor)["isr"], "the old leader is in sync again")
+    until(lambda: partition(TOPIC, ask=leader)["leader"] == second["leader"], "the old leader knows the new one")
     show(TOPIC)
     check(records_on(leader) == ["shared", "clean"], "what only the isolated leader had is gone")
-    check(elect(admin, TOPIC) == "NONE" and until(lambda: partition(TOPIC)["leader"] == leader, "it leads again"),
-          "it may lead again")
-    check(read_all(TOPIC) == [(0, "shared"), (1, "clean")], "and serves what the others have")
+    check(elect(admin, TOPIC) == "NONE" and until(lambda: partition(TOPIC)["leader"] == leader, "leader restored"),
+          "the old leader can be elected again")
+    check(read_all(TOPIC) == [(0, "shared"), (1, "clean")], "the old leader serves the same records as the others")
 
 
 main()

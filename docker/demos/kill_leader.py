@@ -46,26 +46,28 @@ def main():
     show(TOPIC)
     known = len(load.acknowledged)
     until(lambda: len(load.acknowledged) > known, "acknowledged by the new leader")
-    check(second["epoch"] > first["epoch"], f"broker {second['leader']} leads in leader epoch {second['epoch']}; "
-          "writes go on with two in-sync replicas")
+    check(second["epoch"] > first["epoch"],
+          f"broker {second['leader']} is the leader in leader epoch {second['epoch']}; "
+          "writes continue with two in-sync replicas")
 
-    say("3. It comes back.")
+    say("3. The killed broker restarts.")
     compose("start", service)
     until(lambda: len(partition(TOPIC)["isr"]) == 3, "three in-sync replicas")
     third = show(TOPIC)
-    check(third["leader"] != first["leader"], "it follows first, and is in sync again; the leader stays")
+    check(third["leader"] != first["leader"], "the broker has rejoined the ISR as a follower; the leader is unchanged")
 
     say("4. The preferred leader is elected.")
-    check(elect(admin, TOPIC) == "NONE", "the controller has elected the first of the replicas")
+    check(elect(admin, TOPIC) == "NONE", "the controller has elected the first replica in the assignment")
     until(lambda: partition(TOPIC)["leader"] == first["replicas"][0], "the preferred leader leads")
     show(TOPIC)
 
     load.stopping.set()
     load.join()
     numbers = [int(value) for _, value in read_all(TOPIC)]
-    say(f"5. {len(load.acknowledged)} records were acknowledged, {len(load.failed)} failed, {len(numbers)} are there.")
+    say(f"5. {len(load.acknowledged)} records were acknowledged, {len(load.failed)} failed, "
+        f"{len(numbers)} are in the log.")
     check(set(load.acknowledged) <= set(numbers), "nothing acknowledged is missing")
-    check(len(set(numbers)) == len(numbers), "nothing is there twice")
+    check(len(set(numbers)) == len(numbers), "no record is duplicated")
 
 
 main()

@@ -9,7 +9,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
+          summary: "{{ $labels.instance }} is down or unreachable: Prometheus cannot scrape its metrics."
           runbook: docs/troubleshooting.md#messages
 
       - alert: NoActiveController
@@ -19,7 +19,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No controller is active, so no leader can be elected.
+          summary: No controller is active, so no partition leader can be elected.
           runbook: docs/quorum.md#who-may-vote
 
       - alert: OfflinePartitions
@@ -37,7 +37,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions that {{ $labels.instance }} leads refuse writes with acks=all."
+          summary: "{{ $value }} partitions that {{ $labels.instance }} leads have fewer in-sync replicas than min.insync.replicas, and reject writes with acks=all."
           runbook: docs/replication.md#the-in-sync-replicas
 
       - alert: UnderReplicatedPartitions
@@ -93,7 +93,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Writes keep being refused with {{ $labels.error }}."
+          summary: "Produce requests keep failing with the error {{ $labels.error }}."
           runbook: docs/monitoring.md#alerts
 
       # Also for groups without members: their consumers may have crashed. A sum is missing while a leader does not
@@ -105,7 +105,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.consumergroup }} is {{ $value }} offsets behind in {{ $labels.topic }}."
+          summary: "Consumer group {{ $labels.consumergroup }} is {{ $value }} offsets behind in topic {{ $labels.topic }}."
           runbook: docs/metrics.md#consumer-lag
 
       - alert: ConsumerGroupLagUnknown
@@ -113,7 +113,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot show the lag of all its groups, so ConsumerGroupLag may stay silent."
+          summary: "{{ $labels.instance }} cannot report the lag of some consumer groups, so the ConsumerGroupLag alert may not fire for them."
           runbook: docs/metrics.md#consumer-lag
 
       - alert: DeadLettersWaiting
@@ -121,7 +121,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} dead letters wait on {{ $labels.instance }}, and may be lost once they hold up their share group."
+          summary: "{{ $value }} records on {{ $labels.instance }} are waiting to be written to a dead-letter topic. Their dead letters may be dropped if they block the share group."
           runbook: docs/groups.md#dead-letters
 
       # The second half is for a broker that has lost some before it was first scraped.
@@ -133,5 +133,5 @@ groups:
               time() - process_start_time_seconds < 15 * 60)
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has given up records of a share group without writing their dead letters."
+          summary: "{{ $labels.instance }} has skipped failed records of a share group without writing them to the dead-letter topic."
           runbook: docs/groups.md#dead-letters

@@ -18,7 +18,7 @@ services:
     depends_on: [prometheus]
     ports: ["127.0.0.1:3000:3000"]
     environment:
-      # Whoever reaches the port may look without a login.
+      # Anyone who can reach the port can view the dashboards without logging in.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/highwater.json
     volumes:

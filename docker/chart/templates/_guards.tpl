@@ -2,7 +2,7 @@
 
 {{- define "highwater.refuseToLoseTheQuorum" -}}
 {{- if gt (include "highwater.installedVoters" . | int) (include "highwater.voters" . | int) }}
-  {{- fail "replicas: this cluster has three controllers, and one of them alone is no majority. For a single broker, uninstall it and delete its volumes, or install under another name." }}
+  {{- fail "replicas: cannot scale down to one broker, because the controller quorum would be lost: this cluster has three controllers, and one of them alone is no majority. For a single broker, uninstall the release and delete its volumes, or install under another name." }}
 {{- end }}
 {{- end }}
 
@@ -20,7 +20,7 @@ working pod even though one with a lower id is down. Takes the root context and 
     {{- if or (not $isReady) (dig "metadata" "deletionTimestamp" "" $pod) }}
       {{- $down = append $down (printf "%s-%d" $name $id) }}
     {{- else if $down }}
-      {{- fail (printf "this upgrade would stop %s-%d while %s is not ready. Try again when it is. If it needs this upgrade, add --set updateStrategy.type=OnDelete and then delete that pod: docs/kubernetes.md#updates" $name $id (first $down)) }}
+      {{- fail (printf "this upgrade would stop %s-%d while %s is not ready. Two brokers would then be down at once. Try again when all pods are ready. If the unready pod needs this upgrade to recover, add --set updateStrategy.type=OnDelete and then delete that pod. See docs/kubernetes.md#updates" $name $id (first $down)) }}
     {{- end }}
   {{- end }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{- define "highwater.replicas" -}}
 {{- $replicas := .Values.replicaCount | default .Values.replicas | int }}
-{{- if not (has (int .Values.replicas) (list 3 $replicas)) }}{{ fail "replicas and replicaCount are one value, so set only one of them" }}{{ end }}
-{{- if eq $replicas 2 }}{{ fail "replicas: use 1, or 3 and more. Of two controllers, neither may fail." }}{{ end }}
+{{- if not (has (int .Values.replicas) (list 3 $replicas)) }}{{ fail "replicas and replicaCount are two names for the same value, so set only one of them" }}{{ end }}
+{{- if eq $replicas 2 }}{{ fail "replicas: 2 is not supported, because a quorum of two controllers cannot survive the failure of either one. Use 1, or at least 3." }}{{ end }}
 {{- $replicas }}
 {{- end }}
 

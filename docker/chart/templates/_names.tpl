@@ -5,7 +5,7 @@ cluster id, so it must depend on nothing but the release's name and the two over
 {{- with .Values.nameOverride }}{{ if not (contains . $name) }}{{ $name = printf "%s-%s" $name . }}{{ end }}{{ end }}
 {{- $name = .Values.fullnameOverride | default $name }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,48}[a-z0-9])?$" $name) }}
-  {{- fail (printf "the name %q goes into those of Services, so it has to begin with a letter, and have at most 50 small letters, digits and inner hyphens; fullnameOverride sets another" $name) }}
+  {{- fail (printf "the name %q is used in the names of Services, so it has to begin with a letter, and consist of at most 50 lowercase letters, digits and hyphens, with no hyphen at the end. Set fullnameOverride to use a different name." $name) }}
 {{- end }}
 {{- $name }}
 {{- end }}
@@ -53,7 +53,7 @@ app.kubernetes.io/instance: {{ include "highwater.name" . | quote }}
 {{- $labels := include "highwater.labels" (list . .Values.podLabels) }}
 {{- range $key, $value := include "highwater.selector" . | fromYaml }}
   {{- if ne (get (fromYaml $labels) $key) $value }}
-    {{- fail (printf "podLabels and commonLabels cannot change %s, by which the pods are found" $key) }}
+    {{- fail (printf "podLabels and commonLabels cannot change the label %s, because the chart's selectors use it to find the pods" $key) }}
   {{- end }}
 {{- end }}
 {{- $labels }}

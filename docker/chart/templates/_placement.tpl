@@ -34,7 +34,7 @@ cluster before its controllers are apart, since their volumes may hold them wher
     "whenUnsatisfiable" .Values.spread.zones "nodeTaintsPolicy" "Honor" "labelSelector" $all) }}
 {{- end }}
 {{- if and (ne .Values.spread.nodes "ScheduleAnyway") (has (list $machine "DoNotSchedule") $given) }}
-  {{- fail "topologySpreadConstraints: a pod can have only one DoNotSchedule for kubernetes.io/hostname, and the chart's keeps the controllers apart. To use yours instead, set spread.nodes=ScheduleAnyway." }}
+  {{- fail "topologySpreadConstraints: a pod can have only one DoNotSchedule constraint for kubernetes.io/hostname, and the chart already sets one to keep the controllers on separate machines. To use your own constraint instead, set spread.nodes=ScheduleAnyway." }}
 {{- end }}
 
 {{- $avoided := list $all }}

@@ -16,7 +16,7 @@
 {{- end }}
 {{- if .external.type }}
   {{- if and (eq .external.type "LoadBalancer") (not (contains "{id}" .external.host)) }}
-    {{- fail "external.host: each broker's load balancer needs a name of its own, such as kafka-{id}.example.org" }}
+    {{- fail "external.host: each broker's load balancer needs its own host name, such as kafka-{id}.example.org" }}
   {{- end }}
   {{- $host := .external.host | replace "{id}" (toString $id) | default "${env:HOST_IP}" }}
   {{- $port := eq .external.type "NodePort" | ternary (add .external.firstNodePort $id) 9094 }}
@@ -27,7 +27,7 @@
 {{- range until $voterCount }}{{ $voters = append $voters (printf "%d@%s-%d.%s:9093" . $name . $domain) }}{{ end }}
 {{- $rack := "${env:ZONE}" }}
 {{- if .racks }}
-  {{- if ge $id (len .racks) }}{{ fail (printf "racks: broker %d has no entry" $id) }}{{ end }}
+  {{- if ge $id (len .racks) }}{{ fail (printf "racks: broker %d has no entry. List one rack for each broker, in the order of the broker ids." $id) }}{{ end }}
   {{- $rack = index .racks $id }}
 {{- end }}
 
@@ -46,13 +46,13 @@
   "config.providers.env.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
   "config.providers.dir.class" "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
 }}
-{{- range keys (.config | default dict) }}{{ if hasKey $fixed . }}{{ fail (printf "config: the chart sets %s itself" .) }}{{ end }}{{ end }}
+{{- range keys (.config | default dict) }}{{ if hasKey $fixed . }}{{ fail (printf "config: the chart sets %s itself, so remove that setting from config" .) }}{{ end }}{{ end }}
 
 {{- /* A pod waits for the others as long as it takes. If it gave up, the three might never run at the same time. */}}
 {{- $settings := dict "initial.broker.registration.timeout.ms" 2147483647 }}
 {{- $trust := .tls.trust | default dict }}
 {{- $hasBundle := or $trust.configMap $trust.secret }}
-{{- if and $trust.configMap $trust.secret }}{{ fail "tls.trust: set either configMap or secret" }}{{ end }}
+{{- if and $trust.configMap $trust.secret }}{{ fail "tls.trust: set either configMap or secret, but not both" }}{{ end }}
 {{- if and $trust.key (not $hasBundle) }}{{ fail "tls.trust.key names an entry of tls.trust.configMap or tls.trust.secret, and neither is set" }}{{ end }}
 {{- if .tls.secret }}
   {{- $authorities := printf "/secrets/%s/%s" (empty $hasBundle | ternary "tls" "trust") ($trust.key | default "ca.crt") }}

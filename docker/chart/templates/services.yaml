@@ -1,7 +1,7 @@
 {{- $name := include "highwater.name" . }}
 {{- $service := .Values.service | default dict }}
 {{- if ne ($service.type | default "ClusterIP") "ClusterIP" }}
-  {{- fail "service.type: a client outside the cluster has to reach each broker, so set external.type instead" }}
+  {{- fail "service.type: exposing the bootstrap Service is not enough, because a client outside Kubernetes has to reach each broker individually, so set external.type instead" }}
 {{- end }}
 {{- range list (include "highwater.bootstrapName" .) (include "highwater.objectName" .) | uniq }}
 # Where clients begin.

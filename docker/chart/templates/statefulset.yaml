@@ -1,5 +1,5 @@
 {{- if eq (toString .Values.enabled) "false" }}
-  {{- fail "enabled=false leaves this chart out only where a parent chart names that value as the `condition` of its dependency" }}
+  {{- fail "enabled=false does not disable this chart by itself. It works only if a parent chart names that value as the `condition` of its dependency on this chart." }}
 {{- end }}
 {{- $name := include "highwater.name" . }}
 {{- $strategy := dig "type" "RollingUpdate" (.Values.updateStrategy | default dict) }}

@@ -45,20 +45,20 @@ class Calls(ABC):
     # Brokers and links
 
     def stop_broker(self, broker: int) -> None:
-        """Stops a broker in order. Returns when other replicas lead its partitions and its port refuses connections."""
+        """Stops a broker cleanly. Returns when other replicas lead its partitions and its port refuses connections."""
         self._post("stop_broker", broker=broker)
 
     def kill_broker(self, broker: int) -> None:
-        """Ends a broker as a crash does: it sends and writes nothing more.
+        """Stops a broker as a crash would: it sends and writes nothing more.
 
         Returns when the other brokers know of the new leaders, unless its link to the controller is cut.
         """
         self._post("kill_broker", broker=broker)
 
     def start_broker(self, broker: int) -> None:
-        """Starts a stopped or killed broker on its port and its data.
+        """Starts a stopped or killed broker with the same port and data.
 
-        Returns when it serves and is back in every ISR that no other fault keeps it out of.
+        Returns when the broker is ready and has rejoined its ISRs, except where another fault prevents that.
         """
         self._post("start_broker", broker=broker)
 
@@ -67,7 +67,7 @@ class Calls(ABC):
         self._post("pause_broker", broker=broker)
 
     def resume_broker(self, broker: int) -> None:
-        """Lets a paused broker go on. Returns as `start_broker` does."""
+        """Unfreezes a paused broker, and waits for it to rejoin its ISRs as `start_broker` does."""
         self._post("resume_broker", broker=broker)
 
     def cut_link(self, broker: int, peer: Peer) -> None:
@@ -100,7 +100,7 @@ class Calls(ABC):
     def move_leader(self, topic: str, partition: int, *, broker: int | None = None) -> int:
         """Makes `broker`, or else any other suitable one, the leader and the preferred leader. Returns its id.
 
-        A broker that has no replica of the partition gets the one of the present leader.
+        If the broker has no replica of the partition, the current leader's replica is reassigned to it.
         """
         return int(self._post("move_leader", topic=topic, partition=partition, broker=broker)["broker"])
 
@@ -156,7 +156,7 @@ class Calls(ABC):
             client_id: Only requests with this client id.
             broker: Only requests to this broker.
             count: How many requests are affected.
-            optional: It is no mistake if no request meets the fault.
+            optional: Do not report the fault if no request triggers it.
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
         self._post(
@@ -231,21 +231,21 @@ class Calls(ABC):
         )
 
     def wait_for_request_faults(self) -> None:
-        """Returns when every request fault has met as many requests as it was meant for."""
+        """Returns when every request fault has affected the number of requests given by its `count`."""
         self._post("wait_for_request_faults")
 
     def clear_request_faults(self) -> None:
-        """Withdraws the request faults that are left, and lets the requests go on that are being delayed."""
+        """Removes the remaining request faults, and releases the requests that are being delayed."""
         self._post("clear_request_faults")
 
     def check_request_faults(self) -> None:
-        """Reports the request faults that have met no request and are not optional, also withdrawn ones, each once.
+        """Reports each non-optional request fault that was never triggered, even a cleared one, but only once.
 
         Strict mode raises CallError, and otherwise it is a warning. The end of a test, `reset` and `close` do this too.
         """
         self._post("check_request_faults")
 
-    # Records. These calls meet no fault of requests or links, and need no right.
+    # Records. These calls are not affected by request faults, client link faults or ACLs.
 
     def produce(
         self,
@@ -259,7 +259,7 @@ class Calls(ABC):
     ) -> Position:
         """Writes one record with acks=all. A text is written as UTF-8, and `timestamp` is in milliseconds since 1970.
 
-        Without a partition, the record goes to that of its key as with Java's producer, or without a key to 0.
+        Without a partition, the key selects one as in the Java producer. A record without a key goes to partition 0.
         """
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         answer = self._post(
@@ -294,7 +294,8 @@ class Calls(ABC):
     def wait_for_committed(self, group: str, *, topic: str | None = None, partition: int | None = None) -> None:
         """Returns when a group has committed every record that the topic has now.
 
-        Without a topic, that is each one in which the group has an offset or a partition, once there is one.
+        Without a topic, checks every topic in which the group has a committed offset or an assigned partition, and
+        waits until there is at least one such topic.
         """
         self._post("wait_for_committed", group=group, topic=topic, partition=partition)
 
@@ -305,7 +306,7 @@ class Calls(ABC):
         self._post("roll", topic=topic, partition=partition)
 
     def compact(self, topic: str, *, partition: int | None = None) -> None:
-        """Rolls, and compacts whatever min.cleanable.dirty.ratio says. The cleanup.policy must include compact."""
+        """Rolls and compacts the log, ignoring min.cleanable.dirty.ratio. The cleanup.policy must include compact."""
         self._post("compact", topic=topic, partition=partition)
 
     def apply_retention(self, topic: str, *, partition: int | None = None) -> None:
@@ -340,8 +341,9 @@ class Calls(ABC):
         self._post("clear_requests")
 
     def reset(self) -> None:
-        """Makes the cluster what it was at its start, on the same ports: no records, groups, faults or later topics.
+        """Restores the cluster's initial state, on the same ports: no records, groups, faults or later topics.
 
-        Topic ids and epochs begin anew, so clients are best made anew too. It ends as `check_request_faults` does.
+        Topic ids and epochs start over, so create new clients afterwards. Also reports untriggered faults,
+        as `check_request_faults` does.
         """
         self._post("reset")

@@ -39,41 +39,42 @@ def _warn(text: str) -> None:
 
 def _topic_specs(topics: Iterable[str] | Mapping[str, int | str | None]) -> list[str]:
     if isinstance(topics, str):
-        raise TypeError(f"topics takes a list, such as [{topics!r}]")
+        raise TypeError(f"topics must be a list, such as [{topics!r}]")
     if not isinstance(topics, Mapping):
         return list(topics)
     for name, shape in topics.items():
         if shape is not None and (isinstance(shape, bool) or not isinstance(shape, (int, str))):
-            raise TypeError(f"topics[{name!r}] takes a number of partitions, or a text such as '3:1:compact'")
+            raise TypeError(f"topics[{name!r}] must be a number of partitions, or a string such as '3:1:compact'")
     return [name if shape is None else f"{name}:{shape}" for name, shape in topics.items()]
 
 
 class Cluster(Calls):
     """Brokers on free ports of 127.0.0.1, with their data in a temporary folder.
 
-    They serve when the constructor returns, and end with `close`, the `with` block, this object or this process.
-    Each call returns when its effect holds, and raises CallError if the cluster refuses it. Any thread may make calls.
+    The brokers are ready when the constructor returns. They stop when you call `close`, when the `with` block ends,
+    when this object is garbage-collected, or when this process exits. Each method returns once it has taken effect,
+    and raises CallError if the cluster rejects the call. The methods can be called from any thread.
 
     Args:
-        brokers: How many, from 1 to 5. Their ids count from 1.
+        brokers: The number of brokers, from 1 to 5. Broker ids start at 1.
         topics: Topics to create, as `name[:partitions[:replicas]][:cleanup.policy][:key=value]...`. A mapping
-            has the names as keys, and as values the partitions or all that follows the name.
+            has the names as keys, and as values the partition count or the part of that format after the name.
         settings: Broker settings, such as `{"auto.create.topics.enable": False}`.
-        log_filter: What `log` gets, such as `warn` or `debug`.
-        strict: An unused request fault, a misspelt setting and an error code that Kafka lacks raise, where they would
-            be a HighwaterWarning. HIGHWATER_STRICT=true does the same for every cluster.
-        tls: The brokers serve TLS, with certificates of their own.
-        sasl: Only these users are let in, with these passwords.
-        console: Each broker serves the web console, on free ports or from this one on.
+        log_filter: The log level for the output that `log` returns, such as `warn` or `debug`.
+        strict: Raise an exception instead of a HighwaterWarning for an untriggered request fault, a misspelt setting
+            or an unknown error code. HIGHWATER_STRICT=true enables strict mode for every cluster.
+        tls: The brokers serve TLS, with generated certificates.
+        sasl: Require SASL authentication, with this mapping from user names to passwords.
+        console: Each broker serves the web console, on free ports or on consecutive ports from the given one.
 
     Attributes:
         bootstrap_servers: The value of `bootstrap.servers` for clients.
-        client_settings: All that a client of librdkafka needs to connect, as the first user if there are any.
+        client_settings: The connection settings for librdkafka, as the first SASL user if there are any.
         java_client_settings: The same for Java's clients and Kafka's tools.
-        admin_settings: As `client_settings`, for a client that is a super user and meets no request fault.
+        admin_settings: As `client_settings`, for a client that is a super user and is exempt from request faults.
         console_urls: The console of each broker, with `console`.
         control_url: The address of the control API.
-        cluster_id: The id that clients are told.
+        cluster_id: The cluster id that the brokers report to clients.
         data_dir: The temporary folder.
         pid: The process that runs all brokers.
 
@@ -98,7 +99,7 @@ class Cluster(Calls):
         if console:
             arguments.append("--console" if console is True else f"--console={console}")
         if any(":" in user for user in sasl or {}):
-            raise ValueError("sasl: a user's name may have no colon")
+            raise ValueError("sasl: a user name must not contain a colon")
         arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
         arguments += [f"--topic={topic}" for topic in _topic_specs(topics)]
         arguments += [f"--override={key}={value}" for key, value in as_text(settings or {}).items()]

@@ -8,7 +8,7 @@ class HighwaterError(Exception):
 
 
 class HighwaterWarning(UserWarning):
-    """A mistake of a test that strict mode would have refused, such as a fault that no request met."""
+    """A mistake in a test that would be an error in strict mode, such as a fault that was never triggered."""
 
 
 class StartError(HighwaterError):

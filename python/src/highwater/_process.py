@@ -100,7 +100,7 @@ class Process:
                 fields["bootstrap_servers"], fields["control_url"], fields["cluster_id"], fields["data_dir"], fields
             )
         except (ValueError, KeyError, TypeError) as error:
-            raise StartError(self.explain(f"the cluster printed {line!r} in place of its addresses")) from error
+            raise StartError(self.explain(f"the cluster printed {line!r} instead of its addresses")) from error
 
     def _read_line(self) -> bytes:
         assert self._child.stdout is not None

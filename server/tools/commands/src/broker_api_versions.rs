@@ -11,7 +11,7 @@ use kafka_protocol::messages::ApiVersionsResponse;
 
 use crate::cluster_options::ClusterOptions;
 
-/// The keys of controllers alone, which are listed only where they are served.
+/// The controller-only API keys, which are listed only for nodes that serve them.
 const OF_CONTROLLERS: [i16; 12] = [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82];
 
 /// Options of the tool.

@@ -8,14 +8,14 @@ use highwater_cluster_client::admin::{ClientProperties, Cluster, Endpoint, Kafka
 /// The client id of tools that have none of their own in Kafka.
 pub(crate) const CLIENT_ID: &str = "adminclient-1";
 
-/// Where the cluster is, for the tools whose options are named so.
+/// The `--bootstrap-server` and `--command-config` options.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ClusterOptions {
-    /// Brokers to connect to; the others are discovered
+    /// Bootstrap brokers to connect to; the other brokers are discovered automatically
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(crate) bootstrap_server: String,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
     pub(crate) command_config: Option<PathBuf>,
 }
@@ -25,7 +25,7 @@ impl ClusterOptions {
         self.cluster_named(CLIENT_ID)
     }
 
-    /// As [`cluster`](Self::cluster), where the brokers are sent this client id.
+    /// Like [`cluster`](Self::cluster), with `client_id` as the default client id.
     ///
     /// # Errors
     /// When an address or a property is wrong.
@@ -35,11 +35,11 @@ impl ClusterOptions {
     }
 }
 
-/// Where the cluster is, for the tools that may ask the controllers too.
+/// The bootstrap options of the tools that can connect to either brokers or controllers.
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct EitherBootstrap {
-    /// Brokers to connect to; the others are discovered
+    /// Bootstrap brokers to connect to; the other brokers are discovered automatically
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(crate) bootstrap_server: Option<String>,
 
@@ -70,7 +70,7 @@ impl EitherBootstrap {
     }
 }
 
-/// The client of the cluster with these brokers; `defaults` are properties where the file has none.
+/// Creates the admin client. `defaults` apply to the properties that the file does not set.
 ///
 /// # Errors
 /// When an address or a property is wrong.

@@ -20,16 +20,16 @@ use crate::cluster_options::EitherBootstrap;
 pub enum ClusterCommand {
     /// Print the id of the cluster
     ClusterId(Connection),
-    /// Remove the registration of a broker that is gone for good
+    /// Unregister a broker that has been permanently removed
     Unregister(Unregister),
-    /// Remove the registration of a controller that is gone for good
+    /// Unregister a controller that has been permanently removed
     UnregisterController(Unregister),
     /// Print the addresses of the brokers or the controllers
     ListEndpoints {
         #[command(flatten)]
         connection: Connection,
 
-        /// Fenced brokers too
+        /// Also list fenced brokers
         #[arg(long)]
         include_fenced_brokers: bool,
     },
@@ -45,7 +45,7 @@ pub struct Connection {
     #[command(flatten)]
     bootstrap: EitherBootstrap,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, short = 'c', value_name = "FILE")]
     command_config: Option<PathBuf>,
 
@@ -60,7 +60,7 @@ pub struct Unregister {
     #[command(flatten)]
     connection: Connection,
 
-    /// Id of the node
+    /// Id of the node to unregister
     #[arg(long, short = 'i')]
     id: i32,
 }
@@ -172,7 +172,7 @@ fn print_endpoints(
     are_brokers: bool,
     out: &mut dyn Write,
 ) -> io::Result<()> {
-    // As in Kafka, the titles do not count for the widths.
+    // As in Kafka, the headings do not affect the column widths.
     let hosts = nodes.iter().map(|node| node.host.chars().count());
     let racks = nodes.iter().filter_map(|node| node.rack.as_deref());
     let host_width = hosts.max().unwrap_or(100);

@@ -2,19 +2,19 @@
 
 use chrono::{DateTime, Datelike, Timelike};
 
-/// A form: letters for parts of the time, and text between them.
+/// A date pattern: letters for the fields of the time, with literal text between them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DateFormat(Vec<Part>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Part {
-    /// A letter and how often it stands there.
+    /// A pattern letter and how often it is repeated.
     Field(char, usize),
     Text(String),
 }
 
 impl DateFormat {
-    /// Reads a form; the text of an error is a sentence.
+    /// Parses a pattern, or returns an error message for the user.
     pub(crate) fn parse(pattern: &str) -> Result<Self, String> {
         let mut parts: Vec<Part> = Vec::new();
         let mut characters = pattern.chars().peekable();
@@ -32,7 +32,7 @@ impl DateFormat {
             } else if character.is_ascii_alphabetic() {
                 if !"yMdHkhmsSa".contains(character) {
                     return Err(format!(
-                        "The letter {character} in --date-format is not supported; there are y, M, d, H, k, h, m, s, S \
+                        "The letter {character} in --date-format is not supported; use only y, M, d, H, k, h, m, s, S \
                          and a."
                     ));
                 }
@@ -51,7 +51,7 @@ impl DateFormat {
         Ok(DateFormat(parts))
     }
 
-    /// The text of a time in milliseconds since 1970; the number itself beyond the year 262,000.
+    /// Formats milliseconds since 1970. Beyond the year 262,000, returns the number itself.
     pub(crate) fn format(&self, millis: i64) -> String {
         let Some(at) = DateTime::from_timestamp_millis(millis) else {
             return millis.to_string();

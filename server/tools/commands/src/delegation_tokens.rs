@@ -33,11 +33,11 @@ pub struct DelegationTokensArguments {
     #[command(flatten)]
     given: Given,
 
-    /// Brokers to connect to; the others are discovered
+    /// Bootstrap brokers to connect to; the other brokers are discovered automatically
     #[arg(long, value_name = "HOST:PORT,...")]
     bootstrap_server: String,
 
-    /// Properties file of the client, with a login by SASL or a certificate
+    /// Client properties file; it must configure authentication by SASL or a client certificate
     #[arg(long, value_name = "FILE")]
     command_config: PathBuf,
 
@@ -45,35 +45,36 @@ pub struct DelegationTokensArguments {
     #[arg(long, help_heading = "Action")]
     create: bool,
 
-    /// Prolong a token; needs --hmac and --renew-time-period
+    /// Renew a token; needs --hmac and --renew-time-period
     #[arg(long, help_heading = "Action")]
     renew: bool,
 
-    /// End a token; needs --hmac and --expiry-time-period
+    /// Expire a token; needs --hmac and --expiry-time-period
     #[arg(long, help_heading = "Action")]
     expire: bool,
 
-    /// Print the tokens that you may see
+    /// Print the tokens that you have permission to describe
     #[arg(long, help_heading = "Action")]
     describe: bool,
 
-    /// Whose token, as User:alice [default: your own]; with --describe, only the tokens of these
+    /// Owner of the token, such as User:alice [default: your own principal]; with --describe, show only the tokens of
+    /// these owners
     #[arg(long, value_name = "PRINCIPAL")]
     owner_principal: Vec<String>,
 
-    /// Who else may renew and expire the token
+    /// Principal that may renew and expire the token, in addition to its owner
     #[arg(long, value_name = "PRINCIPAL")]
     renewer_principal: Vec<String>,
 
-    /// How long the token may live in all; -1 for delegation.token.max.lifetime.ms
+    /// Maximum lifetime of the token in milliseconds; -1 for delegation.token.max.lifetime.ms
     #[arg(long, value_name = "MS")]
     max_life_time_period: Option<i64>,
 
-    /// How long from now it is valid; -1 for delegation.token.expiry.time.ms
+    /// Milliseconds from now for which the renewed token is valid; -1 for delegation.token.expiry.time.ms
     #[arg(long, value_name = "MS")]
     renew_time_period: Option<i64>,
 
-    /// How long from now it is valid; -1 removes it
+    /// Milliseconds from now until the token expires; -1 removes the token immediately
     #[arg(long, value_name = "MS")]
     expiry_time_period: Option<i64>,
 
@@ -114,7 +115,7 @@ impl DelegationTokensArguments {
         self.given.exclude(name, excluded).map(|()| action)
     }
 
-    /// The one period that the action takes, in milliseconds.
+    /// The value of the action's time period option, in milliseconds.
     fn period(&self) -> i64 {
         let period = self.max_life_time_period.or(self.renew_time_period);
         period.or(self.expiry_time_period).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! `delete-records`: records below an offset are deleted, at their leaders.
+//! `delete-records`: asks partition leaders to delete the records below an offset.
 
 use std::collections::BTreeMap;
 use std::io::Write;

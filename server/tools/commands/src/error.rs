@@ -14,10 +14,10 @@ use crate::{printable, secrets};
 
 /// Everything was reported already; only the exit code is left.
 #[derive(Debug, thiserror::Error)]
-#[error("the tool ends with exit code {0}")]
+#[error("the tool exits with code {0}")]
 pub(crate) struct Exit(pub(crate) u8);
 
-/// The text of an error. That of the cluster is as Java prints the throwable: with its class and package.
+/// Formats an error. An error from the cluster is printed like a Java exception, with its package and class.
 pub(crate) fn in_full(error: &Error) -> String {
     match error.downcast_ref::<KafkaError>() {
         Some(error) => error.in_full(),
@@ -35,7 +35,7 @@ pub(crate) fn reason(error: Error) -> Result<String> {
     Ok(in_full(&error))
 }
 
-/// Fails as those of Kafka's tools do that report on stdout.
+/// Prints `text` and fails with exit code 1, like the Kafka tools that report errors on stdout.
 pub(crate) fn fail_on(out: &mut dyn Write, text: &str) -> Result<()> {
     writeln!(out, "{text}")?;
     bail!(Exit(1))

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A number with so many decimals; what has no value is `Infinity` or `NaN`, such as a rate over no time at all.
+/// A number printed with `DECIMALS` decimal places. As in Java, a rate over zero time prints as `Infinity` or `NaN`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fixed<const DECIMALS: usize>(pub(crate) f64);
 

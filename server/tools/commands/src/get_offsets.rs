@@ -1,4 +1,4 @@
-//! `get-offsets`: the offsets of partitions at a time.
+//! `get-offsets`: prints the offsets of partitions at a timestamp.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -13,9 +13,9 @@ use crate::cluster_options::ClusterOptions;
 use crate::error::{reason, warn};
 use crate::patterns::TopicPattern;
 
-/// The offset where there is none for the time.
+/// The offset that a broker returns if no record matches the timestamp.
 const NO_OFFSET: i64 = -1;
-/// Offsets up to the high watermark.
+/// The isolation level that shows offsets up to the high watermark.
 const READ_UNCOMMITTED: i8 = 0;
 
 /// Options of the tool.
@@ -28,7 +28,7 @@ pub struct GetOffsetsArguments {
     #[arg(long, value_name = "TOPIC")]
     topic: Option<String>,
 
-    /// Partitions; all by default
+    /// Comma-separated partition ids; all partitions by default
     #[arg(long, value_name = "INDEX,...")]
     partitions: Option<String>,
 

@@ -27,23 +27,23 @@ pub struct GroupsArguments {
     #[arg(long)]
     list: bool,
 
-    /// Only groups of this type: classic, consumer, share or streams
+    /// List only groups of this type: classic, consumer, share or streams
     #[arg(long, value_name = "TYPE")]
     group_type: Option<String>,
 
-    /// Only groups with this protocol type
+    /// List only groups with this protocol type
     #[arg(long)]
     protocol: Option<String>,
 
-    /// Only groups of consumers, of either type
+    /// List only consumer groups, with either the classic or the consumer protocol
     #[arg(long, conflicts_with_all = ["group_type", "protocol", "share", "streams"])]
     consumer: bool,
 
-    /// Only share groups
+    /// List only share groups
     #[arg(long, conflicts_with_all = ["group_type", "protocol", "streams"])]
     share: bool,
 
-    /// Only Streams groups
+    /// List only Streams groups
     #[arg(long, conflicts_with_all = ["group_type", "protocol"])]
     streams: bool,
 }
@@ -104,7 +104,8 @@ fn type_name(name: &str) -> Option<&'static str> {
         .find(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// The groups of all brokers by id. Brokers that know these filters apply them; an empty one lets all pass.
+/// Lists the groups of all brokers, sorted by id. Brokers that support the filters apply them. An empty filter matches
+/// all groups.
 pub(crate) async fn list(
     cluster: &Cluster,
     states: &[String],

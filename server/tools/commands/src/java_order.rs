@@ -1,4 +1,4 @@
-//! The order in which Java goes through a hash map: some tools print in it.
+//! The iteration order of Java's `HashMap`, in which some of Kafka's tools print their output.
 
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_wire::java::java_hash;
@@ -14,7 +14,7 @@ pub(super) fn partition_hash(partition: &TopicPartition) -> i32 {
         .wrapping_add(java_hash(&partition.topic))
 }
 
-/// As [`hash_map_order_by`], for keys that are texts.
+/// Like [`hash_map_order_by`], for string keys.
 pub(super) fn hash_map_order<T>(
     items: &mut [T],
     initial_capacity: usize,
@@ -23,8 +23,8 @@ pub(super) fn hash_map_order<T>(
     hash_map_order_by(items, initial_capacity, |item| java_hash(key(item)));
 }
 
-/// Puts items into the order in which a `HashMap` of this initial capacity returns them, when they were put in in
-/// the order they come in, each key once. Exact but for buckets of eight and more, which Java turns into trees.
+/// Sorts items into the iteration order of a `HashMap` with this initial capacity, assuming unique keys inserted in the
+/// given order. The order is exact except for buckets of eight or more entries, which Java turns into trees.
 pub(super) fn hash_map_order_by<T>(
     items: &mut [T],
     initial_capacity: usize,

@@ -1,4 +1,4 @@
-//! The JSON files that some tools take.
+//! Reads the JSON input files of the tools.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ const VERSION: i64 = 1;
 /// Reads a file and checks its syntax. What an empty one means is left to the tool.
 ///
 /// # Errors
-/// One sentence with the file's name.
+/// When the file cannot be read or is not valid JSON. The message names the file.
 pub(super) fn read_file(file: &Path) -> Result<String> {
     let text = with_plain_blanks(&read_text(file)?);
     if !text.trim().is_empty() {
@@ -62,10 +62,10 @@ fn check_syntax(text: &str) -> Result<(), (usize, String)> {
     ))
 }
 
-/// Parses a document of version 1, which is also the version of one that names none.
+/// Parses a document of version 1. A document without a version counts as version 1.
 ///
 /// # Errors
-/// In Kafka's words.
+/// When the input is invalid. The message is the same as Kafka's.
 pub(super) fn parse(text: &str) -> Result<Value> {
     let document: Value = serde_json::from_str(text)
         .map_err(|error| anyhow!("The input string is not a valid JSON: {error}"))?;
@@ -78,10 +78,10 @@ pub(super) fn parse(text: &str) -> Result<Value> {
     }
 }
 
-/// The elements of an array that must be there.
+/// The elements of the required array `key`.
 ///
 /// # Errors
-/// When it is not there or is no array.
+/// When `key` is missing or is not an array.
 pub(super) fn array<'a>(value: &'a Value, key: &str) -> Result<&'a [Value]> {
     let value = value
         .get(key)
@@ -90,19 +90,19 @@ pub(super) fn array<'a>(value: &'a Value, key: &str) -> Result<&'a [Value]> {
     array.with_context(|| format!("{key} is no array: {value}"))
 }
 
-/// A text that must be there.
+/// The required string `key`.
 ///
 /// # Errors
-/// When it is not there or is no text.
+/// When `key` is missing or is not a string.
 pub(super) fn text<'a>(value: &'a Value, key: &str) -> Result<&'a str> {
     let found = value.get(key).and_then(Value::as_str);
-    found.with_context(|| format!("{key} must be a text in {value}"))
+    found.with_context(|| format!("{key} must be a string in {value}"))
 }
 
-/// An integer that must be there and fit.
+/// The required integer `key`.
 ///
 /// # Errors
-/// When it is not there or is no such integer.
+/// When `key` is missing or is not an integer that fits in `N`.
 pub(super) fn integer<N: TryFrom<i64>>(value: &Value, key: &str) -> Result<N> {
     let found = value.get(key).and_then(Value::as_i64);
     let found = found.and_then(|number| N::try_from(number).ok());

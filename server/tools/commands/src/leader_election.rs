@@ -1,4 +1,4 @@
-//! `leader-election`: the preferred replica, or any, becomes the leader.
+//! `leader-election`: runs preferred or unclean leader elections.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -23,27 +23,28 @@ const TIMEOUT_MS: i32 = 30_000;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("which").required(true).args(["topic", "all_topic_partitions", "path_to_json_file"]))]
 pub struct LeaderElectionArguments {
-    /// Brokers to connect to; the others are discovered
+    /// Bootstrap brokers to connect to; the other brokers are discovered automatically
     #[arg(long, value_name = "HOST:PORT,...")]
     bootstrap_server: String,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE", alias = "admin.config")]
     command_config: Option<PathBuf>,
 
-    /// preferred: the first replica, if it is in sync; unclean: any replica of a partition without a leader
+    /// Election type: preferred elects the first replica if it is in sync; unclean elects any replica of a partition
+    /// that has no leader
     #[arg(long, value_name = "TYPE", value_parser = parse_type)]
     election_type: ElectionType,
 
-    /// Topic of the partition
+    /// Topic of the partition to elect a leader for
     #[arg(long, value_name = "TOPIC", requires = "partition")]
     topic: Option<String>,
 
-    /// The partition of --topic
+    /// Partition of --topic to elect a leader for
     #[arg(long, value_name = "INDEX", requires = "topic")]
     partition: Option<i32>,
 
-    /// All partitions that need it
+    /// Run the election in all partitions that need one
     #[arg(long)]
     all_topic_partitions: bool,
 
@@ -73,7 +74,7 @@ pub(super) async fn run(arguments: LeaderElectionArguments, out: &mut dyn Write)
     let cluster = connect(
         &arguments.bootstrap_server,
         arguments.command_config.as_deref(),
-        // As Kafka's tool: half a minute in all, half of it for a request.
+        // The timeouts of Kafka's tool: 30 seconds in total, and 15 seconds per request.
         &[
             ("default.api.timeout.ms", "30000"),
             ("request.timeout.ms", "15000"),
@@ -127,10 +128,10 @@ fn request(election_type: ElectionType, partitions: Option<&Wanted>) -> ElectLea
     requests::elect_leaders(election_type, partitions.as_deref(), TIMEOUT_MS)
 }
 
-/// Has the preferred replicas lead; returns the partitions in which that failed.
+/// Runs preferred leader elections, and returns the partitions in which the election failed.
 ///
 /// # Errors
-/// When the controller refuses or nobody answers.
+/// When the controller rejects the request or no node answers.
 pub(crate) async fn elect_preferred(
     cluster: &Cluster,
     partitions: &Wanted,
@@ -141,7 +142,7 @@ pub(crate) async fn elect_preferred(
     Ok(Outcome::of(&response).failed)
 }
 
-/// What became of the partitions of a request.
+/// The election results of the partitions in a request.
 #[derive(Debug, Default)]
 struct Outcome {
     elected: Vec<TopicPartition>,

@@ -1,7 +1,12 @@
 //! Kafka's command-line tools: the options and the output of `kafka-*.sh`, without a JVM.
 //!
-//! Every tool is a file or folder with its arguments and `async fn run(arguments, out)`. What a tool asks for and what
-//! it prints is worked out by functions without I/O; [`highwater_cluster_client`] sends the requests.
+//! Every tool is a file or folder with its arguments and an `async fn run`. Functions without I/O build the requests
+//! and the output, and [`highwater_cluster_client`] sends the requests.
+//!
+//! The tools are part of the `highwater` binary and use the broker's own network client. So there is only one
+//! implementation of the protocol, no C library and nothing to install, and a tool answers in milliseconds. A Kafka
+//! client library would bring its own metadata handling, retries and error messages, which differ from those of Kafka's
+//! tools.
 
 mod acls;
 mod broker_api_versions;

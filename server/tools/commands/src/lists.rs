@@ -13,7 +13,7 @@ pub(super) fn joined<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T
 /// A number as Java's `Integer.parseInt` reads it.
 ///
 /// # Errors
-/// In Java's words.
+/// When `text` is not an integer. The message is the same as Java's.
 pub(super) fn java_int(text: &str) -> Result<i32> {
     text.parse()
         .map_err(|_| anyhow!("For input string: \"{text}\""))

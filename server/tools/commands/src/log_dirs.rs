@@ -24,11 +24,11 @@ pub struct LogDirsArguments {
     #[arg(long, required = true)]
     describe: bool,
 
-    /// Topics; all by default
+    /// Comma-separated topics to describe; all topics by default
     #[arg(long, value_name = "TOPIC,...")]
     topic_list: Option<String>,
 
-    /// Broker ids; all by default
+    /// Comma-separated ids of the brokers to query; all brokers by default
     #[arg(long, value_name = "ID,...")]
     broker_list: Option<String>,
 }
@@ -124,7 +124,8 @@ fn report(answers: &[(i32, DescribeLogDirsResponse)], topics: &BTreeSet<&str>) -
 
 fn dir_report(dir: &DescribeLogDirsResult, topics: &BTreeSet<&str>) -> DirReport {
     let mut replicas: Vec<_> = replicas_in(dir).collect();
-    // Kafka's tool puts them into one map, and those of the topics into another.
+    // Kafka's tool puts all replicas into one hash map and those of the selected topics into another. Both affect the
+    // order.
     hash_map_order_by(&mut replicas, DEFAULT_CAPACITY, |(key, _)| {
         partition_hash(key)
     });

@@ -1,4 +1,4 @@
-//! Which options go together, in the words of Kafka's tools.
+//! Checks combinations of options, with the error messages of Kafka's tools.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,8 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 /// The names of the options on the command line, without their dashes.
 ///
-/// It must be the first field of a tool's arguments, because each of the others takes its option out of the matches.
+/// This must be the first field of a tool's arguments, because parsing each other field removes its option from clap's
+/// matches.
 #[derive(Debug)]
 pub(crate) struct Given(BTreeSet<String>);
 
@@ -28,7 +29,7 @@ impl Given {
         Ok(())
     }
 
-    /// Refuses `option`, which is given, without any of `others`.
+    /// Fails unless at least one of `others` accompanies `option`.
     pub(crate) fn require_any(&self, option: &str, others: &[&str]) -> Result<()> {
         ensure!(
             !self.among(others).is_empty(),
@@ -65,7 +66,7 @@ impl Given {
         self.among(&Vec::from_iter(of_others.map(|(option, _)| *option)))
     }
 
-    /// Those pairs of an old and a new name whose old one is given.
+    /// The pairs of old and new option names whose old name is on the command line.
     pub(crate) fn renamed<'a>(
         &self,
         names: &'a [(&str, &str)],
@@ -105,7 +106,7 @@ pub(crate) fn only_action<A: Copy>(actions: &[(bool, A)], names: &str) -> Result
     }
 }
 
-/// The arguments that the words of `line` give.
+/// Parses the words of `line` as a tool's arguments.
 #[cfg(test)]
 pub(crate) fn parse<A: Args>(line: &str) -> Result<A> {
     let command = A::augment_args(Command::new("tool").no_binary_name(true));

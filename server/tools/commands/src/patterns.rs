@@ -1,4 +1,4 @@
-//! Patterns of topic names, as Kafka's tools take them for `--topic`.
+//! Topic name patterns, as Kafka's tools accept them for `--topic`.
 
 use anyhow::{Result, anyhow};
 use highwater_cluster_client::consumer::Subscription;
@@ -14,7 +14,7 @@ impl TopicPattern {
     /// Reads a pattern.
     ///
     /// # Errors
-    /// In Kafka's words.
+    /// When the input is invalid. The message is the same as Kafka's.
     pub(super) fn new(raw: &str) -> Result<Self> {
         let pattern = raw.trim().replace(',', "|").replace(' ', "");
         let pattern = pattern.trim_matches(['"', '\'']);
@@ -23,7 +23,7 @@ impl TopicPattern {
         Ok(TopicPattern { regex })
     }
 
-    /// Whether the pattern is the whole name.
+    /// Whether the pattern matches the whole topic name.
     pub(super) fn matches(&self, topic: &str) -> bool {
         self.regex.is_match(topic)
     }
@@ -35,7 +35,7 @@ impl TopicPattern {
 /// When `pattern` is not a regular expression.
 pub(crate) fn included_topics(pattern: &str) -> Result<Subscription> {
     Subscription::matching(pattern)
-        .map_err(|error| anyhow!("--include {pattern} is no regular expression: {error}"))
+        .map_err(|error| anyhow!("--include {pattern} is not a valid regular expression: {error}"))
 }
 
 #[cfg(test)]

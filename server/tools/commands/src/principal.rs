@@ -1,4 +1,4 @@
-//! Principals as options give them.
+//! Parses the principals in options.
 
 use anyhow::{Context as _, Result};
 
@@ -10,7 +10,7 @@ pub(crate) fn trim(text: &str) -> &str {
 /// Type and name of a principal like `User:alice`.
 ///
 /// # Errors
-/// In Kafka's words, when there is no colon.
+/// When `text` has no colon. The message is the same as Kafka's.
 pub(crate) fn split_principal(text: &str) -> Result<(&str, &str)> {
     let text = trim(text);
     text.split_once(':').with_context(|| {

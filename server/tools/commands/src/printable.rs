@@ -1,8 +1,8 @@
-//! Users' text stays text on a terminal.
+//! Escapes control characters in user-supplied text before it reaches a terminal.
 //!
-//! Names of groups, clients and principals are chosen by whoever connects, and a control character in one could move the
-//! cursor, rewrite earlier lines or set the clipboard. Such characters are printed as `\u001b`, which is also right
-//! inside a JSON string. All that a tool prints goes through [`Printable`], except the console consumers' records.
+//! Clients choose the names of groups, clients and principals, and a control character in a name could move the cursor,
+//! rewrite earlier lines or set the clipboard. Such characters are printed as `\u001b`, which is also valid inside a
+//! JSON string. All output of the tools passes through [`Printable`], except the console consumers' records.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -27,19 +27,19 @@ fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// A name for a table or a list, where a line break or a tab in it would make up a row or a column.
+/// Escapes a name for a table or list, including line breaks and tabs, which would fake a row or a column.
 pub(crate) fn cell(text: &str) -> Cow<'_, str> {
     escaped(text, is_unprintable)
 }
 
-/// Text whose line breaks and tabs are its layout.
+/// Escapes text, but keeps its line breaks and tabs.
 pub(crate) fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, |character| {
         is_unprintable(character) && !matches!(character, '\n' | '\t')
     })
 }
 
-/// Writes [`lines`] of what it is given. Each write must be whole characters, as those of `write!` are.
+/// A writer that escapes its input with [`lines`]. Each write must consist of whole characters, as with `write!`.
 pub(crate) struct Printable<'a>(pub(crate) &'a mut dyn Write);
 
 impl Write for Printable<'_> {

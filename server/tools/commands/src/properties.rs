@@ -1,12 +1,12 @@
-//! Properties as a file and options give them: `KEY=VALUE`, later ones over earlier ones.
+//! `KEY=VALUE` properties from a file and from options. Later values override earlier ones.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Error, Result};
 use highwater_cluster_client::admin::{ClientProperties, KafkaError, read_properties};
 
-/// Properties of what a tool reads lines with or prints records with. Unlike those of a client, a value keeps its blanks:
-/// they may be a separator.
+/// The properties of a line reader or a formatter. Unlike client properties, values are not trimmed, because whitespace
+/// may be a separator.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Properties(Vec<(String, String)>);
 
@@ -14,7 +14,7 @@ impl Properties {
     /// The properties of a file, overridden by those of options (`KEY=VALUE`).
     ///
     /// # Errors
-    /// When the file cannot be read or is no properties file, or an option is not a property.
+    /// When the file cannot be read or parsed, or an option is not `KEY=VALUE`.
     pub(super) fn load<'a>(
         file: Option<&Path>,
         options: impl IntoIterator<Item = &'a String>,
@@ -28,15 +28,15 @@ impl Properties {
         Ok(properties)
     }
 
-    /// Sets a property over what was there.
+    /// Sets a property, overriding any earlier value.
     pub(super) fn set(&mut self, key: &str, value: &str) {
         self.0.push((key.to_owned(), value.to_owned()));
     }
 
-    /// Refuses what is not known. `owner` is whose properties they are.
+    /// Rejects properties that are not in `known`. `owner` names the reader or formatter in the message.
     ///
     /// # Errors
-    /// A sentence about the first that is not known.
+    /// A message that names the first unknown property.
     pub(super) fn check_known(&self, owner: &str, known: &[&str]) -> Result<(), String> {
         let mut keys = self.0.iter().map(|(key, _)| key.as_str());
         match keys.find(|key| !known.contains(key)) {
@@ -76,7 +76,7 @@ pub(crate) fn client_properties<'a>(
     ClientProperties::load_with(file, &options.collect::<Result<Vec<_>, _>>()?)
 }
 
-/// Takes `key=value` apart, as an option specifies a property; the value may be empty.
+/// Splits `key=value`. The value may be empty.
 ///
 /// # Errors
 /// When there is no key or no `=`.

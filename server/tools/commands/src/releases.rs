@@ -42,7 +42,7 @@ pub fn metadata_version_name(level: i16) -> Result<&'static str> {
         .with_context(|| format!("Unknown metadata.version {level}"))
 }
 
-/// The level of `3.7-IV1`; of `3.7` or `3.7.1`, the last one of that release.
+/// The level of a version such as `3.7-IV1`. For `3.7` or `3.7.1`, the last level of that release.
 ///
 /// # Errors
 /// When there is no such release.
@@ -72,7 +72,7 @@ pub fn default_levels(metadata_version: i16) -> impl Iterator<Item = (&'static s
 /// Reads `feature=level`.
 ///
 /// # Errors
-/// When it has another form.
+/// When `text` does not have that form.
 pub fn parse_level(text: &str) -> Result<(&str, i16)> {
     let refuse = |reason: &str| anyhow!("Can't parse feature=level string {text}: {reason}.");
     let (name, level) = text

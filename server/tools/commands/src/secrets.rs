@@ -1,24 +1,24 @@
-//! An error about a mistyped argument does not repeat the secret in it.
+//! Hides secrets in error messages that quote a mistyped argument.
 //!
 //! A setting may end up in any option: a JAAS entry where a file is expected, a password among the keys to delete. So
 //! the rule is applied to the finished message, whichever part of a tool or of the cluster has worded it.
 
 use std::collections::BTreeSet;
 
-/// What the names of secret settings have in them, also when they are misspelt.
+/// Substrings that identify the name of a secret setting, even if the name is misspelt.
 const MARKS: [&str; 6] = ["pass", "pasw", "secret", "jaas", ".key", "hmac"];
-/// Between a name and its value.
+/// The characters that separate a name from its value.
 const SEPARATORS: [char; 3] = ['=', ':', ' '];
-/// Where a parser may have cut a value off.
+/// The characters at which a parser may have truncated a value.
 const ENDS: [char; 7] = [',', '=', ']', ';', '"', ' ', ':'];
 
-/// `message` without what follows the name of a secret in one of `arguments`.
+/// Hides in `message` every value that follows the name of a secret in one of `arguments`.
 pub(crate) fn hide(message: &str, arguments: impl IntoIterator<Item = String>) -> String {
     let mut message = message.to_owned();
     for argument in arguments {
         let lower_case = argument.to_ascii_lowercase();
         let marks = MARKS.iter().flat_map(|mark| lower_case.match_indices(mark));
-        // From the left, so that a value which has a secret's name in it goes as a whole.
+        // Work from the left, so that a value which itself contains a secret's name is hidden completely.
         for start in BTreeSet::from_iter(marks.map(|(start, _)| start)) {
             let named = &argument[start..];
             let Some(separator) = named.find(SEPARATORS) else {
@@ -34,7 +34,7 @@ pub(crate) fn hide(message: &str, arguments: impl IntoIterator<Item = String>) -
     message
 }
 
-/// Hides `value` behind `name`, unless it is merely the beginning of a word there.
+/// Hides `value` where it follows `name` in `message`, unless it is only the beginning of a longer word.
 fn without(message: &str, name: &str, value: &str) -> String {
     let both = format!("{name}{value}");
     let mut parts = message.split(&both);

@@ -1,7 +1,7 @@
 //! The commands that a developer types first, such as `highwater produce orders` and `highwater topics list`.
 //!
-//! Each is a thin name for a tool and takes all its options. It adds an operand, a default address, and a help that shows
-//! only what is usually needed.
+//! Each is an alias of a tool and accepts all of that tool's options. It adds an operand, a default address, and a
+//! `--help` that shows only the common options.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -20,16 +20,16 @@ use crate::printable::Printable;
 use crate::tool::{Tool, run_on_stdout, take_hyphen_values};
 use crate::{cluster_options, consumer_groups, groups, share_groups, streams_groups};
 
-/// Where `highwater` listens without any setting.
+/// The default address of a broker.
 const LOCAL_BROKER: &str = "127.0.0.1:9092";
 const SERVER_VARIABLE: &str = "HIGHWATER_BOOTSTRAP_SERVER";
 const CONFIG_VARIABLE: &str = "HIGHWATER_COMMAND_CONFIG";
-/// A broker that was started just before has its port after so many tries, each [`PAUSE`] apart.
+/// How many times to try connecting, [`PAUSE`] apart, so that a broker that is still starting can open its port.
 const TRIES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(50);
 
 const OPERAND: &str = "operand";
-/// The letters of the tools' options, as in kcat where it has the option.
+/// The short flags of the tools' options. They match kcat's where kcat has the option.
 const LETTERS: [(&str, char); 8] = [
     ("bootstrap_server", 'b'),
     ("command_config", 'F'),
@@ -45,14 +45,14 @@ const LETTERS: [(&str, char); 8] = [
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct ShortForm {
-    /// Its one or two words.
+    /// The command's name, of one or two words.
     pub name: &'static str,
     pub about: &'static str,
-    /// The tool whose options it takes.
+    /// The tool whose options the command accepts.
     tool: &'static str,
-    /// The option that its operand stands for, if it has one, and whether that is required.
+    /// The option that the command's operand stands for, and whether the operand is required.
     operand: Option<(&'static str, bool)>,
-    /// The options that its help shows, besides those for the connection.
+    /// The ids of the options that `--help` shows, besides the connection options.
     shown: &'static str,
     examples: &'static [&'static str],
 }
@@ -101,7 +101,7 @@ pub const SHORT_FORMS: &[ShortForm] = &[
     },
     ShortForm {
         name: "topics describe",
-        about: "Show the partitions, leaders and in-sync replicas of a topic, or of all",
+        about: "Show the partitions, leaders and in-sync replicas of one topic or of all topics",
         tool: "topics",
         operand: Some(("topic", false)),
         shown: "under_replicated_partitions unavailable_partitions exclude_internal",
@@ -133,7 +133,7 @@ pub const SHORT_FORMS: &[ShortForm] = &[
     },
     ShortForm {
         name: "groups describe",
-        about: "Show the offsets and the lag of a group, or of all",
+        about: "Show the offsets and the lag of one group or of all groups",
         tool: "consumer-groups",
         operand: Some(("group", false)),
         shown: "members state verbose",
@@ -150,7 +150,7 @@ impl ShortForm {
         })
     }
 
-    /// Its arguments, for parsing, help and completions. The command's name is its last word.
+    /// The clap definition, for parsing, help and completions. It is named after the last word of the short form.
     pub fn definition(&self) -> Command {
         self.definition_for(self.tool)
     }
@@ -180,7 +180,7 @@ impl ShortForm {
                     "Brokers to connect to [env: {SERVER_VARIABLE}] [default: {LOCAL_BROKER}]"
                 )),
                 "command_config" => option.help(format!(
-                    "Properties file of the client, as for TLS and SASL [env: {CONFIG_VARIABLE}]"
+                    "Client properties file, for example with TLS and SASL settings [env: {CONFIG_VARIABLE}]"
                 )),
                 "partitions" if self.name == "topics alter" => {
                     option.help("New number of partitions")
@@ -208,16 +208,16 @@ impl ShortForm {
             .long_about(None::<&str>)
             .version(env!("CARGO_PKG_VERSION"))
             .after_help(format!(
-                "Examples:\n  {}\n\nIt also takes the options of `highwater {}`.",
+                "Examples:\n  {}\n\nThis command also accepts the options of `highwater {}`.",
                 self.examples.join("\n  "),
                 self.tool
             ))
     }
 
-    /// Runs it with the words after its name, and returns the exit code.
+    /// Runs the command with the arguments in `words`, and returns the exit code.
     ///
     /// # Errors
-    /// When the words are wrong or ask for help.
+    /// When the arguments are invalid or ask for help.
     pub fn run(&self, words: &[OsString]) -> Result<ExitCode, clap::Error> {
         let given = self
             .definition()
@@ -226,7 +226,7 @@ impl ShortForm {
         let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
         let (mut added, is_local) = self.defaults(&given, variable);
         added.extend_from_slice(words);
-        // Once more, since the operand may conflict with an option.
+        // Parse again with the added options, since the operand may conflict with an option.
         let matches = self.parse(self.tool, &added)?;
         Ok(run_on_stdout(async |out| {
             if is_local {
@@ -323,7 +323,7 @@ impl ShortForm {
         Ok(())
     }
 
-    /// Fails at once if no broker runs on this machine, where the tool would go on trying for a minute.
+    /// Fails quickly if no broker listens at the default address. The tool itself would retry for a minute.
     async fn require_local_broker(&self) -> Result<()> {
         for _ in 0..TRIES {
             if TcpStream::connect(LOCAL_BROKER).await.is_ok() {
@@ -367,7 +367,7 @@ async fn tools_of_groups(
     let listed = groups::list(&cluster, &[], &[]).await?;
     let is_listed = |name: &str| listed.iter().any(|it| *it.group_id.0 == *name);
     if let Some(name) = names.iter().find(|name| !is_listed(name)) {
-        bail!("The group {name} does not exist, or you have no right to describe it.");
+        bail!("The group {name} does not exist, or you do not have permission to describe it.");
     }
     let asked = listed
         .iter()

@@ -1,25 +1,25 @@
-//! SIGINT and SIGTERM, for tools that have something to finish before they end.
+//! SIGINT and SIGTERM, for tools that must clean up before they exit.
 
 use anyhow::{Result, anyhow};
 use highwater_host::signals;
 use tokio::signal::unix::SignalKind;
 
-/// Both signals, which do not end the process any more once this exists.
+/// A listener for SIGINT and SIGTERM. Once it exists, these signals no longer terminate the process.
 #[derive(Debug)]
 pub(super) struct Signals(signals::Signals);
 
 impl Signals {
-    /// Listens from now on.
+    /// Installs the signal handlers.
     ///
     /// # Errors
-    /// When the operating system does not let it.
+    /// When the operating system refuses to install a handler.
     pub(super) fn listen() -> Result<Self> {
         signals::Signals::listen(&[SignalKind::interrupt(), SignalKind::terminate()])
             .map(Self)
             .map_err(|error| anyhow!("cannot listen for signals: {error}"))
     }
 
-    /// Waits for one of them; returns the exit code of a JVM that it has ended.
+    /// Waits for a signal, and returns the exit code that a JVM has after that signal.
     pub(super) async fn next(&mut self) -> u8 {
         128 + self.0.next().await.as_raw_value() as u8
     }

@@ -18,7 +18,7 @@ use crate::{
     rebalance, share_groups, streams_groups, topics, transactions,
 };
 
-/// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
+/// The exit code after a failure or a usage error, as in Kafka.
 const FAILURE: u8 = 1;
 
 /// The subcommand for `kafka-cluster.sh`, because `highwater cluster` starts brokers.
@@ -38,7 +38,7 @@ pub enum Tool {
     #[command(display_order = 101)]
     Configs(configs::ConfigsArguments),
 
-    /// Print the offsets of partitions at a time
+    /// Print the earliest or latest offsets of partitions, or their offsets at a timestamp
     #[command(display_order = 105)]
     GetOffsets(get_offsets::GetOffsetsArguments),
 
@@ -50,7 +50,7 @@ pub enum Tool {
     #[command(display_order = 107)]
     ReassignPartitions(reassign::ReassignPartitionsArguments),
 
-    /// Even out replicas, leaders and bytes over the brokers, or empty a broker
+    /// Balance replicas, leaders and bytes across the brokers, or drain a broker
     #[command(display_order = 107, name = REBALANCE)]
     Rebalance(rebalance::RebalanceArguments),
 
@@ -85,7 +85,7 @@ pub enum Tool {
     /// Measure how fast records are produced
     #[command(display_order = 211)]
     ProducerPerfTest(producer_perf_test::ProducerPerfTestArguments),
-    /// Print what is in the files of a partition
+    /// Print the contents of log segments, indexes and snapshots
     #[command(display_order = 200)]
     DumpLog(dump_log::DumpLogArguments),
 
@@ -123,7 +123,7 @@ pub enum Tool {
 }
 
 impl Tool {
-    /// Does what the tool is asked to; its output goes to stdout, an error to stderr.
+    /// Runs the tool, with its output on stdout and errors on stderr.
     pub fn run(self) -> ExitCode {
         run_on_stdout(async |out| self.dispatch(out).await)
     }
@@ -172,16 +172,16 @@ pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>
         Ok(runtime) => {
             let mut out = BufWriter::new(io::stdout().lock());
             let result = runtime.block_on(work(&mut out));
-            // What was printed before an error is seen before it.
+            // Flush first, so that the output appears before the error message.
             result.and(out.flush().map_err(Error::from))
         }
-        Err(error) => Err(anyhow!("cannot start: {error}")),
+        Err(error) => Err(anyhow!("cannot start the tool's async runtime: {error}")),
     };
     let Err(error) = result else {
         return ExitCode::SUCCESS;
     };
     match (error.downcast_ref::<io::Error>(), error.downcast_ref()) {
-        // A reader that has gone away is no failure.
+        // A broken pipe, as with `| head`, is not a failure.
         (Some(error), _) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         (_, Some(Exit(code))) => ExitCode::from(*code),
         _ => {
@@ -196,7 +196,7 @@ pub fn is_tool(name: &OsStr) -> bool {
     name.to_str().is_some_and(Tool::has_subcommand)
 }
 
-/// The names of Kafka's scripts that are tools here.
+/// The names of Kafka's scripts that this crate implements.
 pub fn scripts() -> impl Iterator<Item = String> {
     let tools = Tool::augment_subcommands(clap::Command::new("tools"));
     let names: Vec<String> = tools
@@ -210,7 +210,7 @@ pub fn scripts() -> impl Iterator<Item = String> {
     names.into_iter()
 }
 
-/// The tool that a program of this name is: `kafka-topics.sh` or `kafka-topics`, in any directory.
+/// The tool selected by a program name such as `kafka-topics.sh` or `kafka-topics`, in any directory.
 pub fn named_by_program(program: &OsStr) -> Option<OsString> {
     let name = Path::new(program).file_name()?.to_str()?;
     let name = name.strip_prefix("kafka-")?;
@@ -223,8 +223,7 @@ pub fn named_by_program(program: &OsStr) -> Option<OsString> {
     (Tool::has_subcommand(name) && name != REBALANCE).then(|| OsString::from(name))
 }
 
-/// Makes the options of the tools take what Kafka's take: a value may begin with a dash (`--time -1`), and there is
-/// `--version`.
+/// Makes the tools accept what Kafka's tools accept: values that begin with a dash (`--time -1`), and `--version`.
 pub fn with_kafka_values(command: clap::Command) -> clap::Command {
     command.mut_subcommands(|command| {
         if is_tool(OsStr::new(command.get_name())) {
@@ -241,7 +240,7 @@ pub(crate) fn take_hyphen_values(command: clap::Command) -> clap::Command {
     command
         .mut_args(|argument| {
             let takes_value = argument.get_action().takes_values();
-            // What may stand without a value does so in front of the next option, and what takes several ends there.
+            // An option with an optional value or with several values must not consume the next option as a value.
             let takes_one = argument
                 .get_num_args()
                 .is_none_or(|count| (count.min_values(), count.max_values()) == (1, 1));

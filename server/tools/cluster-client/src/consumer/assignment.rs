@@ -13,7 +13,7 @@ use crate::admin::KafkaError;
 use crate::warnings::warn;
 
 impl Consumer {
-    /// Learns which partitions are to be read.
+    /// Updates the set of partitions that this consumer reads.
     pub(super) async fn assign(&mut self) -> Result<(), KafkaError> {
         match &mut self.membership {
             None => self.assign_alone().await,
@@ -43,7 +43,7 @@ impl Consumer {
             Subscription::Partition(partition, _) => vec![partition.clone()],
             Subscription::Topics(_) | Subscription::Pattern(_) => self.partitions().await?,
         };
-        // A topic that comes later is read from its beginning, as nothing of it was there before.
+        // A partition that appears later is read from its beginning, because all of its records are new.
         let is_first = self.positions.is_empty();
         for partition in partitions {
             let fetch = (!is_first && self.config.reset == Reset::Latest).then_some(0);
@@ -56,7 +56,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Who reads the partitions next begins where this one has ended.
+    /// Commits if auto-commit is on, so that the next owner of the partitions continues where this consumer stopped.
     pub(super) async fn hand_over(&mut self) -> Result<(), KafkaError> {
         match self.config.auto_commit {
             Some(_) => self.commit().await,
@@ -66,7 +66,7 @@ impl Consumer {
 
     /// The names of the topics that are subscribed to.
     async fn topics(&self) -> Result<Vec<String>, KafkaError> {
-        // Asking creates a topic that is not there, where the broker does that.
+        // This Metadata request creates a missing topic if the broker auto-creates topics.
         let partitions = self.partitions().await?;
         if let Subscription::Topics(topics) = &self.subscription {
             return Ok(topics.clone());
@@ -121,7 +121,7 @@ impl Consumer {
         }
     }
 
-    /// Follows what the coordinator assigns. Partitions that stay are read on meanwhile.
+    /// Applies the coordinator's assignment (KIP-848). Partitions that stay assigned are read without interruption.
     async fn reconcile(&mut self) -> Result<(), KafkaError> {
         if !self.has_joined {
             self.joining_since.get_or_insert_with(Instant::now);

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::admin::TopicPartition;
 
-/// Assigns each member a range of each topic that it subscribes to; the first ones get one more where it does not divide.
+/// Assigns each member a range of each topic that it subscribes to. If the partitions do not divide evenly, the first
+/// members get one more.
 pub(super) fn range(
     subscriptions: &BTreeMap<String, Vec<String>>,
     partitions: &BTreeMap<String, i32>,

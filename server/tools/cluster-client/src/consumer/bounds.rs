@@ -130,7 +130,7 @@ impl Consumer {
         self.ends.iter().flat_map(BTreeMap::keys)
     }
 
-    /// Goes on from these offsets. For a consumer without a group.
+    /// Sets the fetch positions to `offsets`. Only for a consumer without a group.
     pub fn seek(&mut self, offsets: &Offsets) {
         self.received.clear();
         for (partition, offset) in offsets {
@@ -150,8 +150,8 @@ impl Consumer {
         self.ends.is_some()
     }
 
-    /// Whether all records before those ends have been handed out, of the partitions that are assigned. The last offsets
-    /// may be those of markers, so the records alone do not show that.
+    /// Whether all records before the end offsets of the assigned partitions have been returned. This compares fetch
+    /// positions, because the last offsets may be transaction markers, which are never returned.
     pub fn is_at_end(&self) -> bool {
         let Some(ends) = self.ends.as_ref().filter(|_| self.received.is_empty()) else {
             return false;

@@ -29,7 +29,7 @@ const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// How long closing may take, as in Kafka.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a leader has answered.
+/// A partition leader's response to Fetch or ListOffsets.
 pub(super) enum Answer {
     Fetch(fetch::Answer),
     Offsets(ListedOffsets),
@@ -45,28 +45,28 @@ pub struct Consumer {
     pub(super) has_joined: bool,
     /// Whether a consumer with end offsets has nothing to read, because its group assigns it no partition.
     pub(super) is_unassigned: bool,
-    /// Since when a member in the consumer protocol waits for its first partitions.
+    /// When a member in the consumer protocol began to wait for its first partitions.
     pub(super) joining_since: Option<Instant>,
     pub(super) positions: BTreeMap<TopicPartition, Position>,
-    /// Where reading [stops](Self::stop_at).
+    /// The end offsets set by [`stop_at`](Self::stop_at).
     pub(super) ends: Option<BTreeMap<TopicPartition, i64>>,
     /// The highest [rank](Position::rank) so far.
     last_rank: u64,
     pub(super) in_flight: FuturesUnordered<InFlight>,
-    /// Leaders with a request on its way.
+    /// The leaders with a request in flight.
     pub(super) busy: Vec<i32>,
     pub(super) received: VecDeque<Received>,
     pub(super) next_metadata: Instant,
-    /// When leaders and offsets that are not known may be looked up.
+    /// The earliest time for the next lookup of missing leaders and offsets.
     pub(super) next_look_up: Instant,
     pub(super) next_commit: Option<Instant>,
-    /// How long joining has taken.
+    /// The total time spent joining the group.
     pub(super) rebalance_time: Duration,
 }
 
 impl Consumer {
-    /// A consumer of a cluster. Nothing is connected yet. A member of a group has a client of its own for the requests
-    /// about the group, which may take as long as the other members take to join.
+    /// Creates a consumer without connecting yet. A group member uses a separate client for group requests, because
+    /// JoinGroup blocks until the other members have joined.
     ///
     /// # Errors
     /// When the addresses or the properties are wrong.
@@ -119,7 +119,7 @@ impl Consumer {
         self.rebalance_time
     }
 
-    /// Whether a record is here already.
+    /// Whether a fetched record is buffered, so that `next` need not wait.
     pub fn has_received(&self) -> bool {
         !self.received.is_empty()
     }
@@ -130,7 +130,7 @@ impl Consumer {
     /// deadline is shorter than a join takes.
     ///
     /// # Errors
-    /// When nothing can be read any more.
+    /// When a request fails with an error that retrying cannot fix.
     pub async fn next(
         &mut self,
         deadline: Option<Instant>,
@@ -157,7 +157,7 @@ impl Consumer {
         self.config.group.as_deref().unwrap_or_default()
     }
 
-    /// Keeps the assignment, fetches, and waits for what comes first.
+    /// Updates the assignment, sends fetches, and waits for the first response or timer.
     pub(super) async fn step(&mut self, deadline: Option<Instant>) -> Result<(), KafkaError> {
         match deadline {
             Some(deadline) => match timeout_at(deadline, self.prepare()).await {
@@ -205,7 +205,7 @@ impl Consumer {
         self.look_up().await
     }
 
-    /// The partitions of the topics that are subscribed to and are there.
+    /// The partitions of the subscribed topics that exist.
     pub(super) async fn partitions(&self) -> Result<Vec<TopicPartition>, KafkaError> {
         if self.ends.is_some() {
             // The partitions are already known, and the request below would create a deleted topic again.
@@ -256,8 +256,8 @@ impl Consumer {
         Ok(())
     }
 
-    /// Commits what was handed out. That a rebalance is under way, or went on without this member, is no failure: the
-    /// next heartbeat finds out.
+    /// Commits the offsets of the returned records. Ignores the errors of a rebalance or of this member's eviction,
+    /// because the next heartbeat handles both.
     pub(super) async fn commit(&mut self) -> Result<(), KafkaError> {
         let Some(membership) = self.membership.as_ref().filter(|_| self.has_joined) else {
             return Ok(());
@@ -351,7 +351,8 @@ impl Consumer {
     /// Commits, and leaves the group.
     ///
     /// # Errors
-    /// When the coordinator refuses the commit; the group is left all the same. When it does not answer in time.
+    /// When the coordinator does not answer in time, or rejects the commit. After a rejected commit the consumer still
+    /// leaves the group.
     pub async fn close(self) -> Result<(), KafkaError> {
         let closed = timeout(CLOSE_TIMEOUT, self.commit_and_leave()).await;
         closed.unwrap_or_else(|_| {

@@ -34,37 +34,37 @@ const REFUSED: &[&str] = &[
     "value.deserializer",
 ];
 
-/// Where reading begins when nothing else says so.
+/// `auto.offset.reset`: where reading begins in a partition without a valid offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reset {
     /// At the first record.
     Earliest,
-    /// Behind the last record.
+    /// After the last record.
     Latest,
-    /// Nowhere: that is an error.
+    /// The consumer fails with an error.
     None,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConsumerConfig {
-    /// The group that it is a member of; without one it reads all partitions and commits nothing.
+    /// The group to join. Without a group, the consumer reads all partitions and commits nothing.
     pub group: Option<String>,
-    /// Whether it is a member by the consumer protocol (KIP-848), and not by the classic one.
+    /// Whether to use the consumer group protocol (KIP-848) instead of the classic one.
     pub(crate) is_consumer_protocol: bool,
-    /// The assignor that it asks the coordinator for in that protocol.
+    /// The server-side assignor to request in the consumer group protocol.
     pub(crate) remote_assignor: Option<String>,
     /// Whether the records of open and aborted transactions are left out.
     pub(crate) is_read_committed: bool,
     pub reset: Reset,
     /// How often offsets are committed; `None` for never.
     pub(crate) auto_commit: Option<Duration>,
-    /// Bytes for which a fetch waits.
+    /// The minimum number of bytes that the broker waits for before it answers a fetch.
     pub(crate) fetch_min_bytes: i32,
-    /// Bytes that a fetch brings at most.
+    /// The maximum number of bytes in a fetch response.
     pub(crate) fetch_max_bytes: i32,
-    /// How long a fetch waits.
+    /// How long the broker may wait for `fetch_min_bytes`.
     pub(crate) fetch_max_wait: Duration,
-    /// Bytes of one partition that a fetch brings at most.
+    /// The maximum number of bytes per partition in a fetch response.
     pub(crate) max_partition_fetch_bytes: i32,
     /// How long the coordinator waits for a heartbeat before it removes the member.
     pub(crate) session_timeout: Duration,
@@ -75,7 +75,7 @@ pub struct ConsumerConfig {
 }
 
 impl ConsumerConfig {
-    /// Reads the properties; what is not set has Kafka's default.
+    /// Parses the properties, with Kafka's defaults for those that are not set.
     ///
     /// # Errors
     /// For a property that is wrong or not supported.

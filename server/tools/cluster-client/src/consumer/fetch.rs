@@ -14,19 +14,19 @@ use super::records;
 use super::records::Fetched;
 use crate::admin::{KafkaError, TopicPartition};
 
-/// The versions that name topics; later ones have ids.
+/// The Fetch versions that identify topics by name. Later versions use topic ids.
 const VERSIONS: RangeInclusive<i16> = 4..=requests::FETCH_BY_NAME;
 
 /// The offsets from which partitions are fetched, in the order of the request.
 pub(super) type Wanted = Vec<(TopicPartition, i64)>;
 
-/// What came of a fetch.
+/// The result of a fetch from one leader.
 pub(super) struct Answer {
     pub(super) leader: i32,
     pub(super) partitions: Vec<Found>,
 }
 
-/// What came of one partition: its records and the offset to fetch next.
+/// The fetch result for one partition: its records and the offset to fetch next.
 pub(super) struct Found {
     pub(super) partition: TopicPartition,
     /// The offset that was asked for.
@@ -34,7 +34,7 @@ pub(super) struct Found {
     pub(super) result: Result<(Vec<Fetched>, i64), KafkaError>,
 }
 
-/// Fetches these partitions from these offsets on.
+/// Fetches the `wanted` partitions from `leader`. A failed request becomes an error for each partition.
 pub(super) async fn fetch(
     client: Option<Arc<Client>>,
     leader: i32,
@@ -48,7 +48,7 @@ pub(super) async fn fetch(
             .map(|(_, response)| response)
             .inspect(|response| client.on_throttle(response.throttle_time_ms))
             .map_err(KafkaError::from),
-        // This error has the leader looked up again.
+        // This error makes the consumer look up the leader again.
         None => Err(ResponseError::NotLeaderOrFollower.into()),
     };
     let response = response

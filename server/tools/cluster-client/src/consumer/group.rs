@@ -23,18 +23,18 @@ use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic, fla
 
 /// The version of subscriptions and assignments that is written.
 const PROTOCOL_VERSION: i16 = 1;
-/// The last version of them that can be read; later ones only add fields behind.
+/// The latest known version of subscriptions and assignments. Later versions only append fields.
 const LAST_PROTOCOL_VERSION: i16 = 3;
 const ASSIGNOR: &str = "range";
 
-/// The errors which say that the group goes on without this member.
+/// The errors which mean that the coordinator has removed this member from the group.
 pub(super) const EVICTED: [ResponseError; 2] = [
     ResponseError::IllegalGeneration,
     ResponseError::UnknownMemberId,
 ];
 
 pub(super) struct Membership {
-    /// Its requests may take as long as the other members take to join.
+    /// A separate client, because JoinGroup blocks until the other members have joined.
     cluster: Cluster,
     group: String,
     session_timeout: Duration,
@@ -49,11 +49,11 @@ pub(super) struct Membership {
 /// What a heartbeat has reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HeartbeatOutcome {
-    /// All is well, or it was not time for one.
+    /// Nothing needs to be done, or no heartbeat was due.
     Fine,
-    /// The group assigns again; offsets may still be committed.
+    /// The group is rebalancing. Offsets may still be committed.
     Rebalance,
-    /// The group went on without this member.
+    /// The coordinator has removed this member from the group.
     Evicted,
 }
 
@@ -88,7 +88,7 @@ impl Membership {
     /// If this member becomes the group leader, it assigns the `known` partitions even if lagging metadata omits them.
     ///
     /// # Errors
-    /// When the coordinator refuses for good.
+    /// When the coordinator returns a non-retriable error.
     pub(super) async fn join(
         &mut self,
         topics: &[String],
@@ -206,10 +206,10 @@ impl Membership {
         self.next_heartbeat
     }
 
-    /// Sends a heartbeat, if it is time to.
+    /// Sends a heartbeat if one is due.
     ///
     /// # Errors
-    /// When the coordinator refuses for good.
+    /// When the coordinator returns a non-retriable error.
     pub(super) async fn beat(&mut self) -> Result<HeartbeatOutcome, KafkaError> {
         if Instant::now() < self.next_heartbeat {
             return Ok(HeartbeatOutcome::Fine);
@@ -239,7 +239,7 @@ impl Membership {
     /// Leaves the group.
     ///
     /// # Errors
-    /// When the coordinator does not answer; it will put the member out then.
+    /// When the coordinator does not answer. It then removes the member after the session timeout.
     pub(super) async fn leave(&self) -> Result<(), KafkaError> {
         if self.member_id.is_empty() {
             return Ok(());
@@ -304,10 +304,11 @@ fn encode_assignment(partitions: &[TopicPartition]) -> Result<Bytes, KafkaError>
     encode(&message)
 }
 
-/// The partitions that the leader of a group has assigned to a member; none while it has not.
+/// Decodes the partitions that the group leader has assigned to a member. The list is empty before the first
+/// assignment.
 ///
 /// # Errors
-/// When the bytes are no assignment.
+/// When the bytes are not a valid assignment.
 pub fn decode_assignment(mut bytes: Bytes) -> Result<Vec<TopicPartition>, KafkaError> {
     if bytes.is_empty() {
         return Ok(Vec::new());

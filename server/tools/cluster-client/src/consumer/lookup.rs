@@ -1,4 +1,4 @@
-//! Where partitions are read: their leaders, and the offsets to begin at.
+//! Looks up the leaders and the starting offsets of the assigned partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,9 @@ use super::subscription::{Start, Subscription};
 use crate::admin::{EARLIEST, KafkaError, LATEST, TopicPartition, offsets_of};
 
 impl Consumer {
-    /// Looks up what is not known of partitions, in one attempt: what stays unknown has its turn again after the retry
-    /// backoff, and the others are fetched meanwhile. Leaders are asked for offsets as they are asked for records, so
-    /// that one that does not answer holds up nobody else.
+    /// Makes one attempt to find the missing leaders and offsets. Failed lookups are repeated after the retry backoff,
+    /// while the other partitions are fetched. ListOffsets requests run concurrently, like fetches, so that an
+    /// unresponsive leader does not block the others.
     pub(super) async fn look_up(&mut self) -> Result<(), KafkaError> {
         let is_due = Instant::now() >= self.next_look_up;
         if !is_due || !self.positions.values().any(Position::is_incomplete) {
@@ -71,7 +71,7 @@ impl Consumer {
                     Some(client) => {
                         offsets_of(&client, &partitions, timestamp, isolation_level).await
                     }
-                    // This error has the leader looked up again.
+                    // This error makes the consumer look up the leader again.
                     None => Err(ResponseError::NotLeaderOrFollower.into()),
                 };
                 Answer::Offsets(ListedOffsets {
@@ -84,10 +84,10 @@ impl Consumer {
         Ok(())
     }
 
-    /// Takes a leader's answer to ListOffsets. After a retriable error, the partition's leader is looked up again.
+    /// Handles a leader's ListOffsets response. After a retriable error, the partition's leader is looked up again.
     ///
     /// # Errors
-    /// When the leader refuses for good.
+    /// When the leader returns a non-retriable error.
     pub(super) fn on_offsets(&mut self, listed: ListedOffsets) -> Result<(), KafkaError> {
         self.busy.retain(|leader| *leader != listed.leader);
         let found = match listed.result {
@@ -104,7 +104,7 @@ impl Consumer {
             let Some(position) = self.positions.get_mut(&partition) else {
                 continue;
             };
-            // Assigned again meanwhile: what the group has committed comes first.
+            // The partition was reassigned since the request, so the group's committed offset takes precedence.
             if position.fetch.is_some() || (has_group && !position.has_asked_group) {
                 continue;
             }
@@ -174,7 +174,7 @@ impl Consumer {
     }
 }
 
-/// The partitions whose offset is not known, by leader; one without a leader is in none.
+/// The partitions whose offset is not known, grouped by leader. Omits partitions without a leader.
 fn missing_of_leaders(
     positions: &BTreeMap<TopicPartition, Position>,
 ) -> BTreeMap<i32, Vec<TopicPartition>> {

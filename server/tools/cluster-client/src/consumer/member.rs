@@ -1,6 +1,6 @@
 //! Membership of a group in the consumer protocol (KIP-848): the coordinator assigns, and heartbeats carry everything.
 //!
-//! Every heartbeat is a full one, so every answer has the assignment, and one that is lost or dropped does no harm.
+//! Every heartbeat carries all fields, so every response contains the assignment, and a lost response does no harm.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,7 @@ use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, flatten};
 pub(super) const JOINING: i32 = 0;
 /// The epoch with which a member leaves.
 pub(super) const LEAVING: i32 = -1;
-/// The errors which say that the group goes on without this member.
+/// The errors which mean that the coordinator has removed this member from the group.
 pub(super) const FENCED: [ResponseError; 2] = [
     ResponseError::UnknownMemberId,
     ResponseError::FencedMemberEpoch,
@@ -36,7 +36,7 @@ pub(super) const FENCED: [ResponseError; 2] = [
 pub(super) type Partitions = BTreeMap<TopicPartition, Uuid>;
 
 pub(super) struct Member {
-    /// Its requests do not wait behind fetches.
+    /// A separate client, so that heartbeats do not queue behind fetches.
     cluster: Cluster,
     group: String,
     id: String,
@@ -51,9 +51,9 @@ pub(super) struct Member {
 
 /// What a heartbeat asks of the consumer.
 pub(super) enum Change {
-    /// It is to read these partitions and no others, and then to [`Member::acknowledge`] them.
+    /// The consumer must switch to exactly these partitions, and then call [`Member::acknowledge`].
     Assigned(Partitions),
-    /// Its partitions may be another member's already.
+    /// The member was fenced, so its partitions may already belong to another member.
     Lost,
 }
 
@@ -92,14 +92,14 @@ impl Member {
         }
     }
 
-    /// Whether it owns a partition that is not among these.
+    /// Whether this member owns a partition that is not in `assigned`.
     pub(super) fn loses_any(&self, assigned: &Partitions) -> bool {
         self.owned
             .iter()
             .any(|(partition, id)| assigned.get(partition) != Some(id))
     }
 
-    /// Takes up an assignment. Returns the partitions that it had before and still has.
+    /// Accepts an assignment. Returns the partitions that the member keeps from its previous assignment.
     pub(super) fn acknowledge(&mut self, assigned: Partitions) -> Partitions {
         let mut kept = std::mem::replace(&mut self.owned, assigned);
         kept.retain(|partition, id| self.owned.get(partition) == Some(id));
@@ -107,10 +107,11 @@ impl Member {
         kept
     }
 
-    /// Sends a heartbeat, if it is time to. Until a change is acknowledged, the next one is due and reports it again.
+    /// Sends a heartbeat if one is due. Until a change is acknowledged, each call sends a heartbeat and reports the
+    /// change again.
     ///
     /// # Errors
-    /// When the coordinator refuses for good.
+    /// When the coordinator returns a non-retriable error.
     pub(super) async fn beat(&mut self) -> Result<Option<Change>, KafkaError> {
         if Instant::now() < self.next_heartbeat {
             return Ok(None);
@@ -128,7 +129,8 @@ impl Member {
             }
             Err(error) if error.is_unsupported() => Err(KafkaError::with_text(
                 ResponseError::UnsupportedVersion,
-                "The cluster does not serve the consumer group protocol. Set group.protocol=classic, or raise the feature group.version to 1.",
+                "The cluster does not support the consumer group protocol. Set group.protocol=classic, \
+                 or raise the feature group.version to 1.",
             )),
             result => result,
         }
@@ -164,7 +166,7 @@ impl Member {
         Ok(None)
     }
 
-    /// The partitions of the topics whose names can be found; the others have their turn with the next heartbeat.
+    /// Resolves the topic ids of `assignment` to names. Topics with an unknown id are omitted until the next heartbeat.
     async fn with_names(&self, assignment: &Assignment) -> Result<Partitions, KafkaError> {
         let owned = self.owned.iter();
         let mut names: BTreeMap<_, _> = owned
@@ -243,7 +245,7 @@ impl Member {
     /// Leaves the group.
     ///
     /// # Errors
-    /// When the coordinator does not answer; it will put the member out then.
+    /// When the coordinator does not answer. It then removes the member after the session timeout.
     pub(super) async fn leave(&self) -> Result<(), KafkaError> {
         if self.epoch == JOINING {
             return Ok(());

@@ -2,7 +2,7 @@
 
 use crate::admin::{KafkaError, Results, TopicPartition};
 
-/// What a leader has said about the offsets to begin at.
+/// A leader's ListOffsets response with the starting offsets of partitions.
 pub(super) struct ListedOffsets {
     pub(super) leader: i32,
     pub(super) partitions: Vec<TopicPartition>,
@@ -14,10 +14,10 @@ pub(super) struct ListedOffsets {
 pub(super) struct Position {
     /// The offset to fetch next; `None` until it is known.
     pub(super) fetch: Option<i64>,
-    /// The offset behind what was handed out, which is committed.
+    /// The offset after the last returned record. This is the offset that is committed.
     pub(super) consumed: Option<i64>,
     pub(super) leader: Option<i32>,
-    /// Whether the committed offset was asked for already, or helps no more.
+    /// Whether the group's committed offset has been fetched, so that it is not fetched again.
     pub(super) has_asked_group: bool,
     /// The partition's place in a fetch, lowest first. A leader fills its response in that order, so a partition gets
     /// the highest rank after each turn.
@@ -25,7 +25,7 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Whether something has to be found out before it can be fetched.
+    /// Whether the leader or the offset must be looked up before the partition can be fetched.
     pub(super) fn is_incomplete(&self) -> bool {
         self.fetch.is_none() || self.leader.is_none()
     }

@@ -6,7 +6,7 @@ use super::group::Membership;
 use super::member::Member;
 use crate::admin::{Committer, KafkaError};
 
-/// A consumer's place in its group.
+/// A consumer's group membership, in one of the two group protocols.
 pub(super) enum Protocol {
     Classic(Membership),
     Consumer(Member),

@@ -1,4 +1,4 @@
-//! The records in what a fetch has brought.
+//! Decodes the records of a fetch response.
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{
@@ -10,15 +10,15 @@ use highwater_storage::record_batch::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
     pub record: Record,
-    /// Whose clock its timestamp is of.
+    /// Whether the producer or the broker set the timestamp.
     pub timestamp_type: TimestampType,
 }
 
-/// The records from an offset on, and the offset behind all that was looked at. `aborted` are the transactions that a
-/// reader of committed records leaves out: producer id and first offset.
+/// Decodes the records at or after an offset, and returns them with the next offset to fetch. `aborted` lists the
+/// producer id and first offset of each transaction that a `read_committed` consumer skips.
 ///
 /// # Errors
-/// When a batch is not what was written.
+/// When a batch is corrupt.
 pub(super) fn read(
     bytes: &Bytes,
     from: i64,

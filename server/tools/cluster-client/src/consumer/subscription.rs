@@ -1,11 +1,11 @@
-//! What is read, and what comes of it.
+//! A consumer's subscription, and the records that it returns.
 
 use regex::Regex;
 
 use super::records::Fetched;
 use crate::admin::TopicPartition;
 
-/// What is read.
+/// The topics or the partition that a consumer reads.
 #[derive(Debug, Clone)]
 pub enum Subscription {
     Topics(Vec<String>),
@@ -19,7 +19,7 @@ impl Subscription {
     /// The topics whose whole name matches `pattern`.
     ///
     /// # Errors
-    /// When it is not a regular expression.
+    /// When `pattern` is not a valid regular expression.
     pub fn matching(pattern: &str) -> Result<Self, regex::Error> {
         highwater_pattern::whole(pattern).map(Subscription::Pattern)
     }
@@ -30,7 +30,7 @@ impl Subscription {
 pub enum Start {
     /// The first record.
     Earliest,
-    /// Behind the last record.
+    /// After the last record.
     Latest,
     At(i64),
 }

@@ -1,4 +1,4 @@
-//! The options of `acls`, and which of them go together.
+//! The options of `acls` and their validation.
 
 use std::path::PathBuf;
 
@@ -18,11 +18,11 @@ pub struct AclsArguments {
     #[command(flatten)]
     pub(super) bootstrap: EitherBootstrap,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
     pub(super) command_config: Option<PathBuf>,
 
-    /// Do not ask before removing
+    /// Do not ask for confirmation before removing ACLs
     #[arg(long)]
     pub(super) force: bool,
 
@@ -30,72 +30,74 @@ pub struct AclsArguments {
     #[arg(long, help_heading = "Action")]
     add: bool,
 
-    /// Delete ACLs; without a principal, all of the resources
+    /// Delete ACLs; without a principal, delete all ACLs of the given resources
     #[arg(long, help_heading = "Action")]
     remove: bool,
 
-    /// Print ACLs; without a resource, all
+    /// Print the ACLs of the given resources, or all ACLs if no resource is given
     #[arg(long, help_heading = "Action")]
     list: bool,
 
-    /// A topic, or '*' for all
+    /// Topic that the ACLs apply to, or '*' for all topics
     #[arg(long, value_name = "NAME", help_heading = "Resources")]
     pub(super) topic: Vec<String>,
 
-    /// A group, or '*' for all
+    /// Group that the ACLs apply to, or '*' for all groups
     #[arg(long, value_name = "ID", help_heading = "Resources")]
     pub(super) group: Vec<String>,
 
-    /// The cluster
+    /// Apply the ACLs to the cluster resource
     #[arg(long, help_heading = "Resources")]
     pub(super) cluster: bool,
 
-    /// A transactional id, or '*' for all
+    /// Transactional id that the ACLs apply to, or '*' for all
     #[arg(long, value_name = "ID", help_heading = "Resources")]
     pub(super) transactional_id: Vec<String>,
 
-    /// A delegation token, or '*' for all
+    /// Delegation token that the ACLs apply to, or '*' for all
     #[arg(long, value_name = "ID", help_heading = "Resources")]
     pub(super) delegation_token: Vec<String>,
 
-    /// The owner of delegation tokens, as User:alice
+    /// User resource that the ACLs apply to: an owner of delegation tokens, such as User:alice
     #[arg(long, value_name = "PRINCIPAL", help_heading = "Resources")]
     pub(super) user_principal: Vec<String>,
 
-    /// literal or prefixed; with --list and --remove also any (either) or match (all that cover the name)
+    /// Resource pattern type: literal or prefixed. --list and --remove also accept any (both types) and match (all
+    /// patterns that match the name)
     #[arg(long, value_name = "TYPE", default_value = "literal", value_parser = pattern_type, help_heading = "Resources")]
     pub(super) resource_pattern_type: PatternType,
 
-    /// Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite,
-    /// CreateTokens, DescribeTokens, TwoPhaseCommit or All [default: All]
+    /// Operation to allow or deny: Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs,
+    /// AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit or All [default: All]
     #[arg(long, value_name = "NAME", help_heading = "Rights")]
     pub(super) operation: Vec<String>,
 
-    /// Write, Describe and Create on the topics; Write and Describe on the transactional ids
+    /// Shorthand for a producer's ACLs: Write, Describe and Create on the topics; Write and Describe on the
+    /// transactional ids
     #[arg(long, help_heading = "Rights")]
     pub(super) producer: bool,
 
-    /// With --producer: IdempotentWrite on the cluster
+    /// With --producer: also include IdempotentWrite on the cluster
     #[arg(long, help_heading = "Rights")]
     pub(super) idempotent: bool,
 
-    /// Read and Describe on the topics; Read on the groups
+    /// Shorthand for a consumer's ACLs: Read and Describe on the topics; Read on the groups
     #[arg(long, help_heading = "Rights")]
     pub(super) consumer: bool,
 
-    /// Who is allowed, as User:alice, or 'User:*' for everybody
+    /// Principal to allow, such as User:alice, or 'User:*' for all users
     #[arg(long, value_name = "PRINCIPAL", help_heading = "Principals")]
     pub(super) allow_principal: Vec<String>,
 
-    /// From where: an address or a subnet like 10.0.0.0/8 [default: *]
+    /// IP address or subnet, such as 10.0.0.0/8, from which --allow-principal is allowed [default: *]
     #[arg(long, value_name = "HOST", help_heading = "Principals")]
     pub(super) allow_host: Vec<String>,
 
-    /// Who is denied, whatever other ACLs allow
+    /// Principal to deny, even if other ACLs allow it
     #[arg(long, value_name = "PRINCIPAL", help_heading = "Principals")]
     pub(super) deny_principal: Vec<String>,
 
-    /// From where: an address or a subnet [default: *]
+    /// IP address or subnet from which --deny-principal is denied [default: *]
     #[arg(long, value_name = "HOST", help_heading = "Principals")]
     pub(super) deny_host: Vec<String>,
 
@@ -119,7 +121,7 @@ pub(super) enum Action {
 }
 
 impl AclsArguments {
-    /// The action, if the options fit it and each other.
+    /// Returns the requested action. Fails if options conflict.
     pub(super) fn action(&self) -> Result<Action> {
         let actions = [
             (self.add, Action::Add),

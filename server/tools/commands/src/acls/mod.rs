@@ -1,4 +1,4 @@
-//! `acls`: who may do what.
+//! `acls`: adds, lists and removes ACLs.
 
 mod arguments;
 mod plan;
@@ -90,9 +90,11 @@ fn confirm(what: &str, out: &mut dyn Write) -> Result<bool> {
     out.flush()?;
     let mut answer = String::new();
     match io::stdin().read_line(&mut answer) {
-        Ok(0) => bail!("There is no answer on standard input; --force removes without asking."),
+        Ok(0) => bail!(
+            "No confirmation was given on standard input. Use --force to remove the ACLs without confirmation."
+        ),
         Ok(_) => Ok(answer.trim().eq_ignore_ascii_case("y")),
-        Err(error) => bail!("The answer cannot be read: {error}"),
+        Err(error) => bail!("Cannot read the confirmation from standard input: {error}"),
     }
 }
 

@@ -97,7 +97,7 @@ pub(super) fn principals(texts: &[String]) -> Result<BTreeSet<&str>> {
         .collect()
 }
 
-/// What is to be added or removed. Without a principal the patterns have no entries.
+/// The ACLs to add or remove. Without a principal, the patterns have no entries.
 pub(super) fn bindings(arguments: &AclsArguments) -> Result<Bindings> {
     let mut patterns = patterns(arguments);
     ensure!(
@@ -111,7 +111,7 @@ pub(super) fn bindings(arguments: &AclsArguments) -> Result<Bindings> {
         let operations = operations(arguments, pattern.resource_type);
         if operations.is_empty() {
             warn(&format!(
-                "--producer and --consumer give no right on {pattern}"
+                "--producer and --consumer grant no permission on {pattern}"
             ));
             continue;
         }
@@ -145,7 +145,7 @@ fn operations(arguments: &AclsArguments, resource_type: ResourceType) -> Vec<Ope
         .collect()
 }
 
-/// `DescribeConfigs` in any case, or `DESCRIBE_CONFIGS` as the tool prints it.
+/// Parses an operation name: `DescribeConfigs` in any letter case, or `DESCRIBE_CONFIGS` as the tool prints it.
 fn operation(name: &str) -> Operation {
     let letters = |name: &str| name.trim().replace('_', "").to_ascii_uppercase();
     let mut known = Operation::KNOWN.iter().copied();

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAcl
 
 use super::plan::{Bindings, Entry, Pattern};
 
-/// The ACLs that `filter` selects; without one, all.
+/// The ACLs that `filter` selects, or all ACLs if there is no filter.
 pub(super) async fn describe(
     cluster: &Cluster,
     filter: Option<&Pattern>,
@@ -67,7 +67,8 @@ pub(super) async fn create(
     })
 }
 
-/// Deletes `entries` from the patterns that `filter` selects; without entries, all that these have.
+/// Deletes `entries` from the patterns that `filter` selects. If `entries` is empty, deletes all ACLs of those
+/// patterns.
 pub(super) async fn delete(
     cluster: &Cluster,
     filter: &Pattern,

@@ -1,4 +1,4 @@
-//! Changes of settings.
+//! `configs --alter`: changes settings.
 
 use std::io::Write;
 use std::path::Path;
@@ -11,7 +11,7 @@ use super::clients;
 use super::entity::{Entity, EntityType, Whose, singular};
 use super::parse::{Settings, check_keys, parse_settings};
 
-/// Sets and takes back what the options say.
+/// Sets and deletes the settings that the options name.
 pub(super) async fn alter(
     arguments: &ConfigsArguments,
     cluster: &Cluster,
@@ -99,7 +99,7 @@ fn read_settings(file: &Path) -> Result<Settings> {
     Ok(settings)
 }
 
-/// What is set, then what is taken back.
+/// The changes to send: first the added settings, then the deleted ones.
 fn changes(added: Settings, deleted: &[&str]) -> ConfigChanges {
     let sets = added.into_iter().map(|(key, value)| (key, Some(value)));
     let deletes = deleted.iter().map(|key| ((*key).to_owned(), None));

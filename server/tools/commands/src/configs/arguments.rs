@@ -18,7 +18,7 @@ pub struct ConfigsArguments {
     #[command(flatten)]
     pub(super) bootstrap: EitherBootstrap,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
     pub(super) command_config: Option<PathBuf>,
 
@@ -34,12 +34,12 @@ pub struct ConfigsArguments {
     #[arg(long)]
     pub(super) all: bool,
 
-    /// Settings to set; brackets around a value with commas: k1=v1,k2=[v1,v2],k3=v3. For a user also
-    /// SCRAM-SHA-256=[iterations=8192,password=secret]
+    /// Settings to add or change. Put brackets around a value that contains commas: k1=v1,k2=[v1,v2],k3=v3. For a user,
+    /// this also sets credentials: SCRAM-SHA-256=[iterations=8192,password=secret]
     #[arg(long, value_name = "KEY=VALUE,...")]
     pub(super) add_config: Option<Secret>,
 
-    /// Properties file with settings to set
+    /// Properties file with the settings to add or change
     #[arg(long, value_name = "FILE")]
     pub(super) add_config_file: Option<PathBuf>,
 
@@ -51,62 +51,63 @@ pub struct ConfigsArguments {
     pub(super) entity: EntityOptions,
 }
 
-/// Whose settings.
+/// The options that select the entity to describe or alter.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Whose settings")]
 pub(super) struct EntityOptions {
-    /// topics, brokers, broker-loggers, groups, client-metrics, users, clients or ips; users and clients may be combined
+    /// Entity type: topics, brokers, broker-loggers, groups, client-metrics, users, clients or ips; users and clients
+    /// may be combined
     #[arg(long, value_name = "TYPE")]
     pub(super) entity_type: Vec<String>,
 
     #[command(flatten)]
     pub(super) names: EntityNames,
 
-    /// The topic with this name
+    /// Select the settings of this topic
     #[arg(long, value_name = "NAME")]
     pub(super) topic: Option<String>,
 
-    /// The broker with this id
+    /// Select the settings of the broker with this id
     #[arg(long, value_name = "ID")]
     pub(super) broker: Option<String>,
 
-    /// The cluster-wide defaults of brokers
+    /// Select the cluster-wide default settings of brokers
     #[arg(long)]
     pub(super) broker_defaults: bool,
 
-    /// The log levels of the broker with this id
+    /// Select the log levels of the broker with this id
     #[arg(long, value_name = "ID")]
     pub(super) broker_logger: Option<String>,
 
-    /// The group with this id
+    /// Select the settings of this group
     #[arg(long, value_name = "ID")]
     pub(super) group: Option<String>,
 
-    /// The subscription of client metrics with this name
+    /// Select the client metrics subscription with this name
     #[arg(long, value_name = "NAME")]
     pub(super) client_metrics: Option<String>,
 
-    /// The quotas of this client id
+    /// Select the quotas of this client id
     #[arg(long, value_name = "ID")]
     pub(super) client: Option<String>,
 
-    /// The default quotas of client ids
+    /// Select the default quotas of client ids
     #[arg(long)]
     pub(super) client_defaults: bool,
 
-    /// The quotas and SCRAM credentials of this user
+    /// Select the quotas and SCRAM credentials of this user
     #[arg(long, value_name = "NAME")]
     pub(super) user: Option<String>,
 
-    /// The default quotas of users
+    /// Select the default quotas of users
     #[arg(long)]
     pub(super) user_defaults: bool,
 
-    /// The quota of this address
+    /// Select the quota of this IP address
     #[arg(long, value_name = "ADDRESS")]
     pub(super) ip: Option<String>,
 
-    /// The default quota of addresses
+    /// Select the default quota of IP addresses
     #[arg(long)]
     pub(super) ip_defaults: bool,
 }
@@ -123,11 +124,13 @@ impl Args for EntityNames {
         let repeated = |name| Arg::new(name).long(name).action(ArgAction::Append);
         let name = repeated(ENTITY_NAME)
             .value_name("NAME")
-            .help("Name of a topic or user, id of a broker and so on");
+            .help("Name of the entity, such as a topic name, a user name or a broker id");
         let default = repeated(ENTITY_DEFAULT)
             .num_args(0)
             .default_missing_value("")
-            .help("In place of a name: the defaults of brokers, users, clients or ips");
+            .help(
+                "Select the defaults of brokers, users, clients or ips, instead of --entity-name",
+            );
         command.arg(name).arg(default)
     }
 

@@ -21,7 +21,7 @@ const QUOTA_KEYS: [&str; 4] = [
     CONTROLLER_MUTATION_RATE,
 ];
 
-/// Prints quotas, and of users alone also credentials.
+/// Prints quotas. If only users are selected, also prints their SCRAM credentials.
 pub(super) async fn describe(
     cluster: &Cluster,
     clients: &[Client],
@@ -50,7 +50,7 @@ pub(super) async fn alter(
     }
 }
 
-/// The user whose credentials the keys are, or `None` if they are quotas.
+/// The user whose SCRAM credentials the keys change, or `None` if the keys are quotas.
 fn credentials_of<'a>(
     clients: &'a [Client],
     added: &[&str],

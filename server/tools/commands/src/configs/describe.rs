@@ -1,4 +1,4 @@
-//! Settings as text.
+//! `configs --describe`: prints settings.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -43,7 +43,7 @@ pub(super) async fn describe(
     Ok(())
 }
 
-/// Whether there is such a resource, or settings for one that is not there.
+/// Whether the resource exists, or has settings although it does not exist.
 async fn is_known(cluster: &Cluster, kind: EntityType, name: &str) -> Result<bool, KafkaError> {
     let mut known = BTreeSet::from_iter(every(cluster, kind).await?);
     if matches!(
@@ -143,7 +143,7 @@ fn print(
     Ok(())
 }
 
-/// The source of settings that are the entity's own; of log levels, all are.
+/// The config source that marks a setting as set on the entity itself. `None` for log levels, which are all shown.
 fn own_source(kind: EntityType, name: &str) -> Option<i8> {
     match kind {
         EntityType::Topics => Some(1),

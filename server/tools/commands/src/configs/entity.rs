@@ -1,4 +1,4 @@
-//! Whose settings are asked for.
+//! Selects the entity whose settings are described or altered.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ impl EntityType {
         EntityType::Groups,
     ];
 
-    /// As `--entity-type` names it.
+    /// The type's name in `--entity-type`.
     pub(super) fn name(self) -> &'static str {
         match self {
             EntityType::Topics => "topics",
@@ -43,7 +43,7 @@ impl EntityType {
         singular(self.name())
     }
 
-    /// As the protocol numbers it.
+    /// The resource type in the protocol.
     pub(super) fn resource_type(self) -> ResourceType {
         match self {
             EntityType::Topics => ResourceType::Topic,
@@ -55,7 +55,7 @@ impl EntityType {
     }
 }
 
-/// A kind of resource, and which one: no name is all of them, the empty name what all brokers have.
+/// A resource type and name. No name means all resources of the type, and the empty name means the broker defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Entity {
     pub(super) kind: EntityType,
@@ -81,7 +81,7 @@ impl ClientType {
         all.find(|kind| kind.name() == name)
     }
 
-    /// As `--entity-type` names it.
+    /// The type's name in `--entity-type`.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Users => "users",
@@ -90,7 +90,7 @@ impl ClientType {
         }
     }
 
-    /// As the protocol names it.
+    /// The entity type's name in the protocol.
     pub(super) fn entity_type(self) -> &'static str {
         match self {
             Self::Users => USER,
@@ -100,7 +100,7 @@ impl ClientType {
     }
 }
 
-/// A kind of client, and which one: no name is all of them, the empty name their default.
+/// A client type and name. No name means all clients of the type, and the empty name means their default.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Client {
     pub(super) kind: ClientType,
@@ -111,16 +111,16 @@ pub(super) struct Client {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Whose {
     Resource(Entity),
-    /// One, or a user and a client id.
+    /// One quota entity, or the combination of a user and a client id.
     Clients(Vec<Client>),
 }
 
 const NAME_OR_DEFAULT: &str = "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips";
 
-/// Finds whose settings are asked for.
+/// Finds the entity that the options select.
 ///
 /// # Errors
-/// In Kafka's words where the options do not say it or contradict each other.
+/// With Kafka's message, when the options are incomplete or conflict.
 pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Whose> {
     let (types, names) = chosen(options)?;
     let clients: Option<Vec<_>> = types

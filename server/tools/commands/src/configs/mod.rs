@@ -32,7 +32,7 @@ pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Res
         (Action::Describe, Whose::Clients(all)) => clients::describe(&cluster, all, out).await,
         (Action::Alter, _) => alter::alter(&arguments, &cluster, &whose, out).await,
     };
-    // What the cluster refuses is reported as Kafka's tool reports it.
+    // Errors from the cluster are reported in the format of Kafka's tool.
     result.or_else(|error| {
         let error = error.downcast::<KafkaError>()?.in_full();
         bail!("Error while executing config command: {error}")

@@ -5,13 +5,13 @@ use indexmap::IndexMap;
 
 use crate::principal::trim;
 
-/// Keys and values; of a key that is there twice the later one counts.
+/// Keys and values. If a key is repeated, the last value wins.
 pub(super) type Settings = IndexMap<String, String>;
 
 /// Reads `k1=v1,k2=[v1,v2],k3=`: brackets keep the commas and equals signs of a value together.
 ///
 /// # Errors
-/// In Kafka's words.
+/// When the input is invalid. The message is the same as Kafka's.
 pub(super) fn parse_settings(text: &str) -> Result<Settings> {
     let mut settings = Settings::new();
     for pair in split_outside(text, ',') {
@@ -23,9 +23,9 @@ pub(super) fn parse_settings(text: &str) -> Result<Settings> {
         };
         let inside = value.trim().trim_start_matches('[');
         let inside = inside.strip_suffix(']').unwrap_or(inside);
-        // Kafka drops them, and so sets another password than was given.
+        // Kafka's tool drops the brackets, and so silently sets a different password.
         if key.trim().starts_with("SCRAM-") && inside.contains(['[', ']']) {
-            bail!("A password that is given here cannot have [ or ].");
+            bail!("A password in --add-config cannot contain [ or ].");
         }
         let value = value.replace(['[', ']'], "");
         settings.insert(key.trim().to_owned(), trim(&value).to_owned());
@@ -34,10 +34,10 @@ pub(super) fn parse_settings(text: &str) -> Result<Settings> {
     Ok(settings)
 }
 
-/// Refuses keys that cannot be any.
+/// Rejects keys that contain invalid characters.
 ///
 /// # Errors
-/// In Kafka's words.
+/// When the input is invalid. The message is the same as Kafka's.
 pub(super) fn check_keys(settings: &Settings) -> Result<()> {
     let is_allowed =
         |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');

@@ -104,7 +104,7 @@ pub(super) async fn alter(
     added: &Settings,
     deleted: &[&str],
 ) -> Result<()> {
-    // Only a removal needs the right to describe.
+    // Only deleting a quota needs permission to describe the existing quotas.
     if !deleted.is_empty() {
         let found = find(cluster, clients).await?;
         let is_set = |key: &str| {

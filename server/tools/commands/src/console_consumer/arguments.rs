@@ -1,4 +1,4 @@
-//! What `console-consumer` can be asked.
+//! The options of `console-consumer` and their validation.
 
 use std::path::PathBuf;
 
@@ -33,7 +33,7 @@ pub struct ConsoleConsumerArguments {
     #[arg(long, value_name = "PARTITION")]
     partition: Option<i32>,
 
-    /// With --partition: where to begin, an offset, earliest or latest
+    /// With --partition: the offset to start at, or earliest or latest
     #[arg(long, value_name = "OFFSET")]
     offset: Option<String>,
 
@@ -41,7 +41,7 @@ pub struct ConsoleConsumerArguments {
     #[arg(long)]
     from_beginning: bool,
 
-    /// read_committed skips the records of open and aborted transactions
+    /// Isolation level: read_committed skips the records of open and aborted transactions
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
 
@@ -58,12 +58,12 @@ pub struct ConsoleConsumerArguments {
     )]
     consumer_config: Option<PathBuf>,
 
-    /// Not supported: it is for Kafka's own system tests
+    /// Not supported: this option is only for Kafka's own system tests
     #[arg(long)]
     enable_systest_events: bool,
 }
 
-/// What follows from the options.
+/// The validated settings derived from the options.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) subscription: Subscription,
@@ -72,12 +72,12 @@ pub(super) struct Plan {
 }
 
 impl ConsoleConsumerArguments {
-    /// What Kafka's tool says about options with old names.
+    /// The warnings that Kafka's tool prints for deprecated options.
     pub(super) fn deprecations(&self) -> String {
         deprecations(&self.given, "consumer.config")
     }
 
-    /// Works out what is to be done; refuses options that do not go together.
+    /// Validates the options and builds the plan.
     pub(super) fn plan(&self) -> Result<Plan> {
         self.plan_with_default("latest")
     }

@@ -29,7 +29,7 @@ const FORMATS: [&str; 6] = [
     "key_deserializer",
     "value_deserializer",
 ];
-/// By this factor `--last` looks further back in a partition that had too few records.
+/// The factor by which `--last` widens its offset range in a partition that had too few records.
 const WIDENING: i64 = 8;
 const TIMED_OUT: &str = "The brokers have not answered within --timeout-ms.";
 
@@ -42,11 +42,11 @@ pub(crate) struct ConsumeArguments {
     #[arg(short, long)]
     exit: bool,
 
-    /// Print the latest records of all partitions together, and exit
+    /// Print the last COUNT records across all partitions, and exit
     #[arg(long, value_name = "COUNT", conflicts_with_all = STARTS)]
     last: Option<u32>,
 
-    /// Start at an age such as 10m, 2h or 7d, or at a time such as 2026-01-31T12:00, in UTC unless it has a zone
+    /// Start this long ago (10m, 2h, 7d) or at this time (2026-01-31T12:00, in UTC unless a time zone is given)
     #[arg(long, value_name = "TIME", conflicts_with_all = STARTS, value_parser = |text: &str| since::parse(text, now_ms()))]
     since: Option<i64>,
 
@@ -70,7 +70,7 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
     let is_placed = last.is_some() || since.is_some();
     ensure!(
         !is_placed || plan.properties.get("group.id").is_none(),
-        "--last and --since read without a group, but the client's properties have a group.id."
+        "--last and --since cannot be used with a consumer group. Remove group.id from the client properties."
     );
     if arguments.json {
         plan.formatter = Formatter::Json;
@@ -113,7 +113,7 @@ struct Selection<'a> {
     searcher: Option<Searcher<'a>>,
     /// `--timeout-ms`, which also limits each wait before the first record is printed.
     timeout: Option<Duration>,
-    /// With `--last`, all that is left to print.
+    /// With `--last`, the records that remain to be printed.
     last: Option<VecDeque<Received>>,
 }
 
@@ -155,8 +155,9 @@ impl Selection<'_> {
         matches.is_some()
     }
 
-    /// Reads the last `count` matching records between `starts` and `ends`. Offsets do not tell where those begin:
-    /// markers, compaction and the filter all leave gaps. So it reads ever wider ranges, backwards from the end.
+    /// Reads the last `count` matching records between `starts` and `ends`. Their first offset cannot be computed,
+    /// because transaction markers, compaction and the filter all leave gaps. So this reads increasingly wide ranges,
+    /// backwards from the end.
     async fn read_last(&mut self, count: u32, starts: &Offsets, ends: &Offsets) -> Result<()> {
         let (mut width, count) = (i64::from(count), count as usize);
         let mut found: BTreeMap<TopicPartition, VecDeque<Received>> = BTreeMap::new();
@@ -200,7 +201,7 @@ impl Selection<'_> {
     }
 }
 
-/// A copy that does not keep the whole fetch in memory from which it came.
+/// Copies the record's bytes, so that the record does not keep its whole fetch response in memory.
 fn detached(mut received: Received) -> Received {
     let record = &mut received.fetched.record;
     let headers = record.headers.iter_mut();

@@ -32,21 +32,21 @@ const ALL: [(&str, Deserializer); 10] = [
 ];
 
 impl Deserializer {
-    /// The deserializer of this class. The text of an error is a sentence.
+    /// The deserializer with this Java class name, or an error message for the user.
     pub(super) fn named(class: &str) -> Result<Self, String> {
         let name = class.strip_prefix(PACKAGE);
         let found = ALL.iter().find(|(known, _)| name == Some(known));
         found.map(|(_, deserializer)| *deserializer).ok_or_else(|| {
             let names: Vec<_> = ALL.iter().map(|(name, _)| *name).collect();
             format!(
-                "The deserializer {class} is not known; there are {} of {}",
+                "The deserializer {class} is not known; the supported classes are {} in the package {}",
                 names.join(", "),
                 PACKAGE.trim_end_matches('.')
             )
         })
     }
 
-    /// What Java prints of the object that the bytes are. The text of an error is Kafka's.
+    /// Deserializes `bytes` and formats the value as Java does. Error messages are the same as Kafka's.
     pub(super) fn text(self, bytes: &[u8]) -> Result<String, String> {
         let name = ALL.iter().find(|(_, known)| *known == self);
         let name = name.map_or("", |(name, _)| *name);
@@ -69,7 +69,7 @@ impl Deserializer {
             Deserializer::Long => i64::from_be_bytes(exact(bytes).ok_or(wrong(8))?).to_string(),
             Deserializer::Float => {
                 let value = f32::from_be_bytes(exact(bytes).ok_or(wrong(4))?);
-                // The shortest digits of the float, not of the double that it is.
+                // Converting through text keeps the float's shortest digits. Widening it to a double would add digits.
                 java_double(value.to_string().parse().unwrap_or(f64::from(value)))
             }
             Deserializer::Double => java_double(f64::from_be_bytes(exact(bytes).ok_or(wrong(8))?)),

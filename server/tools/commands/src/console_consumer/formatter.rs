@@ -18,7 +18,7 @@ pub(super) enum Formatter {
     Default(Box<DefaultFormatter>),
     Logging(Box<DefaultFormatter>),
     NoOp,
-    /// That of `consume --json`, which has no class.
+    /// The formatter of `consume --json`, which has no Java class name.
     Json,
     /// Records of an internal topic, of these types.
     Coordinator(CoordinatorKind, &'static [i16]),
@@ -38,7 +38,7 @@ const SHARE_GROUPS: &[i16] = &[9, 10, 11, 12, 13, 14, 15];
 const SHARE_STATE: &[i16] = &[0, 1];
 
 impl Formatter {
-    /// The formatter of this class with these properties. The text of an error is a sentence.
+    /// Creates the formatter with this Java class name, or returns an error message for the user.
     pub(super) fn new(class: &str, properties: &Properties) -> Result<Self, String> {
         let default = || DefaultFormatter::new(properties).map(Box::new);
         Ok(match class.strip_prefix(PACKAGE).unwrap_or_default() {
@@ -60,17 +60,17 @@ impl Formatter {
             }
             _ => {
                 return Err(format!(
-                    "The formatter {class} is not known; there are DefaultMessageFormatter, LoggingMessageFormatter, \
+                    "The formatter {class} is not known; use one of DefaultMessageFormatter, LoggingMessageFormatter, \
                      NoOpMessageFormatter, OffsetsMessageFormatter, GroupMetadataMessageFormatter, \
                      TransactionLogMessageFormatter, ShareGroupMessageFormatter and \
-                     group.share.ShareGroupStateMessageFormatter of {}.",
+                     group.share.ShareGroupStateMessageFormatter in the package {}.",
                     PACKAGE.trim_end_matches('.')
                 ));
             }
         })
     }
 
-    /// Prints a record; one of a share group has its delivery count.
+    /// Prints a record. Only records of a share group have a delivery count.
     pub(super) fn write(
         &self,
         received: &Received,
@@ -165,7 +165,7 @@ fn coordinator(
         ("key", typed("type", read.api_key, read.key)),
         ("value", value),
     ]);
-    // Without an end of line, as in Kafka.
+    // No newline follows, as in Kafka.
     write!(out, "{json}")?;
     Ok(())
 }
@@ -250,7 +250,7 @@ impl DefaultFormatter {
                     Some(count) => format!("Delivery:{count}").into(),
                     None => "Delivery:NOT_PRESENT".into(),
                 },
-                // Kafka's tool takes the epoch off before it hands a record to its formatter.
+                // Kafka's tool drops the leader epoch before it passes a record to its formatter.
                 "print.epoch" => "Epoch:NOT_PRESENT".into(),
                 "print.headers" => self.header_column(received)?,
                 "print.key" => self.bytes(self.key, record.key.as_deref())?,

@@ -56,11 +56,11 @@ pub(super) struct ConsoleOptions {
     #[arg(long, value_name = "FILE")]
     formatter_config: Option<PathBuf>,
 
-    /// Class that reads keys
+    /// Deserializer class for keys
     #[arg(long, value_name = "CLASS")]
     key_deserializer: Option<String>,
 
-    /// Class that reads values
+    /// Deserializer class for values
     #[arg(long, value_name = "CLASS")]
     value_deserializer: Option<String>,
 
@@ -77,7 +77,7 @@ pub(super) struct ConsoleOptions {
     command_config: Option<PathBuf>,
 }
 
-/// The lines about options with old names. `old_config` is the tool's old name of `--command-config`.
+/// The warnings for deprecated options. `old_config` is the tool's old name of `--command-config`.
 pub(super) fn deprecations(given: &Given, old_config: &str) -> String {
     let renamed = [
         ("consumer-property", "command-property"),
@@ -91,12 +91,12 @@ pub(super) fn deprecations(given: &Given, old_config: &str) -> String {
 }
 
 impl ConsoleOptions {
-    /// Whether only so many records are asked for.
+    /// Whether `--max-messages` limits the number of records.
     pub(super) fn has_limit(&self) -> bool {
         self.max_messages != -1
     }
 
-    /// How many records are wanted after so many. Any negative number but -1 asks for none, as in Kafka.
+    /// How many more records are wanted after `count`. A negative limit other than -1 means none, as in Kafka.
     pub(super) fn still_wanted(&self, count: u64) -> u64 {
         if self.has_limit() {
             u64::try_from(self.max_messages).map_or(0, |most| most.saturating_sub(count))

@@ -1,4 +1,4 @@
-//! Prints records until there are enough, none comes, or the tool is ended.
+//! Prints records until the limit is reached, the timeout expires, or a signal arrives.
 
 use std::io::{self, Write};
 
@@ -17,7 +17,7 @@ pub(super) trait Source {
     /// Whether an error of the consumer fails the tool. Kafka's tools report it and exit with 0.
     const FAILS_ON_ERRORS: bool = false;
 
-    /// Whether a record is here already.
+    /// Whether a fetched record is buffered, so that `next` need not wait.
     fn has_received(&self) -> bool;
 
     /// The next of at most `wanted` more records, with its delivery count if it has one; `None` after the deadline.
@@ -32,15 +32,15 @@ pub(super) trait Source {
         true
     }
 
-    /// Whether no record came because there is none left, and not for want of time.
+    /// Whether `next` returned `None` because all records were read, rather than because of a timeout.
     fn is_at_its_end(&self) -> bool {
         false
     }
 
-    /// The last record was written, or else passed over because it cannot be printed.
+    /// Called after the last record was written, or was skipped because it cannot be printed.
     fn on_handled(&mut self, _is_written: bool) {}
 
-    /// All that was written has left the process.
+    /// Called after the output was flushed.
     fn on_flushed(&mut self) {}
 }
 
@@ -48,21 +48,22 @@ pub(super) trait Source {
 pub(super) struct Printer<'a> {
     pub(super) options: &'a ConsoleOptions,
     pub(super) formatter: Formatter,
-    /// What is said to be done with a record that cannot be printed; without it the tool fails.
+    /// The verb, such as "skipping", in the warning for a record that cannot be printed. With `None`, such a record
+    /// fails the tool.
     pub(super) on_error: Option<&'static str>,
 }
 
 /// How reading ends.
 enum End {
-    /// So many records as were asked for, no record in time, or an error that was reported.
+    /// The limit was reached, no more records arrived, or an error was already reported.
     Done,
-    /// Nobody reads the output.
+    /// The output cannot be written, for example because its pipe was closed.
     OutputGone,
     /// A failure, or the exit code after a signal.
     Failed(Error),
 }
 
-/// What came of printing.
+/// The number of processed records, and the reason why printing stopped.
 pub(super) struct Printed {
     count: u64,
     end: End,
@@ -86,7 +87,7 @@ impl Printer<'_> {
             Err(error) => return End::Failed(error),
         };
         while let wanted @ 1.. = self.options.still_wanted(*count) {
-            // What was printed is flushed before there is something to wait for.
+            // Flush the output before waiting for more records.
             if !source.has_received() && flush(source, out).is_err() {
                 return End::OutputGone;
             }
@@ -143,7 +144,7 @@ impl Printed {
         }
     }
 
-    /// The last words and the result of the tool, once its consumer is closed.
+    /// Prints the summary and returns the tool's result. `closed` is the result of closing the consumer.
     pub(super) fn report(self, closed: Result<(), KafkaError>) -> Result<()> {
         warn(&format!("Processed a total of {} messages", self.count));
         match self.end {

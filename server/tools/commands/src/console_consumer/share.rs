@@ -1,5 +1,5 @@
-//! `console-share-consumer`: prints records as a member of a share group (KIP-932). A record is acknowledged only when
-//! its line has left the process; all others are released at the end.
+//! `console-share-consumer`: prints records as a member of a share group (KIP-932). A record is acknowledged only after
+//! its line has been flushed. All other records are released on exit.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -49,7 +49,7 @@ pub struct ConsoleShareConsumerArguments {
     #[arg(long)]
     reject_message_on_error: bool,
 
-    /// Print shutdown_complete at the end
+    /// Print shutdown_complete on exit
     #[arg(long)]
     enable_systest_events: bool,
 }
@@ -69,7 +69,7 @@ pub(crate) async fn run(
     let mut properties = options.properties(&arguments.consumer_config)?;
     properties.set_default("group.id", NAME);
     if options.has_limit() {
-        // The rest of a batch would be fetched in vain, and lose one of its deliveries.
+        // Otherwise the rest of a batch would be acquired but not printed, and would use up a delivery attempt.
         properties.set_default("share.acquire.mode", "record_limit");
     }
     let printer = Printer {

@@ -1,4 +1,4 @@
-//! The times that `consume --since` takes.
+//! Parses the value of `consume --since`.
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 
@@ -9,7 +9,8 @@ const UNITS_MS: [(char, i64); 4] = [
     ('d', 86_400_000),
 ];
 
-/// Milliseconds since 1970 of an age, a date or a time, or of that number itself. Without a zone, a time is in UTC.
+/// Converts an age, a date, a time or a number of milliseconds to milliseconds since 1970. The default time zone is
+/// UTC.
 pub(super) fn parse(text: &str, now_ms: i64) -> Result<i64, String> {
     let age = UNITS_MS.into_iter().find_map(|(unit, ms)| {
         let count: u32 = text.strip_suffix(unit)?.parse().ok()?;

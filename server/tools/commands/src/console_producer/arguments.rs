@@ -1,4 +1,4 @@
-//! What `console-producer` can be asked.
+//! The options of `console-producer` and their validation.
 
 use std::path::PathBuf;
 
@@ -29,7 +29,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long)]
     pub(super) sync: bool,
 
-    /// Codec of batches: none, gzip, snappy, lz4 or zstd; gzip without a value
+    /// Compression codec: none, gzip, snappy, lz4 or zstd; gzip if the option has no value
     #[arg(long, value_name = "CODEC", num_args = 0..=1, default_missing_value = "gzip")]
     compression_codec: Option<String>,
 
@@ -53,11 +53,11 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "MS")]
     timeout: Option<i64>,
 
-    /// Which replicas acknowledge: all or -1, 1, or 0 for none
+    /// Required acknowledgements (acks): all or -1 for all in-sync replicas, 1 for the leader, or 0 for none
     #[arg(long, value_name = "ACKS")]
     request_required_acks: Option<String>,
 
-    /// How long a broker may take to answer
+    /// Milliseconds to wait for a broker's response
     #[arg(long, value_name = "MS")]
     request_timeout_ms: Option<i64>,
 
@@ -65,7 +65,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "MS")]
     max_block_ms: Option<i64>,
 
-    /// Bytes of records that may wait to be sent
+    /// Size in bytes of the buffer for unsent records
     #[arg(long, value_name = "BYTES")]
     max_memory_bytes: Option<i64>,
 
@@ -77,7 +77,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "BYTES")]
     socket_buffer_size: Option<i32>,
 
-    /// Class that reads the lines; only org.apache.kafka.tools.LineMessageReader
+    /// Class that reads the lines; only org.apache.kafka.tools.LineMessageReader is supported
     #[arg(long, value_name = "CLASS", default_value = LINE_READER)]
     line_reader: String,
 
@@ -117,7 +117,7 @@ pub struct ConsoleProducerArguments {
 }
 
 impl ConsoleProducerArguments {
-    /// What Kafka's tool says about options with old names.
+    /// The warnings that Kafka's tool prints for deprecated options.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
         const RENAMED: &[(&str, &str)] = &[
             ("producer-property", "command-property"),
@@ -134,12 +134,12 @@ impl ConsoleProducerArguments {
         })
     }
 
-    /// The producer's properties: those of options over the command line's over the file's. Without any of them the
-    /// tool's own defaults hold, which are not the producer's.
+    /// The producer's properties. Dedicated options override `--command-property`, which overrides the file. Unset
+    /// properties get the tool's defaults, which differ from the producer's.
     pub(super) fn properties(&self) -> Result<ClientProperties> {
         ensure!(
             self.line_reader == LINE_READER,
-            "The line reader {} is not known; there is {LINE_READER}.",
+            "The line reader {} is not known; only {LINE_READER} is supported.",
             self.line_reader
         );
         ensure!(

@@ -20,7 +20,7 @@ pub(super) enum Format {
     Whole(u64),
 }
 
-/// The pieces of `input`. Each comes as soon as its end has been read, since a person may be typing them.
+/// Splits `input` into records. Each is returned as soon as it is complete, because a person may be typing the input.
 pub(super) fn cut(input: impl BufRead + 'static, format: Format) -> Pieces {
     match format {
         Format::Text => text(input).unwrap_or_else(|error| Box::new([Err(error)].into_iter())),
@@ -76,7 +76,7 @@ fn text(mut input: impl BufRead + 'static) -> io::Result<Pieces> {
     })))
 }
 
-/// Reads lines that should be UTF-8, and warns once of each kind of line that is not.
+/// Decodes lines as UTF-8. Warns once about invalid bytes, and once about zero bytes.
 #[derive(Default)]
 struct Utf8Decoder {
     line_number: u64,
@@ -91,13 +91,15 @@ impl Utf8Decoder {
         if !self.has_met_zero && line.contains(&0) {
             self.has_met_zero = true;
             warn(&format!(
-                "Line {number} has zero bytes. If the input is UTF-16, save it as UTF-8; if it is binary, use --raw or --whole."
+                "Line {number} contains NUL (0x00) bytes. If the input is UTF-16, save it as UTF-8; \
+                 if it is binary, use --raw or --whole."
             ));
         }
         String::from_utf8(line).unwrap_or_else(|error| {
             if !std::mem::replace(&mut self.has_met_invalid, true) {
                 warn(&format!(
-                    "Line {number} has bytes that are not UTF-8, so such bytes are read as Windows-1252. --raw sends them as they are."
+                    "Line {number} has bytes that are not UTF-8, so such bytes are read as Windows-1252. \
+                     Use --raw to send them unchanged."
                 ));
             }
             let chunks = error.as_bytes().utf8_chunks();

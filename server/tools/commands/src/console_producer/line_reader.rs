@@ -1,4 +1,4 @@
-//! Lines as `key<separator>value` with headers in front, as Kafka's LineMessageReader takes them apart.
+//! Parses lines of headers, key and value, as Kafka's LineMessageReader does.
 
 use bytes::Bytes;
 use highwater_cluster_client::producer::Record;
@@ -18,7 +18,7 @@ const KNOWN: &[&str] = &[
     "null.marker",
 ];
 
-/// Takes lines apart.
+/// Splits a line into headers, key and value.
 #[derive(Debug)]
 pub(super) struct LineReader {
     parses_key: bool,
@@ -33,7 +33,7 @@ pub(super) struct LineReader {
 }
 
 impl LineReader {
-    /// The text of an error is a sentence.
+    /// Creates the reader from its properties, or returns an error message for the user.
     pub(super) fn new(properties: &Properties) -> Result<Self, String> {
         properties.check_known("reader", KNOWN)?;
         let text = |key: &str, default: &str| properties.text(key, default);
@@ -57,8 +57,9 @@ impl LineReader {
             key_separator,
             parses_headers: flag("parse.headers"),
             headers_delimiter,
-            headers_separator: highwater_pattern::anywhere(&headers)
-                .map_err(|error| format!("headers.separator is no regular expression: {error}."))?,
+            headers_separator: highwater_pattern::anywhere(&headers).map_err(|error| {
+                format!("headers.separator is not a valid regular expression: {error}.")
+            })?,
             headers_key_separator,
             ignores_errors: flag("ignore.error"),
             null_marker: null_marker.map(str::to_owned),
@@ -96,7 +97,7 @@ impl LineReader {
         (self.null_marker.as_deref() != Some(text)).then(|| Bytes::from(text.to_owned()))
     }
 
-    /// What is in front of the separator, and what is behind it.
+    /// Splits the text into the parts before and after the separator.
     fn part<'a>(
         &self,
 
@@ -117,7 +118,7 @@ impl LineReader {
 
     fn headers(&self, headers: &str) -> Result<Vec<(Bytes, Option<Bytes>)>, String> {
         let mut pairs: Vec<&str> = self.headers_separator.split(headers).collect();
-        // Java's split leaves out what is empty at the end.
+        // Java's `split` drops trailing empty strings.
         while pairs.len() > 1 && pairs.last() == Some(&"") {
             pairs.pop();
         }

@@ -37,12 +37,12 @@ struct Work {
     arguments: ConsoleProducerArguments,
     properties: ClientProperties,
     config: ProducerConfig,
-    /// Made before there is anything to send, so that wrong addresses are reported at once.
+    /// The client is created before the first record, so that invalid addresses are reported immediately.
     cluster: Option<Cluster>,
     producer: Option<Producer>,
     /// The partition of all records, if one was chosen.
     partition: Option<u32>,
-    /// Whether the tool ends if it cannot find the topic. Kafka's tries again with each record.
+    /// Whether the tool exits if it cannot find the topic. Kafka's tool retries with each record.
     is_strict: bool,
     /// How many records were not written.
     given_up: u64,
@@ -54,7 +54,7 @@ impl Work {
         if properties.get("transactional.id").is_some() {
             // Kafka's tool fails at the first record.
             bail!(
-                "The producer property transactional.id is not supported: this tool never commits."
+                "The producer property transactional.id is not supported: this tool never commits a transaction."
             );
         }
         for text in arguments.deprecations() {
@@ -75,7 +75,7 @@ impl Work {
         Ok(work)
     }
 
-    /// Says what is wrong with the connection before anybody types a line.
+    /// Reports connection problems before the user types the first line.
     async fn check_connection(&self) -> Result<(), KafkaError> {
         match &self.cluster {
             Some(cluster) => cluster.check_connection().await,
@@ -96,7 +96,7 @@ impl Work {
             code = signals.next() => code,
             done = self.produce(lines, &mut to_record, out) => return done,
         };
-        // What was read already is sent before the tool ends, unless another signal comes.
+        // The lines already read are sent before the tool exits, unless a second signal arrives.
         tokio::select! {
             biased;
             _ = signals.next() => {}
@@ -135,7 +135,7 @@ impl Work {
                     ..record
                 },
                 Err(error) => {
-                    // The lines before it are sent all the same.
+                    // The lines before the error are still sent.
                     self.finish().await?;
                     return Err(error);
                 }
@@ -151,7 +151,7 @@ impl Work {
         }
     }
 
-    /// The next line, while the producer works; none at the end of the input.
+    /// Drives the producer while waiting for the next line. Returns `None` at the end of the input.
     async fn next_line(&mut self, lines: &mut Lines) -> Result<Option<Result<Vec<u8>>>> {
         let rest = self.config.linger.clamp(MIN_POLL_TIME, MAX_POLL_TIME);
         loop {
@@ -167,7 +167,7 @@ impl Work {
         }
     }
 
-    /// Reports which records were given up; with `--sync` the first ends the tool, as in Kafka.
+    /// Reports the records that failed. With `--sync`, the first failure stops the tool, as in Kafka.
     fn report(&mut self) -> Result<()> {
         let completions = self.producer.iter_mut().flat_map(Producer::completions);
         for completion in completions {
@@ -183,7 +183,7 @@ impl Work {
         Ok(())
     }
 
-    /// Looks for the topic with the first record, as Kafka does, and again with the next where that failed.
+    /// Looks up the topic at the first record, as Kafka does. If that fails, retries at the next record.
     async fn maybe_begin(&mut self, record: &Record) -> Result<()> {
         if self.producer.is_some() {
             return Ok(());
@@ -209,7 +209,7 @@ impl Work {
         Ok(())
     }
 
-    /// Waits until all that was read is acknowledged or given up.
+    /// Waits until every record has been acknowledged or has failed.
     async fn finish(&mut self) -> Result<()> {
         if let Some(producer) = &mut self.producer {
             producer.flush().await?;
@@ -218,21 +218,21 @@ impl Work {
     }
 }
 
-/// Lines that are read ahead, at most.
+/// The maximum number of lines to read ahead.
 const LINES_AHEAD: usize = 1_000;
 
-/// How long the producer works at least and at most before what became of its records is reported, while no line comes.
+/// The shortest and longest time for which the producer runs between reports of failed records, while no input arrives.
 const MIN_POLL_TIME: Duration = Duration::from_millis(50);
 const MAX_POLL_TIME: Duration = Duration::from_millis(500);
 
-/// The lines of the input, which a thread of its own reads. Nobody waits for that thread when the tool ends early.
+/// The input lines, read by a dedicated thread. The thread is not joined when the tool exits early.
 struct Lines {
     receiver: mpsc::Receiver<Result<Vec<u8>>>,
     is_typed: bool,
 }
 
 impl Lines {
-    /// `name` is what an error calls the input.
+    /// Starts the thread that reads the input. `name` identifies the input in error messages.
     fn read(name: String, is_typed: bool, open: impl FnOnce() -> Pieces + Send + 'static) -> Self {
         let (sender, receiver) = mpsc::channel(LINES_AHEAD);
         std::thread::spawn(move || {

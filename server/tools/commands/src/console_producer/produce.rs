@@ -13,7 +13,7 @@ use highwater_cluster_client::producer::Record;
 use super::input::{Format, cut};
 use super::{ConsoleProducerArguments, LineReader, Lines, Work};
 
-/// The options that have lines taken apart as text, by Kafka's reader.
+/// The options that make Kafka's line reader parse the input.
 const READER: [&str; 3] = ["reader_property", "property", "reader_config"];
 
 #[derive(Debug, Args)]
@@ -25,7 +25,7 @@ pub(crate) struct ProduceArguments {
     #[arg(short, long, value_name = "KEY", conflicts_with = "key_separator")]
     key: Option<String>,
 
-    /// Each line is a key, this text, and a value; \t is a tab
+    /// Split each line into key and value at the first occurrence of this separator; \t means a tab
     #[arg(short = 'K', long, value_name = "TEXT", conflicts_with_all = READER, value_parser = NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
 
@@ -33,7 +33,7 @@ pub(crate) struct ProduceArguments {
     #[arg(short = 'H', long, value_name = "NAME=VALUE")]
     header: Vec<String>,
 
-    /// Write to this partition, whatever the key
+    /// Write to this partition, regardless of the key
     #[arg(short, long, value_name = "PARTITION")]
     partition: Option<u32>,
 

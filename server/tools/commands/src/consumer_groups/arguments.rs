@@ -1,4 +1,4 @@
-//! What `consumer-groups` can be asked.
+//! The options of `consumer-groups` and their validation.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
@@ -20,7 +20,7 @@ pub struct ConsumerGroupsArguments {
     #[arg(long, value_name = "REGEX")]
     pub(super) validate_regex: Option<String>,
 
-    /// With --list: the types, or only the groups of these types
+    /// With --list: show each group's type; with a value, list only the groups of these types
     #[arg(id = "type", long = "type", value_name = "TYPE,...", num_args = 0..=1, default_missing_value = "")]
     pub(super) type_: Option<String>,
 
@@ -28,7 +28,7 @@ pub struct ConsumerGroupsArguments {
     pub(super) relative: RelativeReset,
 }
 
-/// The one thing that is to be done.
+/// The action that the command line requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action<'a> {
     List,
@@ -50,7 +50,7 @@ const STATES: [&str; 7] = [
 ];
 
 impl ConsumerGroupsArguments {
-    /// The action; refuses options that do not go together.
+    /// Returns the requested action. Fails if options conflict.
     pub(super) fn checked(&self) -> Result<Action<'_>> {
         let regex = self.validate_regex.as_deref();
         let actions = [

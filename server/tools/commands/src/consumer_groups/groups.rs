@@ -1,4 +1,4 @@
-//! The requests about whole groups.
+//! The requests that list and describe consumer groups.
 
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition, flatten};
 use highwater_cluster_client::consumer::decode_assignment;
@@ -36,11 +36,11 @@ pub(super) struct Member {
     pub(super) assignment: Vec<TopicPartition>,
     pub(super) target_assignment: Vec<TopicPartition>,
     pub(super) epoch: Option<i32>,
-    /// Whether it uses the new protocol, where that is known (KIP-848).
+    /// Whether the member uses the consumer group protocol (KIP-848), if that is known.
     pub(super) is_upgraded: Option<bool>,
 }
 
-/// The groups of consumers in these states and of these types; no state and no type are all of them.
+/// Lists the consumer groups with these states and types. An empty filter matches all groups.
 pub(super) async fn list(
     cluster: &Cluster,
     states: &[String],
@@ -67,16 +67,17 @@ pub(super) async fn list(
     Ok(listed.collect())
 }
 
-/// What is known of a group.
+/// Describes a consumer group of either protocol.
 ///
 /// # Errors
-/// When there is no such group, too.
+/// When the request fails or the group does not exist.
 pub(super) async fn describe(cluster: &Cluster, id: &str) -> Result<Description, KafkaError> {
     match describe_new(cluster, id).await {
         Err(error) if error.is_unsupported() => describe_classic(cluster, id).await,
         Err(error) if error.is(ResponseError::GroupIdNotFound) => {
             match describe_classic(cluster, id).await {
-                // Of a share group or a Streams group, the first answer says that it is no consumer group.
+                // For a share or Streams group, the first error is more useful: it says that this is not a consumer
+                // group.
                 Err(second) if second.is(ResponseError::GroupIdNotFound) => Err(error),
                 result => result,
             }
@@ -164,7 +165,7 @@ async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, Ka
     })
 }
 
-/// The groups that are named, or all.
+/// The groups named by `--group`, or all groups with `--all-groups`.
 pub(super) async fn wanted(
     options: &GroupOptions,
     cluster: &Cluster,

@@ -22,7 +22,7 @@ use crate::group_admin::{
 };
 use crate::printable::cell;
 
-/// What messages call these groups.
+/// The name of this group type in messages.
 const KIND: &str = "consumer";
 
 /// Runs the tool. `loaded` holds the properties of `--command-config` if the caller has already read that file.
@@ -33,7 +33,7 @@ pub(super) async fn run(
 ) -> Result<()> {
     let action = arguments.checked()?;
     if let Action::ValidateRegex(regex) = action {
-        // Whether a broker takes it as a subscription (KIP-848).
+        // Checks whether a broker would accept the expression as a subscription (KIP-848).
         let verdict = re2::check(regex).map_or_else(
             |reason| format!("invalid: {reason}"),
             |()| "valid".to_owned(),
@@ -100,7 +100,7 @@ async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write
     Ok(())
 }
 
-/// Says what is special about a group's state; whether the group exists.
+/// Prints a notice if the group is missing, empty or rebalancing. Returns whether the group exists.
 fn announce(group: &groups::Description, out: &mut dyn Write) -> Result<bool> {
     let id = cell(&group.id);
     match group.state.as_str() {

@@ -8,7 +8,7 @@ use super::groups::Description;
 use super::tables::Row;
 use crate::group_admin::tables::MISSING;
 
-/// The partitions of a group: those of its members, then those that nobody reads.
+/// One row for each partition of a group: first the assigned partitions, then the unassigned ones.
 pub(super) async fn rows(cluster: &Cluster, group: &Description) -> Result<Vec<Row>, KafkaError> {
     let committed = cluster.committed(&group.id).await?;
     let assigned = group.members.iter().flat_map(|member| &member.assignment);

@@ -20,7 +20,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// Records that are not read yet.
+    /// The number of records that the group has not consumed yet.
     pub(super) fn lag(&self) -> Option<i64> {
         Some(self.log_end_offset? - self.offset?)
     }
@@ -56,7 +56,7 @@ pub(super) fn offsets(rows: &[Row], is_verbose: bool) -> String {
     table.text("\n", "") + "\n"
 }
 
-/// The table of members; its heading stands there for a group without members, too.
+/// The table of members. The heading is printed even if the group has no members.
 pub(super) fn members(group: &Description, is_verbose: bool) -> String {
     let instance = |member: &Member| member.instance_id.clone().unwrap_or_default();
     let mut table = Table::new(&group.members);

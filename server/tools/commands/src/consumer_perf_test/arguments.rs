@@ -1,4 +1,4 @@
-//! What `consumer-perf-test` can be asked.
+//! The options of `consumer-perf-test` and their validation.
 
 use std::path::PathBuf;
 
@@ -31,7 +31,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long, value_name = "REGEX")]
     include: Option<String>,
 
-    /// Records to consume
+    /// Number of records to consume
     #[arg(long, value_name = "COUNT")]
     num_records: Option<u64>,
 
@@ -51,7 +51,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long)]
     from_latest: bool,
 
-    /// How long to wait for a record
+    /// Milliseconds to wait for a record before exiting
     #[arg(long, value_name = "MS", num_args = 0..=1, default_value_t = 10_000, default_missing_value = "10000")]
     pub(super) timeout: u64,
 
@@ -59,7 +59,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long)]
     pub(super) show_detailed_stats: bool,
 
-    /// How often progress is printed
+    /// Milliseconds between progress reports
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     pub(super) reporting_interval: u64,
 
@@ -67,7 +67,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long, value_name = "FORMAT", default_value = "yyyy-MM-dd HH:mm:ss:SSS")]
     date_format: String,
 
-    /// Print no heading
+    /// Do not print the header line
     #[arg(long)]
     pub(super) hide_header: bool,
 
@@ -97,7 +97,7 @@ pub struct ConsumerPerfTestArguments {
     print_metrics: bool,
 }
 
-/// What follows from the options.
+/// The validated settings derived from the options.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) subscription: Subscription,
@@ -107,7 +107,7 @@ pub(super) struct Plan {
 }
 
 impl ConsumerPerfTestArguments {
-    /// What Kafka's tool says about options with old names.
+    /// The warnings that Kafka's tool prints for deprecated options.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
         const RENAMED: &[(&str, &str)] = &[
             ("messages", "num-records"),
@@ -117,11 +117,11 @@ impl ConsumerPerfTestArguments {
         renamed.map(|(old, new)| format!("Warning: --{old} is deprecated. Use --{new} instead."))
     }
 
-    /// Works out what is to be done; refuses what cannot be.
+    /// Validates the options and builds the plan.
     pub(super) fn plan(&self) -> Result<Plan> {
         ensure!(
             !self.print_metrics,
-            "--print-metrics is not supported: the metrics are those of Kafka's Java client."
+            "--print-metrics is not supported: these metrics exist only in Kafka's Java client."
         );
         if self.socket_buffer_size.is_some() {
             bail!("--socket-buffer-size is not supported.");

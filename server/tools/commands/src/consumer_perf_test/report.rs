@@ -1,4 +1,4 @@
-//! The lines that are printed.
+//! The progress and summary lines of `consumer-perf-test`.
 
 use std::fmt;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(super) fn header(is_detailed: bool) -> String {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Totals {
     pub(super) records: u64,
-    /// Of keys and values.
+    /// The total size of keys and values.
     pub(super) bytes: u64,
 }
 
@@ -33,7 +33,7 @@ impl Totals {
     }
 }
 
-/// The last line, behind its two times.
+/// The part of the summary line that follows the start and end times.
 pub(super) fn total(totals: Totals, elapsed: Duration, rebalance: Duration) -> String {
     let seconds = elapsed.as_millis() as f64 / 1000.0;
     let fetch_ms = elapsed.as_millis() as i128 - rebalance.as_millis() as i128;
@@ -55,7 +55,7 @@ pub(super) fn total(totals: Totals, elapsed: Duration, rebalance: Duration) -> S
 pub(super) struct Progress {
     pub(super) end: String,
     pub(super) elapsed: Duration,
-    /// Joining the group since the last line.
+    /// The time spent joining the group since the previous line.
     pub(super) rebalance: Duration,
     pub(super) before: Totals,
     pub(super) now: Totals,

@@ -12,9 +12,9 @@ use highwater_storage::record_batch::{
 
 use super::files::{absolute, cannot_read};
 
-/// Offset and length in front of a batch.
+/// The size of the offset and length fields at the start of a batch.
 const OVERHEAD_BYTES: u64 = 12;
-/// Bytes up to and with the magic byte; fewer are no batch.
+/// The size of a batch up to and including its magic byte. Fewer bytes cannot be a batch.
 const SMALLEST_BYTES: u64 = 17;
 /// The smallest length that any format of Kafka has.
 const SMALLEST_LENGTH: i32 = 14;
@@ -47,7 +47,7 @@ pub(super) struct LogFile {
 }
 
 impl LogFile {
-    /// Opens a log for as many bytes at its start as `max_bytes` says.
+    /// Opens a log file. Only its first `max_bytes` are read.
     pub(super) fn open(path: &Path, max_bytes: Option<u32>) -> Result<Self> {
         let file = File::open(path).map_err(|error| cannot_read(path, &error))?;
         let metadata = file.metadata().map_err(|error| cannot_read(path, &error))?;
@@ -59,12 +59,12 @@ impl LogFile {
         })
     }
 
-    /// Bytes that are looked at.
+    /// The number of bytes that will be read.
     pub(super) fn size(&self) -> u64 {
         self.end
     }
 
-    /// The batch at a position within the next `max_bytes`; none where they do not hold a whole one.
+    /// The batch at `position`, or `None` if the next `max_bytes` do not hold a complete batch.
     pub(super) fn batch_at(&self, position: u64, max_bytes: u64) -> Result<Option<Batch>> {
         let end = self.end.min(position.saturating_add(max_bytes));
         if position + SMALLEST_BYTES > end {
@@ -103,7 +103,7 @@ impl LogFile {
     }
 
     fn bytes(&self, position: u64, count: u64) -> Result<Vec<u8>> {
-        // The count was compared with the file's size.
+        // `count` was checked against the file's size, which bounds this allocation.
         let mut bytes = vec![0; usize::try_from(count).unwrap_or(usize::MAX)];
         self.file
             .read_exact_at(&mut bytes, position)

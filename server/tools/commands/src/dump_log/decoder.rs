@@ -20,14 +20,14 @@ pub(super) enum Class {
 }
 
 impl Class {
-    /// The decoder with the name of this class; the text of the error is a sentence.
+    /// The decoder with this Java class name, or an error message for the user.
     pub(super) fn named(class: &str) -> Result<Self, String> {
         match class {
             "org.apache.kafka.tools.api.StringDecoder" => Ok(Class::String),
             "org.apache.kafka.tools.api.IntegerDecoder" => Ok(Class::Integer),
             "org.apache.kafka.tools.api.LongDecoder" => Ok(Class::Long),
             other => Err(format!(
-                "The decoder {other} is not known; there are StringDecoder, IntegerDecoder and LongDecoder of \
+                "The decoder {other} is not known; use StringDecoder, IntegerDecoder or LongDecoder in the package \
                  org.apache.kafka.tools.api."
             )),
         }
@@ -54,7 +54,7 @@ impl Class {
     }
 }
 
-/// What the records of a log are taken for.
+/// How the records of a log are interpreted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decoder {
     Offsets,
@@ -64,7 +64,7 @@ pub(super) enum Decoder {
     Classes { key: Class, value: Class },
 }
 
-/// The texts for a key and a value, where there are any.
+/// The decoded key and value, if present.
 type Decoded = (Option<String>, Option<String>);
 
 impl Decoder {

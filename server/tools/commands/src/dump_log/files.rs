@@ -9,7 +9,7 @@ pub(super) fn base_offset(name: &str) -> Result<i64> {
     let digits = name.split('.').next().unwrap_or_default();
     digits
         .parse()
-        .map_err(|_| anyhow!("The name {name} does not begin with an offset."))
+        .map_err(|_| anyhow!("The file name {name} does not begin with an offset."))
 }
 
 /// The path as Java's `getAbsolutePath` returns it.

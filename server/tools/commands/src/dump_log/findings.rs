@@ -2,7 +2,7 @@
 
 use crate::error::warn;
 
-/// What is found wrong on the way, reported on stderr when all files are dumped: a heading and its lines.
+/// The problems found so far, each list under a heading. They are printed on stderr after all files are dumped.
 #[derive(Debug, Default)]
 pub(super) struct Findings(pub(super) Vec<(String, Vec<String>)>);
 

@@ -58,7 +58,7 @@ pub(super) fn dump_offset_index(
         let batch = log.batch_at(entry.position.into(), max_message_bytes.into())?;
         let Some(batch) = batch else {
             bail!(
-                "There is no whole batch of at most {max_message_bytes} bytes at position {} of the log.",
+                "There is no complete batch of at most {max_message_bytes} bytes at position {} of the log.",
                 entry.position
             );
         };
@@ -178,7 +178,7 @@ impl TimeErrors {
     }
 }
 
-/// The entries before the zeros that fill up the index of a segment which is still written.
+/// The entries in use, without the zero padding at the end of an active segment's index.
 fn used<E>(entries: &[E], is_base: impl Fn(&E) -> bool) -> impl Iterator<Item = &E> {
     entries
         .iter()
@@ -196,7 +196,7 @@ fn whole(what: &str, path: &str, bytes: usize, entry_bytes: usize) -> Result<()>
     )
 }
 
-/// Where to look for an offset, by the entries of an offset index that are used.
+/// The file position from which to search for `offset`, according to the offset index.
 fn lookup(index: &[OffsetEntry], offset: i64) -> u64 {
     let behind = index.partition_point(|entry| entry.offset <= offset);
     let found = behind.checked_sub(1).and_then(|place| index.get(place));

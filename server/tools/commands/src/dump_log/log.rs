@@ -1,4 +1,4 @@
-//! Batches and records of a log, of a snapshot of the metadata too.
+//! Prints the batches and records of a log segment or a metadata snapshot.
 
 use std::io::Write;
 use std::path::Path;
@@ -71,7 +71,7 @@ pub(super) fn dump(
     Ok(())
 }
 
-/// What the file's name says.
+/// The heading of the dump, derived from the file's name.
 fn title(name: &str) -> Result<String> {
     if name.ends_with(".log") || name.ends_with(".truncated") {
         return Ok(format!("Log starting offset: {}", base_offset(name)?));
@@ -84,7 +84,9 @@ fn title(name: &str) -> Result<String> {
             Ok(format!("Snapshot end offset: {end_offset}, epoch: {epoch}"))
         }
         None => {
-            bail!("{name} is not the name of a snapshot, which is its end offset and its epoch.")
+            bail!(
+                "{name} is not a valid snapshot file name, which consists of an end offset and an epoch."
+            )
         }
     }
 }
@@ -187,7 +189,7 @@ fn metadata(header: &BatchHeader, record: &Record) -> Result<String> {
     Ok(line)
 }
 
-/// What a control record says.
+/// Formats the contents of a control record.
 fn control(record: &Record) -> Result<String> {
     let failed = |reason: &dyn std::fmt::Display| {
         anyhow!(
@@ -212,7 +214,7 @@ fn control(record: &Record) -> Result<String> {
         6 => (" KRaftVoters ", &schemas::KRAFT_VOTERS),
         other => return Ok(format!(" controlType: UNKNOWN({other})")),
     };
-    // Each begins with a field that reports its version; it is a field of the message, too.
+    // Each control value begins with its version, which is also the first field of the message.
     let value = value.ok_or_else(|| failed(&"its value is null"))?;
     let version = Reader::strict(value)
         .int16()

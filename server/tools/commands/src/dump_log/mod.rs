@@ -40,7 +40,7 @@ pub struct DumpLogArguments {
     #[arg(long)]
     verify_index_only: bool,
 
-    /// Check whether an index is sane, as a broker does when it starts
+    /// Run the sanity check on an index that a broker runs at startup
     #[arg(long)]
     index_sanity_check: bool,
 
@@ -52,35 +52,35 @@ pub struct DumpLogArguments {
     #[arg(long, value_name = "BYTES")]
     max_bytes: Option<u32>,
 
-    /// Print keys and values of records, nothing else about them
+    /// Print only the keys and values of records, without their metadata
     #[arg(long)]
     skip_record_metadata: bool,
 
-    /// Read records as those of __consumer_offsets
+    /// Decode records in the format of __consumer_offsets
     #[arg(long)]
     offsets_decoder: bool,
 
-    /// Read records as those of __transaction_state
+    /// Decode records in the format of __transaction_state
     #[arg(long)]
     transaction_log_decoder: bool,
 
-    /// Read records as those of the metadata log
+    /// Decode records in the format of the cluster metadata log
     #[arg(long)]
     cluster_metadata_decoder: bool,
 
-    /// Read records as those of __share_group_state
+    /// Decode records in the format of __share_group_state
     #[arg(long)]
     share_group_state_decoder: bool,
 
-    /// Not supported: there is no remote storage
+    /// Not supported: Highwater has no remote (tiered) storage
     #[arg(long)]
     remote_log_metadata_decoder: bool,
 
-    /// How keys are printed: the class org.apache.kafka.tools.api.StringDecoder, IntegerDecoder or LongDecoder
+    /// Decoder class for keys: org.apache.kafka.tools.api.StringDecoder, IntegerDecoder or LongDecoder
     #[arg(long, value_name = "CLASS", num_args = 0..=1, default_missing_value = STRING_DECODER)]
     key_decoder_class: Option<String>,
 
-    /// How values are printed: a class as for keys
+    /// Decoder class for values; accepts the same classes as --key-decoder-class
     #[arg(long, value_name = "CLASS", num_args = 0..=1, default_missing_value = STRING_DECODER)]
     value_decoder_class: Option<String>,
 }
@@ -145,7 +145,7 @@ impl DumpLogArguments {
             || self.value_decoder_class.is_some()
     }
 
-    /// The decoder that was asked for; of several, the one that Kafka takes.
+    /// The requested decoder. If several are requested, the precedence is the same as in Kafka.
     fn decoder(&self) -> Result<Decoder> {
         ensure!(
             !self.remote_log_metadata_decoder,

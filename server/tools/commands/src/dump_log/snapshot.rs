@@ -31,7 +31,7 @@ pub(super) fn dump_producer_snapshot(file: &Path, out: &mut dyn Write) -> Result
                 writeln!(out, "{}", producer(entry))?;
             }
         }
-        // Reported, and no failure, as in Kafka.
+        // As in Kafka, the error is printed but does not fail the tool.
         Err(error) => {
             out.flush()?;
             warn(&corrupt(&error));
@@ -49,7 +49,7 @@ fn corrupt(error: &SnapshotError) -> String {
             "Snapshot is corrupt (CRC is no longer valid). Stored crc: {stored}. Computed crc: {computed}"
         ),
         SnapshotError::InvalidSize => {
-            "Snapshot failed schema validation: the size does not fit the count of entries"
+            "Snapshot failed schema validation: the size does not match the number of entries"
                 .to_owned()
         }
     }

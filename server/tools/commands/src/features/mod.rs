@@ -21,7 +21,7 @@ pub struct FeaturesArguments {
     #[command(flatten)]
     bootstrap: Option<EitherBootstrap>,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 
@@ -37,38 +37,38 @@ enum FeaturesCommand {
         #[arg(long, value_name = "ID")]
         node_id: Option<i32>,
     },
-    /// Raise levels
+    /// Upgrade feature levels
     Upgrade(Levels),
-    /// Lower levels
+    /// Downgrade feature levels
     Downgrade {
         #[command(flatten)]
         levels: Levels,
 
-        /// Even if metadata is lost
+        /// Allow the downgrade even if metadata is lost
         #[arg(long = "unsafe")]
         is_unsafe: bool,
     },
-    /// Lower levels to 0
+    /// Disable features by setting their level to 0
     Disable {
-        /// The name of a feature
+        /// Name of the feature to disable
         #[arg(long)]
         feature: Vec<String>,
 
-        /// Even if metadata is lost
+        /// Allow the downgrade even if metadata is lost
         #[arg(long = "unsafe")]
         is_unsafe: bool,
 
-        /// Only check the change
+        /// Validate the change without applying it
         #[arg(long)]
         dry_run: bool,
     },
-    /// Print the levels that a release of Apache Kafka starts with
+    /// Print the default feature levels of an Apache Kafka release
     VersionMapping {
-        /// The release
+        /// Apache Kafka release to look up
         #[arg(long, value_name = "VERSION", default_value = releases::LATEST)]
         release_version: String,
     },
-    /// Print what the level of a feature requires
+    /// Print the dependencies of a feature level
     FeatureDependencies {
         /// The feature and its level
         #[arg(long, value_name = "FEATURE=LEVEL", required = true)]

@@ -22,7 +22,7 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 /// The options that name the new levels.
 #[derive(Debug, Default, Args)]
 pub(super) struct Levels {
-    /// Deprecated: the metadata version, as 4.0-IV3
+    /// Deprecated: the new metadata version, such as 4.0-IV3
     #[arg(long, value_name = "VERSION")]
     metadata: Option<String>,
 
@@ -30,11 +30,11 @@ pub(super) struct Levels {
     #[arg(long, value_name = "VERSION")]
     release_version: Option<String>,
 
-    /// The level of one feature
+    /// A feature and its new level
     #[arg(long, value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
 
-    /// Only check the change
+    /// Validate the change without applying it
     #[arg(long)]
     dry_run: bool,
 }

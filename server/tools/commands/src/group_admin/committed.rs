@@ -18,14 +18,14 @@ use super::{GROUP_ERRORS, Offsets, print_error};
 use crate::printable::cell;
 use crate::table::Table;
 
-/// The refusals of a deletion that are about one partition.
+/// The errors of an offset deletion that concern a single partition.
 const PARTITION_ERRORS: [ResponseError; 3] = [
     ResponseError::GroupSubscribedToTopic,
     ResponseError::TopicAuthorizationFailed,
     ResponseError::UnknownTopicOrPartition,
 ];
 
-/// Whether the offsets of a group in this state can be set; says so if not.
+/// Whether the offsets of a group in this state can be reset. If not, prints an error.
 pub(crate) fn is_inactive(group: &str, state: &str, out: &mut dyn Write) -> Result<bool> {
     if matches!(state, "Empty" | "Dead") {
         return Ok(true);
@@ -103,7 +103,7 @@ pub(crate) async fn delete(
 
 type Refusals = BTreeMap<TopicPartition, KafkaError>;
 
-/// The error for the whole request, and those of partitions.
+/// Sends OffsetDelete, and returns the top-level error and the errors of single partitions.
 async fn request(
     cluster: &Cluster,
     group: &str,

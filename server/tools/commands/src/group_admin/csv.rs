@@ -1,7 +1,7 @@
 //! New offsets as CSV: `topic,partition,offset`, with the group in front where there are several.
 //!
-//! A spreadsheet takes a field that begins with `=`, `+`, `-` or `@` for a formula, also in quotes. Such a name is
-//! written behind an apostrophe, and so is one with control characters, which are then escaped.
+//! A spreadsheet treats a field that begins with `=`, `+`, `-` or `@` as a formula, even in quotes. Such a name is
+//! prefixed with an apostrophe. So is a name with control characters, which are also escaped.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,8 @@ pub(super) fn write(plans: &BTreeMap<String, Offsets>, is_single_group: bool) ->
     text
 }
 
-/// A name as a field that stays text. One that begins with an apostrophe gets another, so that no two give one field.
+/// Escapes a name so that a spreadsheet treats it as text. A name that begins with an apostrophe gets a second one, so
+/// that different names give different fields.
 fn guarded(name: &str) -> String {
     const OPENERS: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\''];
     if name.trim_start_matches(is_invisible).starts_with(OPENERS) || name.contains(is_unprintable) {
@@ -36,7 +37,7 @@ fn guarded(name: &str) -> String {
     }
 }
 
-/// The name that was [`guarded`] to give `field`, if that is what it is.
+/// Reverses [`guarded`]. Returns `None` if `field` is not an escaped name.
 pub(super) fn unguarded(field: &str) -> Option<String> {
     let mut parts = field.strip_prefix('\'')?.split(r"\u");
     let mut name = parts.next()?.to_owned();
@@ -48,7 +49,7 @@ pub(super) fn unguarded(field: &str) -> Option<String> {
     (guarded(&name) == field).then_some(name)
 }
 
-/// A field, in quotes where it would be read otherwise. Spreadsheets of many countries split at semicolons.
+/// Quotes a field if it would otherwise be misread. Spreadsheets in many countries also split at semicolons.
 fn quoted(field: &str) -> String {
     if field.contains([',', ';', '"']) {
         format!("\"{}\"", field.replace('"', "\"\""))
@@ -57,7 +58,7 @@ fn quoted(field: &str) -> String {
     }
 }
 
-/// The rows with the numbers of their first lines. A field in quotes may go on over several lines.
+/// The rows with the numbers of their first lines. A quoted field may span several lines.
 pub(super) fn rows(text: &str) -> Result<Vec<(usize, String)>, (usize, String)> {
     let has_odd_quotes = |line: &str| line.matches('"').count() % 2 == 1;
     let mut rows = Vec::new();

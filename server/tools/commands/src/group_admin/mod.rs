@@ -24,7 +24,7 @@ use crate::error::in_full;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
-/// The refusals of `--delete-offsets` that are about the whole group.
+/// The errors of `--delete-offsets` that concern the whole group.
 pub(crate) const GROUP_ERRORS: [ResponseError; 4] = [
     ResponseError::InvalidGroupId,
     ResponseError::GroupIdNotFound,
@@ -39,12 +39,12 @@ const GROUP_DELETION_FAILED: i16 = 134;
 #[error("{0}")]
 pub(crate) struct Failure(pub(crate) String);
 
-/// Only the text, where Kafka's tool prints no class.
+/// Keeps only the error's message, for cases in which Kafka's tool prints no exception class.
 pub(crate) fn bare(error: KafkaError) -> Failure {
     Failure(error.message)
 }
 
-/// An error as Kafka's tool prints it where it has wrapped it once more.
+/// Formats the error for cases in which Kafka's tool has wrapped it in another exception.
 pub(crate) fn wrapped(error: KafkaError) -> Failure {
     Failure(format!(
         "java.util.concurrent.ExecutionException: {}",
@@ -56,7 +56,7 @@ pub(crate) fn print_error(out: &mut dyn Write, text: &str) -> Result<()> {
     Ok(writeln!(out, "\nError: {text}")?)
 }
 
-/// Whether an error is of the cluster, and not of the command line.
+/// Whether an error came from the cluster rather than from the command line.
 pub(crate) fn is_failure(error: &Error) -> bool {
     error.is::<KafkaError>() || error.is::<Failure>()
 }
@@ -100,7 +100,7 @@ pub(crate) async fn describe<R: Request, G>(
     cluster.ask_coordinator(call, id, ask).await
 }
 
-/// The groups of this kind in these states, or all of it, in the order of Kafka's tools.
+/// Lists the groups of this kind in the order of Kafka's tools, filtered by state if any states are given.
 pub(crate) async fn list(
     cluster: &Cluster,
     kind: &str,
@@ -135,7 +135,7 @@ pub(crate) async fn print_list(
 /// Deletes a group of any type. `call` is what Java's AdminClient names the call.
 ///
 /// # Errors
-/// When it is not there or has members, for example.
+/// When the request fails, for example because the group does not exist or has members.
 pub(crate) async fn delete(cluster: &Cluster, call: &str, id: &str) -> Result<(), KafkaError> {
     let request = DeleteGroupsRequest {
         groups_names: vec![group_id(id).0],

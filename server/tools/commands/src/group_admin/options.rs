@@ -1,4 +1,4 @@
-//! The options that the tools for one type of groups have in common.
+//! The options shared by `consumer-groups`, `share-groups` and `streams-groups`.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use highwater_cluster_client::admin::{ClientProperties, Cluster};
 
 use crate::cluster_options::CLIENT_ID;
 
-/// The options that say where a reset leads.
+/// The options that choose the target offsets of a reset.
 pub(crate) const SCENARIOS: [&str; 8] = [
     "to-offset",
     "to-datetime",
@@ -20,7 +20,7 @@ pub(crate) const SCENARIOS: [&str; 8] = [
     "from-file",
 ];
 
-/// The one thing that a tool for groups is to do.
+/// The action that the command line requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
     List,
@@ -33,7 +33,7 @@ pub(crate) enum Action {
 /// The resets that share groups do not have.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct RelativeReset {
-    /// Reset to the offset of this long ago, such as P1DT2H3M4S
+    /// Reset to the offset at this ISO 8601 duration before now, such as P1DT2H3M4S
     #[arg(long, value_name = "DURATION")]
     pub(crate) by_duration: Option<String>,
 
@@ -42,18 +42,18 @@ pub(crate) struct RelativeReset {
     pub(crate) shift_by: Option<i64>,
 }
 
-/// Options of all these tools.
+/// The options shared by the three group tools.
 #[derive(Debug, Args)]
 pub(crate) struct GroupOptions {
     /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(crate) bootstrap_server: Option<String>,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
     pub(crate) command_config: Option<PathBuf>,
 
-    /// Milliseconds that a request may take with all its attempts
+    /// Timeout of a request in milliseconds, including its retries
     #[arg(long, value_name = "MS", default_value_t = 30_000)]
     pub(crate) timeout: u64,
 
@@ -61,7 +61,7 @@ pub(crate) struct GroupOptions {
     #[arg(long)]
     pub(crate) list: bool,
 
-    /// Describe groups: offsets and lag, or --members, or --state
+    /// Show the offsets and lag of groups, or their members with --members, or their state with --state
     #[arg(long)]
     pub(crate) describe: bool,
 
@@ -69,7 +69,7 @@ pub(crate) struct GroupOptions {
     #[arg(long)]
     pub(crate) delete: bool,
 
-    /// Reset the offsets of inactive groups, with an option that says to where, such as --to-earliest
+    /// Reset the offsets of inactive groups; needs a target such as --to-earliest
     #[arg(long)]
     pub(crate) reset_offsets: bool,
 
@@ -77,31 +77,32 @@ pub(crate) struct GroupOptions {
     #[arg(long)]
     pub(crate) delete_offsets: bool,
 
-    /// A group; may be given several times
+    /// Group to act on; may be repeated
     #[arg(long, value_name = "GROUP")]
     pub(crate) group: Vec<String>,
 
-    /// All groups
+    /// Act on all groups
     #[arg(long)]
     pub(crate) all_groups: bool,
 
-    /// A topic, or partitions of it as topic:0,1,2; may be given several times
+    /// Topic to act on, or some of its partitions as topic:0,1,2; may be repeated
     #[arg(long, value_name = "TOPIC")]
     pub(crate) topic: Vec<String>,
 
-    /// All topics that the group has offsets of
+    /// Act on all topics for which the group has offsets
     #[arg(long)]
     pub(crate) all_topics: bool,
 
-    /// With --describe: the members
+    /// With --describe: show the group's members
     #[arg(long)]
     pub(crate) members: bool,
 
-    /// With --describe: the offsets (the default)
+    /// With --describe: show the group's offsets (the default)
     #[arg(long)]
     pub(crate) offsets: bool,
 
-    /// With --describe: the state; with --list: the states, or only the groups in these states
+    /// With --describe: show the group's state. With --list: show each group's state, or list only the groups in the
+    /// given states
     #[arg(long, value_name = "STATE,...", num_args = 0..=1, default_missing_value = "")]
     pub(crate) state: Option<String>,
 
@@ -141,7 +142,7 @@ pub(crate) struct GroupOptions {
     #[arg(long)]
     pub(crate) to_latest: bool,
 
-    /// Reset to the offset that the group has
+    /// Reset to the group's current offset
     #[arg(long)]
     pub(crate) to_current: bool,
 }
@@ -158,7 +159,7 @@ impl GroupOptions {
         ]
     }
 
-    /// Refuses what does not go with `--describe`.
+    /// Rejects options that conflict under `--describe`.
     pub(crate) fn check_describe(&self) -> Result<()> {
         let forms = [self.members, self.offsets, self.state.is_some()];
         if forms.into_iter().filter(|is_given| *is_given).count() > 1 {
@@ -172,7 +173,7 @@ impl GroupOptions {
         }
     }
 
-    /// Refuses a reset that is both to be tried and to be done.
+    /// Rejects `--dry-run` together with `--execute`.
     pub(crate) fn check_one_mode(&self) -> Result<()> {
         if self.dry_run && self.execute {
             bail!("Option [reset-offsets] only accepts one of [execute] and [dry-run]");
@@ -180,7 +181,7 @@ impl GroupOptions {
         Ok(())
     }
 
-    /// Refuses a reset that does not say whether it is to be tried or to be done.
+    /// Requires exactly one of `--dry-run` and `--execute`.
     pub(crate) fn require_one_mode(&self) -> Result<()> {
         self.check_one_mode()?;
         ensure!(
@@ -199,7 +200,7 @@ impl GroupOptions {
         })
     }
 
-    /// The groups that are named, sorted and each once.
+    /// The groups named by `--group`, sorted and without duplicates.
     pub(crate) fn named_groups(&self) -> Vec<String> {
         let mut named = self.group.clone();
         named.sort();

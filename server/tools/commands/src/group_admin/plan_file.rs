@@ -13,7 +13,7 @@ use crate::error::warn;
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 const COLUMNS: [&str; 4] = ["group", "topic", "partition", "offset"];
 
-/// A line number and what is to be said about that line.
+/// A line number and a message about that line.
 type Remark = (usize, String);
 
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Gives the groups that `--export` has put behind an apostrophe their names back.
+    /// Restores the group names that `--export` has escaped with an apostrophe.
     ///
     /// Kafka's tool and earlier releases write every name as it is, so `'=a` may also be a group's real name. It is taken
     /// so if the file has `=a` as well, or if only that reading is among the `wanted` groups.
@@ -87,7 +87,7 @@ fn parse(text: &str, single: Option<&str>) -> Result<Plan, Remark> {
         if let Some(order) = &order {
             if fields.len() != order.len() {
                 return Err(wrong(format!(
-                    "the header has {} fields, this row {}",
+                    "the header has {} fields, but this row has {}",
                     order.len(),
                     fields.len()
                 )));
@@ -117,7 +117,7 @@ fn parse(text: &str, single: Option<&str>) -> Result<Plan, Remark> {
     }
 }
 
-/// Excel's `sep=;`.
+/// Removes a leading line such as Excel's `sep=;`, and returns the separator that it declares.
 fn take_separator_line(rows: &mut Vec<(usize, String)>) -> Option<char> {
     let first = rows.first()?.1.replace('"', "").to_ascii_lowercase();
     let mut rest = first.strip_prefix("sep=")?.chars();
@@ -129,7 +129,8 @@ fn take_separator_line(rows: &mut Vec<(usize, String)>) -> Option<char> {
     Some(separator)
 }
 
-/// The separator of the first row that makes sense with one; else one that gives enough fields for a useful message.
+/// The separator with which the first valid row parses. If no row is valid, a separator that gives enough fields for a
+/// useful error message.
 fn detect_separator(rows: &[(usize, String)]) -> char {
     let first = |fits: fn(&[String]) -> bool| {
         rows.iter().find_map(|(_, row)| {
@@ -159,7 +160,7 @@ fn is_header(fields: &[String]) -> bool {
         && fields.iter().filter_map(|field| column_of(field)).count() >= 2
 }
 
-/// A row that cannot be a damaged entry: that would have three fields, or a number in a field of its own.
+/// Whether a row is a title rather than a damaged entry, which would have three fields or a numeric field.
 fn is_title(row: &str, fields: &[String]) -> bool {
     let is_number = |text: &str| trimmed(text).parse::<i64>().is_ok();
     let last_words = fields[0]
@@ -173,9 +174,8 @@ fn is_title(row: &str, fields: &[String]) -> bool {
 
 /// Where group (if there is one), topic, partition and offset are. An unknown heading means the usual column there.
 fn column_order(header: &[String]) -> Result<Vec<usize>, String> {
-    let unclear = || {
-        "the header must name topic, partition, one offset and at most a group besides".to_owned()
-    };
+    let unclear =
+        || "the header must name topic, partition, one offset and optionally a group".to_owned();
     let usual = &COLUMNS[COLUMNS
         .len()
         .checked_sub(header.len())
@@ -214,11 +214,11 @@ fn entry<'a>(
     if topic.is_empty() || !topic.bytes().all(is_legal) {
         return Err(format!("{topic:?} is not a topic name"));
     }
-    // `t,0,1,200` would pass as a row of another group, and be left out.
+    // Without this check, `t,0,1,200` would parse as a row of another group and be ignored.
     let is_of_other_group = single.is_some_and(|single| single != group);
     if !has_header && is_of_other_group && topic.parse::<u32>().is_ok() && offset.len() == 3 {
         return Err(
-            "this may be an offset with a thousands separator: remove that, or add a header row"
+            "this may be an offset with a thousands separator: remove the separator, or add a header row"
                 .to_owned(),
         );
     }
@@ -226,7 +226,8 @@ fn entry<'a>(
     Ok((group, partition, integer("offset", offset)?))
 }
 
-/// Not `1.200`, which depends on the country, nor `1.2E+11`, which a spreadsheet has rounded.
+/// Parses plain digits. Rejects `1.200`, whose meaning depends on the locale, and `1.2E+11`, which a spreadsheet has
+/// rounded.
 fn integer<N: FromStr>(column: &str, field: &str) -> Result<N, String> {
     let field = trimmed(field);
     field.strip_suffix(".0").unwrap_or(field).parse().map_err(|_| {

@@ -1,4 +1,4 @@
-//! `--reset-offsets`: which partitions, to which offsets.
+//! `--reset-offsets`: selects the partitions and computes their new offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -19,7 +19,7 @@ use super::{
 use crate::error::warn;
 use crate::lists::joined;
 
-/// A reset as it is asked for.
+/// The offset reset that the options request.
 pub(crate) struct Reset<'a> {
     options: &'a GroupOptions,
     from_file: Option<plan_file::Plan>,
@@ -27,7 +27,7 @@ pub(crate) struct Reset<'a> {
 }
 
 impl<'a> Reset<'a> {
-    /// Reads the file, if one is named.
+    /// Reads the file of `--from-file`, if that option is given.
     pub(crate) fn new(options: &'a GroupOptions) -> Result<Self, Failure> {
         let file = options.from_file.as_ref();
         let from_file = file.map(|file| plan_file::read(file, &options.group));
@@ -47,7 +47,8 @@ impl<'a> Reset<'a> {
         }
     }
 
-    /// The new offsets of a group. `current` asks for those that it has; a negative one is not decided yet.
+    /// Computes the new offsets of a group. `current` fetches the group's present offsets, which are negative if not
+    /// yet initialised.
     pub(crate) async fn plan(
         &self,
         cluster: &Cluster,
@@ -117,8 +118,8 @@ impl<'a> Reset<'a> {
             let mut offsets = current().await?;
             let without = partitions.iter().filter(|it| !offsets.contains_key(it));
             let ends = cluster.all_offsets(without.cloned(), LATEST).await?;
-            // A negative offset is one that the group has not chosen yet, and it stays unchosen: the log's end would
-            // skip records of a group that is to begin at the earliest.
+            // A negative offset is not initialised yet, and stays so. Setting it to the log end offset would skip
+            // records if the group is configured to begin at the earliest offset.
             offsets.retain(|partition, offset| partitions.contains(partition) && *offset >= 0);
             offsets.extend(ends);
             return Ok(offsets);
@@ -167,7 +168,7 @@ async fn named_partitions(
     Ok(partitions)
 }
 
-/// `topic:0,1,2`.
+/// Parses `topic:0,1,2`.
 pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>> {
     let (topic, indexes) = argument.split_once(':').unwrap_or_default();
     if indexes.is_empty() || indexes.contains(':') {
@@ -180,7 +181,7 @@ pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>> {
     indexes.split(',').map(partition).collect()
 }
 
-/// Each partition must be there and have a leader.
+/// Fails unless every partition exists and has a leader.
 async fn check_leaders(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>) -> Result<()> {
     if partitions.is_empty() {
         return Ok(());
@@ -202,7 +203,8 @@ async fn check_leaders(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>)
     Ok(())
 }
 
-/// Names the line of a topic that is not there: a misspelt one, or a row of totals.
+/// Fails with the line number if the file names a topic that does not exist, such as a misspelt name or a row of
+/// totals.
 async fn check_topics(
     cluster: &Cluster,
     file: &Path,

@@ -9,7 +9,7 @@ use super::Offsets;
 use crate::lists::joined;
 use crate::table::{Table, widest};
 
-/// What stands for no value.
+/// The placeholder for a missing value.
 pub(crate) const MISSING: &str = "-";
 
 pub(crate) fn or_missing<T: ToString>(value: Option<T>) -> String {
@@ -20,7 +20,7 @@ pub(crate) fn coordinator(NodeInfo { id, host, port, .. }: &NodeInfo) -> String 
     format!("{host}:{port}  ({id})")
 }
 
-/// `topic:0,1;other:0`.
+/// Formats partitions as `topic:0,1;other:0`.
 pub(crate) fn assignment(partitions: &[TopicPartition]) -> String {
     if partitions.is_empty() {
         return MISSING.to_owned();

@@ -1,11 +1,11 @@
-//! Points in time and durations as `--to-datetime` and `--by-duration` take them.
+//! Parses the values of `--to-datetime` and `--by-duration`.
 
 use chrono::DateTime;
 use highwater_config::iso_duration_ms;
 
 /// Milliseconds since 1970 of `2026-01-31T12:00:00.000`, in UTC unless a zone follows (`Z`, `+01`, `+0100`, `+01:00`).
 ///
-/// The text of an error is as Java's.
+/// Error messages are the same as Java's.
 pub(super) fn parse_datetime(text: &str) -> Result<i64, String> {
     let Some((_, time)) = text.split_once('T') else {
         return Err(
@@ -26,9 +26,9 @@ pub(super) fn parse_datetime(text: &str) -> Result<i64, String> {
         .ok_or_else(|| format!("java.text.ParseException: Unparseable date: \"{text}\""))
 }
 
-/// Milliseconds of `P1DT2H3M4.5S`, with signs where they are wanted.
+/// Converts a duration such as `P1DT2H3M4.5S`, with optional signs, to milliseconds.
 ///
-/// The text of an error is Java's.
+/// Error messages are the same as Java's.
 pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
     iso_duration_ms(text).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
 }

@@ -1,4 +1,4 @@
-//! Controllers that become voters or cease to be.
+//! Adds voters to the controller quorum and removes them.
 
 use std::io::Write;
 use std::path::Path;
@@ -20,7 +20,7 @@ const TIMEOUT_MS: i32 = 60_000;
 /// Where a node keeps its directory's id.
 const META_PROPERTIES: &str = "meta.properties";
 
-/// Makes the controller whose properties these are a voter.
+/// Adds the controller that `properties` configure to the voters.
 pub(super) async fn add(
     cluster: &Cluster,
     properties: Option<&ClientProperties>,
@@ -67,7 +67,7 @@ pub(super) async fn add(
     Ok(())
 }
 
-/// Takes the controller out of the voters, and with `unregister` out of the metadata.
+/// Removes the controller from the voters. With `unregister`, also removes its registration.
 pub(super) async fn remove(
     cluster: &Cluster,
     id: i32,
@@ -137,7 +137,7 @@ fn controller_id(properties: &ClientProperties) -> Result<i32> {
         .ok_or_else(|| invalid("node.id not found in configuration file"))?;
     let id: i32 = id
         .parse()
-        .map_err(|_| invalid("node.id was no number in configuration file"))?;
+        .map_err(|_| invalid("node.id was not a number in configuration file"))?;
     if id < 0 {
         return Err(invalid("node.id was negative in configuration file"));
     }
@@ -183,7 +183,7 @@ fn endpoints(properties: &ClientProperties) -> Result<Vec<(String, String, u16)>
         .ok_or_else(|| invalid("controller.listener.names was not found"))?;
     let listeners = properties.get("listeners").unwrap_or_default();
     let advertised = properties.get("advertised.listeners").unwrap_or_default();
-    // What is advertised counts before what is listened on.
+    // `advertised.listeners` takes precedence over `listeners`.
     let all = || advertised.split(',').chain(listeners.split(','));
     let endpoints = names.split(',').map(str::trim).map(|name| {
         let mut found = all().filter_map(|listener| listener.trim().split_once("://"));

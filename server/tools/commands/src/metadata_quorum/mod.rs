@@ -1,4 +1,4 @@
-//! `metadata-quorum`: the controllers, and how far each is.
+//! `metadata-quorum`: describes the controller quorum and changes its voters.
 
 mod change;
 mod print;
@@ -25,7 +25,7 @@ pub struct MetadataQuorumArguments {
     #[command(flatten)]
     bootstrap: EitherBootstrap,
 
-    /// Properties file of the client; for add-controller, of the controller to add
+    /// Client properties file; for add-controller, the configuration file of the controller to add
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 
@@ -37,11 +37,11 @@ pub struct MetadataQuorumArguments {
 enum QuorumCommand {
     /// Print the state of the quorum
     Describe {
-        /// The leader, its epoch, the high watermark and the voters
+        /// Show the leader, the leader epoch, the high watermark and the voters
         #[arg(long)]
         status: bool,
 
-        /// A line for each voter and observer
+        /// Show the replication progress of each voter and observer
         #[arg(long)]
         replication: bool,
 
@@ -49,23 +49,23 @@ enum QuorumCommand {
         #[arg(long)]
         human_readable: bool,
     },
-    /// Make a controller a voter
+    /// Add a controller to the quorum's voters
     AddController {
         /// Only print what would be done
         #[arg(long)]
         dry_run: bool,
     },
-    /// Take a controller out of the voters
+    /// Remove a controller from the quorum's voters
     RemoveController {
         /// Id of the controller
         #[arg(long, short = 'i', value_name = "ID")]
         controller_id: i32,
 
-        /// Id of its directory
+        /// Directory id of the controller
         #[arg(long, short = 'd', value_name = "ID")]
         controller_directory_id: String,
 
-        /// Then remove its registration too
+        /// Also unregister the controller after removing it
         #[arg(long)]
         unregister: bool,
 

@@ -1,4 +1,4 @@
-//! The quorum as text.
+//! Prints the state of the quorum.
 
 use std::io;
 use std::io::Write;
@@ -18,16 +18,19 @@ pub(super) struct Quorum {
 }
 
 impl Quorum {
-    /// Takes the one partition out of the response.
+    /// Extracts the metadata log's partition from the response.
     ///
     /// # Errors
-    /// The partition's error, or when there is none.
+    /// When the partition has an error or is missing from the response.
     pub(super) fn new(mut response: DescribeQuorumResponse) -> Result<Self, KafkaError> {
         let topic = response.topics.pop();
         let state = topic
             .and_then(|mut topic| topic.partitions.pop())
             .ok_or_else(|| {
-                KafkaError::of_client("UnknownServerException", "the response has no partition")
+                KafkaError::of_client(
+                    "UnknownServerException",
+                    "the DescribeQuorum response contains no partition",
+                )
             })?;
         KafkaError::check(state.error_code, state.error_message.as_deref())?;
         Ok(Quorum {
@@ -41,7 +44,7 @@ impl Quorum {
         voters.find(|voter| voter.replica_id == self.state.leader_id)
     }
 
-    /// `{"id": 1, "endpoints": ["CONTROLLER://127.0.0.1:9093"]}`
+    /// Formats a replica as `{"id": 1, "endpoints": ["CONTROLLER://127.0.0.1:9093"]}`
     fn replica(&self, replica: &ReplicaState) -> String {
         let mut fields = vec![format!("\"id\": {}", replica.replica_id.0)];
         if !replica.replica_directory_id.is_nil() {
@@ -117,7 +120,7 @@ pub(super) fn status(cluster_id: &str, quorum: &Quorum, out: &mut dyn Write) -> 
     )
 }
 
-/// How long after the leader a voter was caught up; -1 where one of both is not known.
+/// How far the voter's last caught-up time is behind the leader's; -1 if either is unknown.
 fn time_lag(leader: &ReplicaState, voter: &ReplicaState) -> i64 {
     let (of_leader, of_voter) = (
         leader.last_caught_up_timestamp,
@@ -132,7 +135,7 @@ fn time_lag(leader: &ReplicaState, voter: &ReplicaState) -> i64 {
     }
 }
 
-/// Prints `--replication`; with the time of now, times are printed as how long ago they were.
+/// Prints `--replication`. If the current time is given, timestamps are printed relative to it.
 pub(super) fn replication(
     quorum: &Quorum,
     now_ms: Option<i64>,

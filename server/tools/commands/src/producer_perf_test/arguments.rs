@@ -1,4 +1,4 @@
-//! What `producer-perf-test` can be asked.
+//! The options of `producer-perf-test` and their validation.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "TOPIC")]
     pub(super) topic: String,
 
-    /// Records to produce
+    /// Number of records to produce
     #[arg(long, value_name = "COUNT")]
     pub(super) num_records: u64,
 
@@ -37,11 +37,11 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "BYTES", group = "payload", required_unless_present_any = ["payload_file", "payload_monotonic"])]
     pub(super) record_size: Option<u32>,
 
-    /// File of values, of which each record gets one at random
+    /// File of payloads; each record's value is chosen from them at random
     #[arg(long, value_name = "FILE", group = "payload")]
     pub(super) payload_file: Option<PathBuf>,
 
-    /// Values are the numbers of the records
+    /// Use each record's sequence number as its value
     #[arg(long, group = "payload")]
     payload_monotonic: bool,
 
@@ -74,15 +74,15 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     pub(super) warmup_records: u64,
 
-    /// How often progress is printed
+    /// Milliseconds between progress reports
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     pub(super) reporting_interval: u64,
 
-    /// Keys are numbers below this
+    /// Use the integers below this number as keys
     #[arg(long, value_name = "COUNT")]
     record_key_range: Option<u64>,
 
-    /// Which keys: none, range (one after the other) or random
+    /// How keys are chosen: none (no keys), range (in sequence) or random
     #[arg(long, value_name = "DISTRIBUTION", default_value = "none")]
     key_distribution: String,
 
@@ -98,7 +98,7 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "ID")]
     transactional_id: Option<String>,
 
-    /// Produce in transactions, and commit each after so long [default with a transactional id: 3000]
+    /// Produce in transactions, and commit each after this many milliseconds [default with a transactional id: 3000]
     #[arg(long, value_name = "MS")]
     transaction_duration_ms: Option<u64>,
 }
@@ -111,18 +111,18 @@ pub(super) enum KeyDistribution {
     Random(u64),
 }
 
-/// What follows from the options.
+/// The validated settings derived from the options.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) properties: ClientProperties,
     pub(super) servers: String,
     pub(super) keys: KeyDistribution,
-    /// `None` without transactions.
+    /// How long each transaction lasts; `None` without transactions.
     pub(super) transaction_duration: Option<Duration>,
 }
 
 impl ProducerPerfTestArguments {
-    /// What Kafka's tool says about options with old names.
+    /// The warnings that Kafka's tool prints for deprecated options.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
         const RENAMED: &[(&str, &str)] = &[
             ("producer-props", "command-property"),
@@ -133,11 +133,11 @@ impl ProducerPerfTestArguments {
         })
     }
 
-    /// Works out what is to be done; refuses what cannot be.
+    /// Validates the options and builds the plan.
     pub(super) fn plan(&self) -> Result<Plan> {
         ensure!(
             !self.print_metrics,
-            "--print-metrics is not supported: the metrics are those of Kafka's Java client."
+            "--print-metrics is not supported: these metrics exist only in Kafka's Java client."
         );
         let positive = |option: &str, value: Option<u64>| {
             ensure!(value != Some(0), "--{option} should be greater than zero.");
@@ -196,7 +196,7 @@ impl ProducerPerfTestArguments {
                 bail!("--record-key-range is required when --key-distribution is '{distribution}'.")
             }
             (other, _) => {
-                bail!("--key-distribution {other} is not known; there are none, range and random.")
+                bail!("--key-distribution {other} is not known; use none, range or random.")
             }
         }
     }

@@ -79,13 +79,13 @@ pub(super) async fn run(arguments: ProducerPerfTestArguments, out: &mut dyn Writ
     Ok(())
 }
 
-/// How long to wait so that no more than so many records a second are sent.
+/// How long to wait so that at most `throughput` records are sent per second.
 fn pause(sent: u64, elapsed: Duration, throughput: f64) -> Option<Duration> {
     if throughput <= 0.0 {
         return None;
     }
     let due = Duration::try_from_secs_f64(sent as f64 / throughput).ok()?;
-    // Short waits are saved up: a timer is not as fine as a record.
+    // Short waits accumulate, because the timer is coarser than the interval between records.
     due.checked_sub(elapsed)
         .filter(|rest| *rest >= Duration::from_millis(2))
 }

@@ -1,4 +1,4 @@
-//! What the records are: their values and keys.
+//! Generates the values and keys of the records.
 
 use std::io::Write;
 
@@ -20,14 +20,14 @@ pub(super) struct Payloads {
 enum Source {
     /// Random capital letters.
     Letters(usize),
-    /// One of these, at random.
+    /// A random entry of the payload file.
     Lines(Vec<Bytes>),
     /// The number of the record.
     Monotonic,
 }
 
 impl Payloads {
-    /// Reads the payload file if there is one, and says so.
+    /// Reads the payload file, if there is one, and prints how many payloads it has.
     pub(super) fn new(arguments: &ProducerPerfTestArguments, out: &mut dyn Write) -> Result<Self> {
         let source = if let Some(file) = &arguments.payload_file {
             let path = std::path::absolute(file).unwrap_or_else(|_| file.clone());
@@ -76,8 +76,9 @@ impl Payloads {
 
 /// The delimiter is a regular expression, as in Kafka.
 fn split(text: &str, delimiter: &str) -> Result<Vec<Bytes>> {
-    let delimiter = highwater_pattern::anywhere(delimiter)
-        .map_err(|error| anyhow!("--payload-delimiter is no regular expression: {error}"))?;
+    let delimiter = highwater_pattern::anywhere(delimiter).map_err(|error| {
+        anyhow!("--payload-delimiter is not a valid regular expression: {error}")
+    })?;
     let mut parts: Vec<_> = delimiter
         .split(text)
         .map(|part| Bytes::from(part.to_owned()))

@@ -1,4 +1,4 @@
-//! Latencies and throughput, in Kafka's lines.
+//! Measures latency and throughput, and prints them in Kafka's format.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::fixed::Fixed;
 
-/// Latencies that are kept for the percentiles, at most.
+/// The maximum number of latencies that are kept for the percentiles.
 const SAMPLES: u64 = 500_000;
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -49,7 +49,7 @@ impl Sums {
     }
 }
 
-/// What was measured.
+/// The latency and throughput measurements of a run.
 #[derive(Debug)]
 pub(super) struct Stats {
     all: Sums,
@@ -62,7 +62,7 @@ pub(super) struct Stats {
 }
 
 impl Stats {
-    /// For so many records.
+    /// Creates the statistics for a run with the given number of records.
     pub(super) fn new(
         records: u64,
         interval: Duration,
@@ -80,7 +80,7 @@ impl Stats {
         }
     }
 
-    /// Prints no more windows.
+    /// Stops the periodic progress lines.
     pub(super) fn suppress_printing(&mut self) {
         self.is_silent = true;
     }
@@ -113,7 +113,7 @@ impl Stats {
         line
     }
 
-    /// The last line.
+    /// The summary line.
     pub(super) fn total(&mut self, now: Instant) -> String {
         let (records, mib, mean) = self.all.rates(now);
         self.latencies_ms.sort_unstable();

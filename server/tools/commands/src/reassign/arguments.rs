@@ -19,27 +19,27 @@ pub struct ReassignPartitionsArguments {
     #[command(flatten)]
     pub(super) bootstrap: EitherBootstrap,
 
-    /// Properties file of the client
+    /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
     pub(super) command_config: Option<PathBuf>,
 
-    /// Propose where replicas could go; nothing is changed
+    /// Print a proposed replica assignment without changing anything
     #[arg(long, help_heading = "Action")]
     pub(super) generate: bool,
 
-    /// Start the reassignment of the file
+    /// Start the reassignment in --reassignment-json-file
     #[arg(long, help_heading = "Action")]
     pub(super) execute: bool,
 
-    /// Check the progress of the file's reassignment, and remove the throttles once it is complete
+    /// Check the progress of the reassignment in --reassignment-json-file, and remove the throttles once it is complete
     #[arg(long, help_heading = "Action")]
     pub(super) verify: bool,
 
-    /// Stop the reassignment of the file
+    /// Cancel the reassignment in --reassignment-json-file
     #[arg(long, help_heading = "Action")]
     pub(super) cancel: bool,
 
-    /// List all reassignments under way
+    /// List all reassignments in progress
     #[arg(long, help_heading = "Action")]
     pub(super) list: bool,
 
@@ -68,7 +68,7 @@ pub struct ReassignPartitionsArguments {
     #[arg(long, value_name = "BYTES", default_value_t = -1, hide_default_value = true)]
     pub(super) replica_alter_log_dirs_throttle: i64,
 
-    /// With --execute: also while other reassignments are under way; changes their throttle too
+    /// With --execute: start even if other reassignments are in progress; --throttle then applies to those too
     #[arg(long)]
     pub(super) additional: bool,
 
@@ -119,7 +119,7 @@ pub(super) fn check(arguments: &ReassignPartitionsArguments) -> Result<Action> {
         ("timeout", &[Execute, Cancel]),
         ("bootstrap-controller", &[Cancel, List]),
     ];
-    // The first three are needed wherever they are taken.
+    // The first three options are required by every action that accepts them.
     for (option, _) in goes_with[..3].iter().filter(|it| it.1.contains(&action)) {
         arguments.given.require(option)?;
     }

@@ -1,4 +1,4 @@
-//! The beginning and the end of reassignments.
+//! Starts and cancels reassignments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -106,7 +106,7 @@ async fn current(cluster: &Cluster, proposed: &Assignment) -> Result<Assignment,
     Ok(current)
 }
 
-/// Stops what is under way of the plan.
+/// Cancels the plan's reassignments that are in progress.
 pub(super) async fn cancel(
     arguments: &ReassignPartitionsArguments,
     plan: &Plan,
@@ -146,7 +146,7 @@ pub(super) async fn cancel(
         .filter_map(|(replica, place)| Some((replica, place.current?)))
         .collect();
     if moving.is_empty() {
-        // Kafka's tool does not end this line either.
+        // Kafka's tool also prints no newline here.
         write!(out, "None of the specified partition moves are active.")?;
     } else {
         let timeout = Duration::from_millis(arguments.timeout);
@@ -168,7 +168,7 @@ fn lines(errors: &BTreeMap<TopicPartition, KafkaError>) -> String {
 /// New replicas by partition; without any, the reassignment of the partition is cancelled.
 pub(crate) type Wanted = BTreeMap<TopicPartition, Option<Vec<i32>>>;
 
-/// Asks for new replicas; returns what is refused.
+/// Sends AlterPartitionReassignments, and returns the errors of the rejected partitions.
 pub(crate) async fn alter(
     cluster: &Cluster,
     wanted: &Wanted,

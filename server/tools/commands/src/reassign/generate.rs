@@ -1,4 +1,4 @@
-//! A proposal where replicas could go.
+//! `--generate`: proposes a replica assignment.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -51,10 +51,10 @@ pub(super) async fn generate(
     Ok(())
 }
 
-/// The topics; one that does not exist is named.
+/// Describes the topics.
 ///
 /// # Errors
-/// When one does not exist or nobody answers.
+/// When no node answers, or a topic does not exist. The message names that topic.
 pub(super) async fn describe(
     cluster: &Cluster,
     topics: &[impl AsRef<str>],

@@ -28,8 +28,8 @@ pub(super) struct ReplicaDirs {
     pub(super) future: Option<String>,
 }
 
-/// Where these replicas are, as their brokers report: nowhere where a broker does not have one. Those of brokers that are
-/// not there are left out.
+/// Asks the brokers for the log directories of these replicas. A replica that its broker does not have gets no
+/// directory. Replicas on unavailable brokers are omitted.
 ///
 /// # Errors
 /// When a broker does not answer.

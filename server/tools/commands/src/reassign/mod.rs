@@ -23,12 +23,12 @@ use crate::json;
 use crate::lists::joined;
 use crate::topics::{Reassignment, list_reassignments};
 
-/// A failure that is printed as it is; others get "Error: " before them.
+/// An error that is printed without the usual "Error: " prefix.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 struct Terse(String);
 
-/// Runs the tool. Kafka's reports what went wrong on stdout.
+/// Runs the tool. Errors go to stdout, as with Kafka's tool.
 pub(super) async fn run(arguments: ReassignPartitionsArguments, out: &mut dyn Write) -> Result<()> {
     let action = check(&arguments)?;
     match act(action, &arguments, out).await {

@@ -1,4 +1,4 @@
-//! The file with the new replicas.
+//! Parses and writes the reassignment JSON file.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::json;
 use crate::lists::{duplicates, joined};
 
-/// What leaves the directory to the broker.
+/// The `log_dirs` entry that lets the broker choose the directory.
 const ANY: &str = "any";
 
 /// A replica: its broker and its partition, in the order in which they are reported.
@@ -37,10 +37,10 @@ pub(super) type Assignment = BTreeMap<TopicPartition, Vec<i32>>;
 /// Directories of replicas.
 pub(super) type Directories = BTreeMap<Replica, String>;
 
-/// The new replicas, and the directories of those that must be in one.
+/// The new replicas, and the log directories that the file specifies for them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Plan {
-    /// As in the file: a partition may be there twice.
+    /// The entries in file order, which may repeat a partition.
     pub(super) entries: Vec<(TopicPartition, Vec<i32>)>,
     pub(super) directories: Directories,
 }
@@ -48,7 +48,7 @@ pub(super) struct Plan {
 /// Reads the file.
 ///
 /// # Errors
-/// In Kafka's words.
+/// When the input is invalid. The message is the same as Kafka's.
 pub(super) fn parse(text: &str) -> Result<Plan> {
     let document = json::parse(text)?;
     let mut plan = Plan::default();
@@ -89,16 +89,16 @@ fn ids(entry: &Value) -> Result<Vec<i32>> {
 fn texts<'a>(entry: &'a Value, key: &str) -> Result<Vec<&'a str>> {
     let texts = json::array(entry, key)?.iter().map(|text| {
         let text = text.as_str();
-        text.with_context(|| format!("{key} must be texts in {entry}"))
+        text.with_context(|| format!("{key} must be strings in {entry}"))
     });
     texts.collect()
 }
 
 impl Plan {
-    /// The replicas by partition, where the plan can be carried out.
+    /// Validates the plan, and returns the replicas of each partition.
     ///
     /// # Errors
-    /// In Kafka's words where it is empty or something is there twice.
+    /// When the plan is empty or has duplicates. The message is the same as Kafka's.
     pub(super) fn assignment(&self) -> Result<Assignment> {
         if self.entries.is_empty() {
             bail!("Partition reassignment list cannot be empty");
@@ -142,10 +142,10 @@ struct FileEntry<'a> {
     log_dirs: Vec<&'a str>,
 }
 
-/// The file that would lead to this assignment.
+/// Formats an assignment as a reassignment JSON file.
 ///
 /// # Errors
-/// When it does not serialize.
+/// When JSON serialisation fails.
 pub(super) fn format(assignment: &Assignment, directories: &Directories) -> Result<String> {
     let partitions = assignment.iter().map(|(partition, replicas)| {
         let directory = |&broker: &i32| {

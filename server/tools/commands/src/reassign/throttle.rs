@@ -17,7 +17,7 @@ const DIRECTORY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 pub(crate) const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
 pub(crate) const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
-/// The brokers that have a partition's records, and those that get them.
+/// The source and destination brokers of a partition's move.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Move {
     sources: BTreeSet<i32>,
@@ -47,7 +47,7 @@ fn moves(
     moves
 }
 
-/// `partition:broker` pairs by topic, in the order of the texts.
+/// The `partition:broker` pairs of each topic, sorted as strings.
 fn throttled(
     moves: &BTreeMap<TopicPartition, Move>,
     brokers: impl Fn(&Move) -> &BTreeSet<i32>,
@@ -113,7 +113,7 @@ pub(super) async fn between_directories(
     Ok(())
 }
 
-/// Takes all throttles away: of every broker, since nobody knows which took part, and of the topics.
+/// Removes the throttles from the topics and from every broker, since it is not known which brokers took part.
 pub(super) async fn clear(
     cluster: &Cluster,
     entries: &[(TopicPartition, Vec<i32>)],
@@ -153,7 +153,7 @@ fn topics_of(entries: &[(TopicPartition, Vec<i32>)]) -> Vec<&str> {
     topics
 }
 
-/// Gives `keys` of all these resources one value; without one they are taken back.
+/// Sets `keys` to one value on all these resources, or deletes the keys if there is no value.
 async fn set_all(
     cluster: &Cluster,
     kind: ResourceType,

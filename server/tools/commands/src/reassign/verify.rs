@@ -1,4 +1,4 @@
-//! How far a reassignment is.
+//! `--verify`: reports the progress of a reassignment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,7 +20,7 @@ struct State {
     is_done: bool,
 }
 
-/// Prints the state of each partition and move; when nothing is under way, takes throttles away.
+/// Prints the state of each partition and move. Removes the throttles if nothing is in progress.
 pub(super) async fn verify(
     plan: &Plan,
     preserve_throttles: bool,
@@ -61,7 +61,7 @@ pub(super) async fn verify(
     Ok(())
 }
 
-/// The replicas of the topics' partitions; nothing of a topic that does not exist.
+/// The replicas of the topics' partitions. Omits topics that do not exist.
 async fn replicas_of(cluster: &Cluster, topics: BTreeSet<&str>) -> Result<Assignment, KafkaError> {
     let mut replicas = Assignment::new();
     for topic in topics {
@@ -96,8 +96,8 @@ fn print_states(states: &BTreeMap<TopicPartition, State>, out: &mut dyn Write) -
     Ok(())
 }
 
-/// What is said of a move to a directory, and whether it is over. One that has no replica is not, as in Kafka: throttles
-/// stay.
+/// The status line of a move between log directories, and whether the move has finished. As in Kafka, a missing replica
+/// counts as unfinished, so the throttles stay.
 fn move_state(replica: &Replica, target: &str, place: Option<&ReplicaDirs>) -> (String, bool) {
     let (partition, broker) = (&replica.partition, replica.broker);
     let dirs = place.map(|place| (place.current.as_deref(), place.future.as_deref()));

@@ -22,7 +22,8 @@ use crate::reassign::{Wanted, alter};
 use crate::signals::Signals;
 use crate::topics::list_reassignments;
 
-/// The first pause between two looks at the moves. It doubles, so that small partitions follow each other quickly.
+/// The first interval between polls of the running moves. It starts short, so that small partitions follow each other
+/// quickly, and then doubles.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// How long the progress bar waits for a broker.
@@ -53,10 +54,10 @@ pub(super) async fn execute(
     if let Err(error) = copied {
         tokio::select! {
             stopped = run.stop() => warn(&match stopped {
-                Ok(()) => "Stopped: the running moves are cancelled and the throttles removed. Run the command again to go on.".to_owned(),
-                Err(error) => format!("Moves or throttles may be left; the next run takes them over. {}", in_full(&error)),
+                Ok(()) => "Stopped: the running moves are cancelled and the throttles removed. Run the command again to continue.".to_owned(),
+                Err(error) => format!("Reassignments or throttles may still be active; the next --execute takes them over. {}", in_full(&error)),
             }),
-            _ = signals.next() => warn("Moves or throttles may be left; the next run takes them over."),
+            _ = signals.next() => warn("Reassignments or throttles may still be active; the next --execute takes them over."),
         }
         return Err(error);
     }
@@ -71,7 +72,7 @@ pub(super) async fn execute(
     Ok(())
 }
 
-/// The moves that copy records.
+/// The state of executing the moves that copy records.
 struct Run<'a> {
     cluster: &'a Cluster,
     /// The partitions that an earlier run was moving.
@@ -82,7 +83,8 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Only the waiting gives way to a signal, so that no change can reach the cluster after the clean-up.
+    /// Runs the moves that copy records. A signal interrupts only the waiting, never a change in flight, so that no
+    /// change reaches the cluster after the cleanup.
     async fn copy(
         &mut self,
         moves: &[&'a Move],
@@ -111,7 +113,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The running moves without those of somebody else, which are only waited for.
+    /// The running moves that this tool started. The tool only waits for other reassignments.
     fn own(&self) -> Vec<&'a Move> {
         let is_own = |it: &&Move| !it.is_started() || self.inherited.contains(&it.name);
         self.running.iter().copied().filter(is_own).collect()
@@ -124,7 +126,7 @@ impl<'a> Run<'a> {
         loop {
             sleep(pause).await;
             pause = LONGEST_PAUSE.min(pause * 2);
-            // A change of the controller must not end a run of hours.
+            // Retried, because a controller failover must not abort a run that takes hours.
             let list = async || list_reassignments(cluster, Some(&names)).await;
             let under_way = cluster.retry("listPartitionReassignments", list).await?;
             for ended in self
@@ -141,7 +143,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Cancels the tool's moves, which would otherwise go on without a throttle, and removes the throttles.
+    /// Cancels the tool's moves, which would otherwise continue unthrottled, and removes the throttles.
     async fn stop(&mut self) -> Result<()> {
         let wanted = Wanted::from_iter(self.own().iter().map(|it| (it.name.clone(), None)));
         let ended = ResponseError::NoReassignmentInProgress;
@@ -154,7 +156,8 @@ async fn start(cluster: &Cluster, moves: &[&Move]) -> Result<()> {
     let wanted = moves
         .iter()
         .map(|it| (it.name.clone(), Some(it.to.clone())));
-    // The controller then refuses a move whose partition has got another replication factor since the plan was made.
+    // Unless a move drops an observer, ask the controller to keep the replication factor. It then rejects a move whose
+    // partition's replication factor has changed since the plan was made.
     let drops_observer = |it: &&Move| it.to.len() < it.under_way.as_ref().unwrap_or(&it.from).len();
     let may_change_factor = moves.iter().any(drops_observer);
     reassign(
@@ -166,7 +169,7 @@ async fn start(cluster: &Cluster, moves: &[&Move]) -> Result<()> {
     .await
 }
 
-/// Asks for new replicas. Only the `harmless` errors pass.
+/// Requests the reassignments. Fails on any error that is not in `harmless`.
 async fn reassign(
     cluster: &Cluster,
     wanted: &Wanted,
@@ -190,11 +193,11 @@ async fn reassign(
     }
 }
 
-/// How many bytes the new replicas of these moves have, and the brokers that did not say.
+/// The bytes that the new replicas of these moves have copied, and the brokers that did not answer.
 async fn copied_so_far(cluster: &Cluster, moves: &[&Move]) -> (u64, Vec<i32>) {
     let mut by_broker: BTreeMap<i32, BTreeMap<&TopicPartition, u64>> = BTreeMap::new();
     for one in moves {
-        // A replica that stays copies nothing, but the move does not end without it.
+        // A replica that stays copies nothing, but the move cannot finish while its broker is down.
         for broker in &one.to {
             let bytes = if one.from.contains(broker) {
                 0
@@ -247,7 +250,7 @@ async fn finish(
         for (partition, error) in elect_preferred(cluster, &partitions).await? {
             if !error.is(UNKNOWN_TOPIC) {
                 warn(&format!(
-                    "{partition} keeps its leader for now: {}",
+                    "{partition} keeps its leader for now, because the preferred leader election failed: {}",
                     error.message
                 ));
             }
@@ -258,7 +261,7 @@ async fn finish(
         let left = replicas.values().filter(|it| it.contains(id)).count();
         ensure!(
             left == 0,
-            "Broker {id} has got {left} replica(s) meanwhile. Cordon it, and run the command again."
+            "Broker {id} was assigned {left} replica(s) while it was being drained. Cordon it, and run the command again."
         );
     }
     Ok(())
@@ -286,7 +289,7 @@ async fn until_shown(
             None => Ok(replicas),
             Some(one) => {
                 let text = format!(
-                    "{} is not where the plan put it; somebody may have changed it",
+                    "{} does not have the planned replicas; another client may have reassigned it",
                     one.name
                 );
                 // Retriable, since a broker learns of a change after the controller.

@@ -1,7 +1,7 @@
 //! `rebalance`: evens out the replicas, leaders and bytes of the brokers, and empties those that are to leave.
 //!
-//! Apache Kafka has no such script. The tool keeps no state of its own: what an interrupted run has left, the next one
-//! finds in the cluster.
+//! Apache Kafka has no such script. The tool keeps no local state: a run finds the moves and throttles of an
+//! interrupted run in the cluster.
 
 mod execute;
 mod plan;
@@ -32,7 +32,7 @@ pub struct RebalanceArguments {
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     drain: Vec<i32>,
 
-    /// Carry the plan out; without this it is only printed
+    /// Execute the plan; without this option the plan is only printed
     #[arg(long)]
     execute: bool,
 
@@ -46,16 +46,16 @@ pub struct RebalanceArguments {
     max_moving: NonZeroUsize,
 }
 
-/// A partition that gets other replicas, or another order of them.
+/// A partition whose replicas, or their order, will change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Move {
     name: TopicPartition,
-    /// The replicas that have its records.
+    /// The replicas that have the partition's records now.
     from: Vec<i32>,
     to: Vec<i32>,
     /// The size of one replica.
     bytes: u64,
-    /// Where a reassignment is taking it already.
+    /// The target of a reassignment that is already in progress.
     under_way: Option<Vec<i32>>,
 }
 

@@ -1,4 +1,4 @@
-//! The plan as a person reads it.
+//! Prints the plan.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -9,7 +9,7 @@ use super::survey::Survey;
 use crate::lists::joined;
 use crate::table::Table;
 
-/// What a broker has.
+/// The replicas, leaders and bytes on one broker.
 #[derive(Debug, Clone, Copy, Default)]
 struct Share {
     replicas: u64,
@@ -42,14 +42,14 @@ pub(super) fn plan(
     for Broker { id, .. } in survey.brokers.iter().filter(is_cordoned) {
         writeln!(
             out,
-            "Broker {id} is cordoned: it gets nothing, and its partitions stay as they are."
+            "Broker {id} is cordoned: it receives no replicas, and its partitions are not moved."
         )?;
     }
     let offline = survey.partitions.iter().filter(|it| it.is_offline).count();
     if offline > 0 {
         writeln!(
             out,
-            "{offline} partition(s) lack a leader or a replica, and stay as they are."
+            "{offline} partition(s) have no leader or have an offline replica, and are not moved."
         )?;
     }
     let tasks = tasks(survey, moves);
@@ -58,7 +58,7 @@ pub(super) fn plan(
     }
     writeln!(out, "Plan: {}.", tasks.join("; "))?;
     if !is_executed {
-        writeln!(out, "Add --execute to carry it out.")?;
+        writeln!(out, "Add --execute to apply this plan.")?;
     }
     Ok(())
 }
@@ -126,7 +126,7 @@ fn print_table<Row>(table: &Table<'_, Row>, out: &mut dyn Write) -> io::Result<(
     writeln!(out)
 }
 
-/// Bytes in the largest unit that leaves at least one.
+/// Formats a size in the largest unit in which it is at least 1.
 pub(super) fn size(bytes: u64) -> String {
     let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
     match units.into_iter().find(|(_, bits)| bytes >> bits > 0) {

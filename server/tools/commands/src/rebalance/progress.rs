@@ -1,4 +1,4 @@
-//! How far the moves are: a bar on a terminal, and plain lines elsewhere.
+//! Shows the progress of the moves: a bar on a terminal, and plain lines elsewhere.
 
 use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::print::size;
 use crate::lists::joined;
 
 const BAR_WIDTH: u64 = 20;
-/// A plain line is printed when a partition has moved, or after so long.
+/// The longest interval between plain progress lines. A line is also printed whenever a partition has moved.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// An amount of work.
@@ -27,7 +27,7 @@ pub(super) struct Progress<'a> {
     is_terminal: bool,
     all: Work,
     done: Work,
-    /// When it was last shown, and how many partitions had moved.
+    /// When progress was last shown, and how many partitions had moved by then.
     shown: Option<(Instant, u64)>,
 }
 
@@ -50,7 +50,8 @@ impl<'a> Progress<'a> {
         self.done.bytes += ended.bytes_to_copy();
     }
 
-    /// The running moves have `copied` so many bytes, apart from those to the `silent` brokers.
+    /// Shows that the running moves have copied `copied` bytes, not counting the `silent` brokers, which did not
+    /// answer.
     pub(super) fn show(&mut self, copied: u64, silent: &[i32]) -> Result<()> {
         let done = Work {
             bytes: self.done.bytes + copied,
@@ -84,7 +85,7 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// Other tools succeed when their reader has gone away, but this one then has not done its work.
+/// Turns a write error into a failure. Other tools exit with 0 on a broken pipe, but a rebalance is then unfinished.
 pub(super) fn unwritable(error: io::Error) -> Error {
     anyhow!("cannot write: {error}")
 }

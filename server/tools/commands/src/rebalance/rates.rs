@@ -1,14 +1,15 @@
-//! The rates that a rebalance sets on the brokers, which a later run must tell from anybody else's.
+//! The throttle rates that a rebalance sets on brokers. A later run must distinguish them from rates that others have
+//! set.
 //!
-//! The request that sets or deletes a rate does the same to a note beside it, a key that brokers store and ignore:
+//! The request that sets or deletes a rate also sets or deletes a *note*: a second key, which brokers store and ignore.
 //!
 //! ```text
 //! leader.replication.throttled.rate=52428800
 //! highwater.rebalance.leader.replication.throttled.rate.52428800=true
 //! ```
 //!
-//! So the note stays with the rate, whatever becomes of the broker and the topics. The rate is in its name
-//! because brokers do not show the values of keys that they do not know.
+//! So the note stays with the rate, whatever happens to the broker and the topics. The rate is part of the note's name
+//! because brokers hide the values of unknown keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,9 +31,9 @@ pub(super) type BrokerRates = BTreeSet<(i32, &'static str)>;
 #[derive(Debug)]
 struct Rate {
     key: &'static str,
-    /// The names of its notes.
+    /// The keys of this rate's notes.
     notes: Vec<String>,
-    /// Whether it has a value for which there is no note.
+    /// Whether the rate has a value without a matching note, which means that this tool did not set it.
     is_foreign: bool,
 }
 
@@ -67,7 +68,7 @@ fn note(key: &str, value: &str) -> String {
     format!("highwater.rebalance.{key}.{value}")
 }
 
-/// Whether an earlier run is known to have left something on a broker, which must be running.
+/// Whether an earlier run is known to have left a rate or note on broker `id`, which must be running.
 pub(super) async fn are_left_on(cluster: &Cluster, id: i32) -> Result<bool> {
     let rates = Rate::both_of(cluster, id).await;
     if is_forbidden(&rates) {
@@ -76,7 +77,7 @@ pub(super) async fn are_left_on(cluster: &Cluster, id: i32) -> Result<bool> {
     Ok(rates?.iter().any(|rate| !rate.notes.is_empty()))
 }
 
-/// A run that throttles nothing needs no right to see the brokers' settings.
+/// Whether reading the rates was denied. A run that throttles nothing needs no permission to describe broker settings.
 fn is_forbidden<T>(rates: &Result<T, KafkaError>) -> bool {
     matches!(rates, Err(error) if error.is(ResponseError::ClusterAuthorizationFailed))
 }
@@ -85,9 +86,9 @@ fn is_forbidden<T>(rates: &Result<T, KafkaError>) -> bool {
 pub(super) struct Rates<'a> {
     cluster: &'a Cluster,
     bytes_per_second: String,
-    /// Those that this run may have set. A broker may not show them yet.
+    /// The rates that this run may have set. A broker may not show them yet.
     set: BrokerRates,
-    /// Those that are the tool's own though they have no note.
+    /// The rates that belong to this tool although they have no note.
     listed: BrokerRates,
 }
 
@@ -129,9 +130,9 @@ impl<'a> Rates<'a> {
         for (id, key) in self.set.union(&self.listed) {
             if !running.contains(id) {
                 let remedy = if self.set.contains(&(*id, key)) {
-                    "If the broker returns, the next --execute removes it."
+                    "If the broker returns, the next --execute removes this setting."
                 } else {
-                    "Delete it if the broker returns."
+                    "Delete this setting if the broker returns."
                 };
                 warn(&format!(
                     "Broker {id} is not running, so its {key} stays. {remedy}"

@@ -1,4 +1,4 @@
-//! What the cluster says of its brokers and partitions.
+//! Collects the state of the cluster's brokers and partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,12 +29,12 @@ pub(super) type TopicSettings = BTreeMap<String, BTreeMap<String, String>>;
 /// The cluster as it will be once the reassignments under way have ended.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
-    /// In the order of their ids.
+    /// The brokers, sorted by id.
     pub(super) brokers: Vec<Broker>,
-    /// In the order of their names.
+    /// The partitions, sorted by name.
     pub(super) partitions: Vec<Partition>,
     pub(super) under_way: BTreeMap<TopicPartition, Reassignment>,
-    /// The partitions that another replica leads than the preferred one.
+    /// The partitions whose leader is not the preferred replica.
     pub(super) wrongly_led: BTreeSet<TopicPartition>,
     pub(super) leftovers: Leftovers,
     /// Whether a running broker has a rate of an earlier run.
@@ -86,7 +86,8 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
     Ok(survey)
 }
 
-/// The metadata leaves out the topics that the principal may not describe, and a drain would leave them behind.
+/// Fails if a drained broker has a topic that is missing from the metadata. The metadata leaves out the topics that the
+/// principal may not describe, and a drain would leave them behind.
 fn check_all_are_shown(
     id: i32,
     dirs: &DescribeLogDirsResponse,
@@ -97,8 +98,9 @@ fn check_all_are_shown(
     for (TopicPartition { topic, .. }, _) in replica_sizes(dirs) {
         ensure!(
             shown.contains(topic.as_str()) || topic == CLUSTER_METADATA_TOPIC,
-            "Cannot drain broker {id}: it has replicas of {topic}, which the metadata does not show. That needs Describe \
-             on the topic. If it has just been created or deleted, run the command again."
+            "Cannot drain broker {id}: it has replicas of {topic}, which the metadata does not show. \
+             You need the Describe permission \
+             on the topic. If the topic has just been created or deleted, run the command again."
         );
     }
     Ok(())

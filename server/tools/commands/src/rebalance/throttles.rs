@@ -1,7 +1,7 @@
-//! The throttles of a rebalance, which it must tell from anybody else's even after it was killed.
+//! The throttles of a rebalance. The tool must distinguish them from other throttles, even after it was killed.
 //!
-//! The [rates](super::rates) have notes for that. A topic's list of throttled replicas has an entry for a partition that
-//! no topic has, and what stands before it is the tool's own:
+//! The [rates](super::rates) are marked by notes. A topic's list of throttled replicas gets a marker entry with an
+//! impossible partition number, and the entries before the marker belong to the tool:
 //!
 //! ```text
 //! 3:1,3:2,2147483647:2147483647,7:1
@@ -17,12 +17,12 @@ use super::rates::{BrokerRates, Rates};
 use super::survey::{TopicSettings, UNKNOWN_TOPIC, topic_settings};
 use crate::reassign::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 
-/// The partition of an entry by which earlier releases noted a broker's rate.
+/// The partition number of the list entries in which earlier releases recorded a broker's rate.
 const NOTE: i32 = i32::MAX;
-/// The last of the tool's own entries.
+/// The marker that follows the tool's own entries.
 const END: &str = "2147483647:2147483647";
 
-/// One of the two ends at which replication is throttled.
+/// The leader side or the follower side of a replication throttle.
 struct Side {
     rate: &'static str,
     list: &'static str,
@@ -100,7 +100,7 @@ fn rewritten(list: &str, own: &[(i32, i32)]) -> Option<String> {
     let others = list.split_once(END).map_or(list, |(_, others)| others);
     let others = Vec::from_iter(entries(others));
     let mut all = Vec::new();
-    // A star throttles every replica already, and allows nothing beside it.
+    // `*` already throttles every replica, and cannot be combined with other entries.
     if !own.is_empty() && others != ["*"] {
         let own = own
             .iter()
@@ -122,7 +122,7 @@ pub(super) struct Throttles<'a> {
 }
 
 impl<'a> Throttles<'a> {
-    /// Takes over what earlier runs have left.
+    /// Takes over the throttles that earlier runs have left.
     pub(super) fn new(cluster: &'a Cluster, bytes_per_second: i64, left: &Leftovers) -> Self {
         Throttles {
             cluster,

@@ -1,4 +1,4 @@
-//! What `share-groups` can be asked.
+//! The options of `share-groups` and their validation.
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
@@ -17,7 +17,7 @@ pub struct ShareGroupsArguments {
 }
 
 impl ShareGroupsArguments {
-    /// The action; refuses options that do not go together.
+    /// Returns the requested action. Fails if options conflict.
     pub(super) fn checked(&self) -> Result<Action> {
         use Action::{Describe, List};
         let (given, options) = (&self.given, &self.options);

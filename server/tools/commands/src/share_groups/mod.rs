@@ -21,7 +21,7 @@ use crate::group_admin::{
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
-/// What messages call these groups.
+/// The name of this group type in messages.
 const KIND: &str = "share";
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
@@ -98,7 +98,7 @@ async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write
 }
 
 async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
-    // The request would delete a group of another type as well.
+    // Check the type first, because DeleteGroups would also delete a group of another type.
     let states = states(cluster).await?;
     let mut wanted = if options.all_groups {
         states.keys().cloned().collect()
@@ -181,7 +181,7 @@ async fn delete_offsets(
     if let Some(error) = results.iter().find_map(|(_, error)| *error) {
         match error.kind() {
             _ if error.is_any(&GROUP_ERRORS) => print_error(out, &error.message)?,
-            // The table shows these.
+            // These errors are shown in the table.
             Some(
                 ResponseError::TopicAuthorizationFailed | ResponseError::UnknownTopicOrPartition,
             ) => {}

@@ -18,7 +18,7 @@ use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, ShareGroupDescrib
 use crate::error::warn;
 use crate::group_admin::{self, Offsets};
 
-/// Where a group is in a partition; what is not known is negative.
+/// A share group's progress in a partition. Unknown values are negative.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Progress {
     pub(super) start_offset: i64,
@@ -29,7 +29,7 @@ pub(super) struct Progress {
 /// A group and its coordinator.
 ///
 /// # Errors
-/// When there is no such share group, too.
+/// When the request fails or the share group does not exist.
 pub(super) async fn describe(
     cluster: &Cluster,
     id: &str,
@@ -93,7 +93,7 @@ pub(super) async fn progress(
 /// Sets start offsets.
 ///
 /// # Errors
-/// The first refusal, with all partitions that were refused.
+/// The first error from the coordinator, with a list of all partitions that failed.
 pub(super) async fn alter(
     cluster: &Cluster,
     id: &str,
@@ -125,7 +125,7 @@ pub(super) async fn alter(
     })
 }
 
-/// Deletes the state of topics; returns the refusals of single topics.
+/// Deletes the group's offsets for these topics, and returns the errors of single topics.
 pub(super) async fn delete_offsets(
     cluster: &Cluster,
     id: &str,

@@ -1,4 +1,4 @@
-//! What `streams-groups` can be asked.
+//! The options of `streams-groups` and their validation.
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
@@ -6,7 +6,7 @@ use clap::Args;
 use crate::group_admin::{Action, GroupOptions, RelativeReset, SCENARIOS};
 use crate::options::{Given, only_action};
 
-/// Options of the tool. Those for topics have other names here, and the ids that they have in the other tools.
+/// Options of the tool. The topic options have different names here, but keep the clap ids of the other group tools.
 #[derive(Debug, Args)]
 #[command(
     mut_arg("topic", |option| option
@@ -14,7 +14,7 @@ use crate::options::{Given, only_action};
         .help("A topic that the application reads, or partitions of it as topic:0,1,2; may be given several times")),
     mut_arg("all_topics", |option| option
         .long("all-input-topics")
-        .help("All source topics that the group has offsets of")),
+        .help("All source topics for which the group has offsets")),
     mut_arg("dry_run", |option| option.help("With --reset-offsets: only print the new offsets")),
 )]
 pub struct StreamsGroupsArguments {
@@ -27,7 +27,7 @@ pub struct StreamsGroupsArguments {
     #[command(flatten)]
     pub(super) relative: RelativeReset,
 
-    /// With --describe: the processors, if the broker stores a description of them
+    /// With --describe: show the topology's processors, if the broker stores a description of them
     #[arg(long)]
     pub(super) topology: bool,
 
@@ -43,7 +43,7 @@ pub struct StreamsGroupsArguments {
 const GROUPS: [&str; 2] = ["all-groups", "group"];
 
 impl StreamsGroupsArguments {
-    /// The action; refuses options that do not go together, in the order of Kafka's tool.
+    /// Returns the requested action. Checks for conflicting options in the same order as Kafka's tool.
     pub(super) fn checked(&self) -> Result<Action> {
         let (given, options) = (&self.given, &self.options);
         self.check_available()?;

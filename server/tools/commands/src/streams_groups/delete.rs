@@ -22,7 +22,7 @@ pub(super) async fn run(
     out: &mut dyn Write,
 ) -> Result<()> {
     let options = &arguments.options;
-    // The request would delete a group of another type as well.
+    // Check the type first, because DeleteGroups would also delete a group of another type.
     let listed = group_admin::list(cluster, KIND, &[])
         .await
         .map_err(wrapped)?;
@@ -53,7 +53,7 @@ pub(super) async fn run(
                         .map(str::to_owned),
                 ),
                 Err(error) => {
-                    // Only the group knows its topics, so it stays for the next attempt.
+                    // Only the group records which internal topics it has, so the group is kept for the next attempt.
                     let text = format!(
                         "Retrieving internal topics failed due to {}",
                         error.in_full()
@@ -78,7 +78,7 @@ pub(super) async fn run(
     report_topics(&of_topics, out)
 }
 
-/// Refuses a group that is listed in another state, or not at all.
+/// Fails unless the group exists and is empty.
 fn check_empty(id: &str, state: Option<&str>) -> Result<(), KafkaError> {
     let id = cell(id);
     Err(match state {
@@ -98,7 +98,7 @@ fn check_empty(id: &str, state: Option<&str>) -> Result<(), KafkaError> {
     })
 }
 
-/// Names each topic that is not deleted, and returns the reason of the first.
+/// Deletes the topics. Prints each topic that could not be deleted, and returns the first error.
 async fn delete_topics(
     cluster: &Cluster,
     topics: &BTreeSet<String>,

@@ -17,10 +17,10 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Asks the coordinator, `with_processors` also for the description of the topology (KIP-1331).
+    /// Describes the group. If `with_processors` is set, also fetches the topology description (KIP-1331).
     ///
     /// # Errors
-    /// When there is no such Streams group, too.
+    /// When the request fails or the Streams group does not exist.
     pub(super) async fn describe(
         cluster: &Cluster,
         id: &str,
@@ -65,13 +65,13 @@ impl Group {
             .unwrap_or_default()
     }
 
-    /// The topics from outside that the application reads.
+    /// The external topics that the application reads.
     pub(super) fn input_topics(&self) -> BTreeSet<&str> {
         let topics = self.subtopologies().iter().flat_map(|it| &it.source_topics);
         topics.map(|name| name.as_str()).collect()
     }
 
-    /// What the group has committed for its input topics, and `with_repartition` also for its repartition topics.
+    /// The group's committed offsets for its input topics, and for its repartition topics if `with_repartition` is set.
     pub(super) async fn committed(
         &self,
         cluster: &Cluster,

@@ -1,8 +1,9 @@
 //! Which topics are an application's own, so that they may be deleted.
 //!
-//! A topic must pass three tests. The topology has it as a changelog or a repartition topic: a name alone says too
-//! little, since the topics of `shop-eu` begin like those of `shop`. It is no input, which the changelog of a table may
-//! be. And it has a name that Kafka Streams gives: a member may write any name into its topology.
+//! A topic must pass three tests. First, the topology lists it as a changelog or repartition topic. The name alone is
+//! not enough, since the topics of `shop-eu` begin like those of `shop`. Second, it is not an input topic, as the
+//! changelog of a table can be. Third, its name follows the naming scheme of Kafka Streams, because a member may put
+//! any name into its topology.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -13,7 +14,7 @@ use super::group::Group;
 use crate::group_admin::print_error;
 use crate::printable::cell;
 
-/// The topics that pass the first two tests.
+/// The changelog and repartition topics of the topology that are not input topics.
 fn declared(group: &Group) -> BTreeSet<&str> {
     let topics = group.subtopologies().iter().flat_map(|it| {
         it.repartition_source_topics
@@ -31,7 +32,7 @@ pub(super) fn own(group: &Group) -> BTreeSet<&str> {
     topics
 }
 
-/// As [`own`], and says which are left because of their names.
+/// Like [`own`], and also prints the topics that are kept because of their names.
 pub(super) fn all<'a>(group: &'a Group, out: &mut dyn Write) -> Result<BTreeSet<&'a str>> {
     let own = own(group);
     for topic in declared(group).difference(&own) {
@@ -44,7 +45,7 @@ pub(super) fn all<'a>(group: &'a Group, out: &mut dyn Write) -> Result<BTreeSet<
     Ok(own)
 }
 
-/// Whether Kafka Streams names an internal topic of this application so.
+/// Whether `topic` follows the naming scheme of Kafka Streams for internal topics of `application`.
 fn has_internal_name(topic: &str, application: &str) -> bool {
     const ENDS: [&str; 4] = [
         "-changelog",
@@ -52,7 +53,7 @@ fn has_internal_name(topic: &str, application: &str) -> bool {
         "-subscription-registration-topic",
         "-subscription-response-topic",
     ];
-    // The topics of a foreign-key join without a name have a number.
+    // The topics of an unnamed foreign-key join contain a number.
     const NUMBERED: [&str; 2] = [
         "-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION",
         "-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE",

@@ -24,7 +24,7 @@ use crate::group_admin::{
 };
 use crate::printable::cell;
 
-/// What messages call these groups.
+/// The name of this group type in messages.
 const KIND: &str = "streams";
 const STATES: [&str; 6] = [
     "Empty",
@@ -53,7 +53,7 @@ pub(super) async fn run(
         Action::ResetOffsets => reset::run(&arguments, &cluster, out).await,
         Action::DeleteOffsets => delete_offsets(options, &cluster, out).await,
     };
-    // Unlike those for other groups, Kafka's tool has an exit code for it.
+    // Unlike Kafka's other group tools, the Streams tool exits with 1 after an error from the cluster.
     let has_failed = result.as_ref().is_err_and(is_failure);
     report_failure(KIND, result, out)?;
     fail_if(has_failed)
@@ -66,7 +66,7 @@ fn fail_if(has_failed: bool) -> Result<()> {
     Ok(())
 }
 
-/// The groups that are named, or all.
+/// The groups named by `--group`, or all groups with `--all-groups`.
 async fn wanted(options: &GroupOptions, cluster: &Cluster) -> Result<Vec<String>, Failure> {
     if !options.all_groups {
         return Ok(options.group.clone());
@@ -114,7 +114,7 @@ async fn describe(
 /// How far the active tasks have read.
 async fn progress(cluster: &Cluster, group: &Group) -> Result<Vec<Progress>> {
     let partitions = group.active_partitions()?;
-    // The ends come last, so that none is older than a commit.
+    // Fetch the end offsets last, so that no end offset is older than a committed offset.
     let committed = group.committed(cluster, true).await.map_err(wrapped)?;
     let starts = cluster.all_offsets(partitions.clone(), EARLIEST).await?;
     let ends = cluster.all_offsets(partitions, LATEST).await?;

@@ -46,7 +46,8 @@ pub(super) async fn run(
         } else {
             None
         };
-        // Without its state, an application that goes on at its old offsets would compute wrong results.
+        // Delete internal topics only after a reset: an application that resumed at its old offsets without its state
+        // would compute wrong results.
         if let Some(offsets) = offsets.as_ref().filter(|_| options.execute) {
             committed::set(cluster, &id, offsets).await?;
             if let Ok(group) = &found {
@@ -62,7 +63,7 @@ pub(super) async fn run(
     }
 }
 
-/// Refuses, before anything is changed, to delete a topic that is none of these groups' own.
+/// Fails, before anything is changed, if a topic in `named` is not an internal topic of these groups.
 fn check_own(named: &[String], groups: &BTreeMap<String, Found>) -> Result<()> {
     let own = BTreeSet::from_iter(groups.values().flatten().flat_map(internal_topics::own));
     for topic in named {
@@ -123,7 +124,7 @@ async fn plan(
     let offsets = reset
         .offsets(cluster, id, partitions, async || current(true).await, out)
         .await?;
-    // A file without rows for the group is a refusal too.
+    // The reset also counts as refused if the file has no rows for the group.
     Ok(Some(offsets).filter(|it| !(it.is_empty() && (is_refused || has_file))))
 }
 
@@ -147,7 +148,7 @@ async fn delete_internal_topics(
         |error| vec![error],
         |all| all.into_iter().map(|(_, it)| it).collect(),
     );
-    // That one topic is gone already must not hide that another is still there.
+    // The error for an already deleted topic must not hide the failure to delete another topic.
     let unknown = ResponseError::UnknownTopicOrPartition;
     let reason = match errors.iter().find(|error| !error.is(unknown)) {
         Some(error) => format!("due to {}", error.in_full()),

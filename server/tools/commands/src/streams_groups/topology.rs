@@ -22,7 +22,7 @@ const SOURCE: i8 = 1;
 const PROCESSOR: i8 = 2;
 const SINK: i8 = 3;
 
-/// Prints the description, or why there is none; whether there is one.
+/// Prints the topology description, or why there is none. Returns whether there is a description.
 pub(super) fn print(group: &DescribedGroup, out: &mut dyn Write) -> Result<bool> {
     let id = cell(&group.group_id);
     let reason = match (

@@ -1,4 +1,4 @@
-//! More partitions, and the end of topics.
+//! Adds partitions to topics, and deletes topics.
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{
@@ -31,7 +31,8 @@ pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Res
     Ok(())
 }
 
-/// The replicas of the partitions that `topic` lacks, out of an assignment of all its partitions. `None` without one.
+/// The replicas of the partitions to add to `topic`, taken from an assignment of all its partitions. `None` without an
+/// assignment.
 fn new_replicas<'a>(topic: &TopicListing, assignment: &'a [Vec<i32>]) -> Option<&'a [Vec<i32>]> {
     let new = assignment.get(topic.partitions.len()..).unwrap_or_default();
     (!assignment.is_empty()).then_some(new)
@@ -48,7 +49,7 @@ pub(super) async fn delete(arguments: &TopicsArguments, cluster: &Cluster) -> Re
         .try_for_each(|(_, error)| Err(error.into()))
 }
 
-/// Deletes the topics with these names; returns the refusals of single ones.
+/// Deletes the topics with these names, and returns the errors of single topics.
 pub(crate) async fn delete_named(
     cluster: &Cluster,
     names: impl Iterator<Item = &str>,

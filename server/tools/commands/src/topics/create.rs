@@ -1,4 +1,4 @@
-//! A new topic.
+//! `topics --create`.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -13,7 +13,7 @@ use kafka_protocol::messages::CreateTopicsRequest;
 use super::arguments::TopicsArguments;
 use crate::lists::{java_int, joined};
 
-/// Creates the topic and says so.
+/// Creates the topic and prints a confirmation.
 pub(super) async fn create(
     arguments: &TopicsArguments,
     cluster: &Cluster,
@@ -64,7 +64,7 @@ fn request(name: &str, arguments: &TopicsArguments) -> Result<CreateTopicsReques
 /// Reads `1:2,2:3`: the replicas of each partition.
 ///
 /// # Errors
-/// In Kafka's words.
+/// When the input is invalid. The message is the same as Kafka's.
 pub(super) fn parse_assignment(text: &str) -> Result<Vec<Vec<i32>>> {
     let mut assignment: Vec<Vec<i32>> = Vec::new();
     if text.is_empty() {
@@ -91,7 +91,7 @@ pub(super) fn parse_assignment(text: &str) -> Result<Vec<Vec<i32>>> {
     Ok(assignment)
 }
 
-/// Reads `name=value`s; of a name that is there twice the later one counts.
+/// Parses `name=value` entries. If a name is repeated, the last value wins.
 fn parse_configs(texts: &[String]) -> Result<IndexMap<String, String>> {
     let mut configs = IndexMap::new();
     for text in texts {

@@ -1,4 +1,4 @@
-//! Topics with their partitions.
+//! `topics --describe`: fetches topics and their partitions.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -15,7 +15,7 @@ use super::reassignments::list_reassignments;
 use super::selection::existing;
 use crate::java_order::hash_map_order;
 
-/// Partitions of one response where the command line says nothing.
+/// The default of `--partition-size-limit-per-response`.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;
 
 pub(super) async fn describe(
@@ -89,7 +89,7 @@ async fn find(
     Ok(topics)
 }
 
-/// The topic with the id among all but, where that is asked for, Kafka's own; its name does not count.
+/// Finds the topic by id, ignoring `--topic`. Skips internal topics with `--exclude-internal`.
 async fn with_id(
     arguments: &TopicsArguments,
     cluster: &Cluster,
@@ -112,9 +112,9 @@ async fn with_id(
 }
 
 fn parse_id(text: &str) -> Result<Uuid> {
-    let id: TopicId = text
-        .parse()
-        .map_err(|_| anyhow!("{text} is no topic id: 22 characters in URL-safe base64"))?;
+    let id: TopicId = text.parse().map_err(|_| {
+        anyhow!("{text} is not a valid topic id: expected 22 characters in URL-safe base64")
+    })?;
     Ok(id.0)
 }
 

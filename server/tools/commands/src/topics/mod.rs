@@ -20,7 +20,7 @@ use self::arguments::{Action, check};
 use self::selection::chosen;
 use crate::error::{fail_on, reason, warn};
 
-/// Runs the tool. Kafka's reports what went wrong on stdout.
+/// Runs the tool. Errors go to stdout, as with Kafka's tool.
 pub(super) async fn run(arguments: TopicsArguments, out: &mut dyn Write) -> Result<()> {
     let action = check(&arguments)?;
     if !arguments.delete_config.is_empty() {
@@ -33,7 +33,7 @@ pub(super) async fn run(arguments: TopicsArguments, out: &mut dyn Write) -> Resu
     let done = act(action, &arguments, &cluster, out).await;
     let text = match done.map_err(Error::downcast::<KafkaError>) {
         Ok(()) => return Ok(()),
-        // This tool prints no class.
+        // Kafka's topics tool prints no exception class.
         Err(Ok(of_cluster)) => of_cluster.message,
         Err(Err(error)) => reason(error)?,
     };

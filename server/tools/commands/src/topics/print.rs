@@ -37,7 +37,7 @@ impl Filter {
         }
     }
 
-    /// Whether topics get a line: not where single partitions are looked for.
+    /// Whether each topic gets a summary line. It gets none when the filter selects single partitions.
     fn shows_topics(self) -> bool {
         !(self.under_replicated || self.unavailable || self.under_min_isr || self.at_min_isr)
     }
@@ -63,7 +63,7 @@ pub(super) fn settings(entries: Vec<DescribeConfigsResourceResult>) -> Vec<Setti
     settings
 }
 
-/// A topic and all that its lines need.
+/// A topic with all the data needed to print it.
 pub(super) struct TopicView<'a> {
     pub(super) topic: &'a TopicDescription,
     pub(super) configs: Vec<Setting>,
@@ -72,7 +72,7 @@ pub(super) struct TopicView<'a> {
 }
 
 impl TopicView<'_> {
-    /// Prints what the filter leaves.
+    /// Prints the lines that pass the filter.
     pub(super) fn print(&self, filter: Filter, out: &mut dyn Write) -> io::Result<()> {
         let has_overrides = self.configs.iter().any(|setting| !setting.is_default);
         if filter.shows_topics() && (!filter.overridden || has_overrides) {
@@ -141,7 +141,7 @@ impl TopicView<'_> {
         self.reassignments.get(&key)
     }
 
-    /// Replicas that the partition has when it is not being moved.
+    /// The partition's number of replicas, without the extra replicas of a reassignment.
     fn replication_factor(&self, partition: &PartitionInfo) -> usize {
         let moving = self.reassignment(partition).filter(|reassignment| {
             let mut changing = reassignment.adding.iter().chain(&reassignment.removing);

@@ -12,7 +12,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::OngoingPart
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Reassignment {
-    /// The current replicas, with those that come and go.
+    /// The current replicas, including those being added and removed.
     pub(crate) replicas: Vec<i32>,
     pub(crate) adding: Vec<i32>,
     pub(crate) removing: Vec<i32>,
@@ -32,7 +32,7 @@ impl From<&OngoingPartitionReassignment> for Reassignment {
 /// The reassignments under way of these partitions, or of all.
 ///
 /// # Errors
-/// When the controller refuses or nobody answers.
+/// When the controller rejects the request or no node answers.
 pub(crate) async fn list_reassignments(
     cluster: &Cluster,
     partitions: Option<&[TopicPartition]>,

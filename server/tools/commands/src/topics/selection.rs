@@ -7,7 +7,7 @@ use highwater_cluster_client::admin::{Cluster, TopicListing};
 use super::arguments::TopicsArguments;
 use crate::patterns::TopicPattern;
 
-/// The topics that `--topic` and `--exclude-internal` leave, by name.
+/// The topics that `--topic` and `--exclude-internal` select, by name.
 pub(super) async fn chosen(
     arguments: &TopicsArguments,
     cluster: &Cluster,
@@ -24,7 +24,7 @@ pub(super) async fn chosen(
     Ok(topics)
 }
 
-/// As [`chosen`]; a `--topic` that is none is an error, except with `--if-exists`.
+/// Like [`chosen`], but fails if `--topic` matches no topic, unless `--if-exists` is given.
 pub(super) async fn existing(
     arguments: &TopicsArguments,
     cluster: &Cluster,

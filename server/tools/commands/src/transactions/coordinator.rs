@@ -16,11 +16,11 @@ use crate::table::Table;
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// Only transactions that began longer ago than this; negative for all
+    /// List only transactions that have been running for longer than this many milliseconds; a negative value lists all
     #[arg(long, value_name = "MS", default_value_t = -1)]
     duration_filter: i64,
 
-    /// Only ids that match this as a whole
+    /// List only transactional ids that fully match this regular expression
     #[arg(long, value_name = "REGEX")]
     transactional_id_pattern: Option<String>,
 }

@@ -122,7 +122,7 @@ impl FindHanging {
     }
 }
 
-/// Removes the transactions that a coordinator is going to end.
+/// Removes from the candidates the transactions that a coordinator will still commit or abort.
 async fn remove_coordinated(
     cluster: &Cluster,
     open: &mut OpenTransactions,

@@ -26,7 +26,7 @@ pub struct TransactionsArguments {
 enum Command {
     /// Print the transactional ids and their states
     List(coordinator::List),
-    /// Print what the coordinator knows of a transactional id
+    /// Print the coordinator's state of a transactional id
     Describe {
         /// The transactional id
         #[arg(long, value_name = "ID")]
@@ -36,7 +36,7 @@ enum Command {
     DescribeProducers(partition::DescribeProducers),
     /// Abort a hanging transaction in one partition
     Abort(partition::Abort),
-    /// Print the open transactions that no coordinator will end
+    /// Find hanging transactions: open transactions that no coordinator will commit or abort
     FindHanging(hanging::FindHanging),
     /// Fence the producer of a transactional id and abort its transaction
     #[command(name = "forceTerminateTransaction", visible_alias = "force-terminate")]

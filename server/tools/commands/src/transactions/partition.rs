@@ -45,7 +45,7 @@ pub(super) struct DescribeProducers {
     #[command(flatten)]
     target: Target,
 
-    /// The replica to ask [default: the leader]
+    /// Id of the broker whose replica is queried [default: the leader]
     #[arg(long, value_name = "ID")]
     broker_id: Option<i32>,
 }
@@ -87,15 +87,15 @@ pub(super) struct Abort {
     #[arg(long, value_name = "OFFSET")]
     start_offset: Option<i64>,
 
-    /// The transaction's producer, in place of --start-offset
+    /// Producer id of the transaction to abort, instead of --start-offset
     #[arg(long, value_name = "ID")]
     producer_id: Option<i64>,
 
-    /// With --producer-id: its epoch
+    /// With --producer-id: the producer epoch
     #[arg(long, value_name = "EPOCH")]
     producer_epoch: Option<i16>,
 
-    /// With --producer-id: its latest coordinator epoch
+    /// With --producer-id: the producer's latest coordinator epoch
     #[arg(long, value_name = "EPOCH")]
     coordinator_epoch: Option<i32>,
 }
@@ -106,7 +106,7 @@ impl Abort {
             Some(offset) => self.starting_at(cluster, offset).await?,
             None => self.as_given()?,
         };
-        // A producer that never had a marker shows -1; 0 fences no coordinator.
+        // A producer without any transaction marker shows the coordinator epoch -1. Use 0, which fences no coordinator.
         spec.coordinator_epoch = spec.coordinator_epoch.max(0);
         let aborted = cluster.abort_transaction(&spec).await;
         aborted.map_err(failed_to(&format!("abort transaction {spec}")))

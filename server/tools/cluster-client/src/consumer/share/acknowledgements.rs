@@ -1,4 +1,4 @@
-//! Which of the fetched records are the consumer's, and what it has to say about them.
+//! Finds the fetched records that the consumer has acquired, and collects their acknowledgements.
 
 use highwater_wire::messages::share_fetch_response::AcquiredRecords;
 
@@ -7,14 +7,14 @@ use crate::consumer::Fetched;
 /// The protocol's type of acknowledgement for an offset without a record.
 const GAP: i8 = 0;
 
-/// What became of a record.
+/// The outcome of processing a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acknowledgement {
-    /// It is done.
+    /// The record was processed.
     Accept = 1,
-    /// It is to be delivered again, up to the group's limit.
+    /// The record should be delivered again, up to the group's delivery limit.
     Release = 2,
-    /// It cannot be done, and is not to be delivered again.
+    /// The record cannot be processed, and must not be delivered again.
     Reject = 3,
 }
 
@@ -26,7 +26,7 @@ pub(super) struct Run {
     pub(super) type_: i8,
 }
 
-/// The runs in ascending order, as a leader wants them, with equal neighbours joined.
+/// Sorts the runs by offset, as the leader requires, and merges adjacent runs of the same type.
 pub(super) fn joined(mut runs: Vec<Run>) -> Vec<Run> {
     runs.sort_by_key(|run| run.first);
     runs.dedup_by(|next, run| {

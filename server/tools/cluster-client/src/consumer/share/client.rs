@@ -1,5 +1,5 @@
-//! [`ShareConsumer`]: heartbeats, metadata and the sessions with the leaders, side by side, so that a node that does not
-//! answer holds up no other.
+//! [`ShareConsumer`] runs heartbeats, metadata requests and share sessions concurrently, so that an unresponsive node
+//! does not block the others.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -21,17 +21,17 @@ use crate::consumer::client::{CLOSE_TIMEOUT, METADATA_INTERVAL};
 use crate::consumer::{Received, records};
 use crate::warnings::warn;
 
-/// A record that the consumer holds until it acknowledges it, closes, or its lock runs out.
+/// A record that the consumer holds until the record is acknowledged, its lock expires, or the consumer closes.
 #[derive(Debug, Clone)]
 pub struct Delivery {
     pub received: Received,
-    /// How often it was delivered in its group, this time included.
+    /// How often the record was delivered in its group, including this delivery.
     pub count: i16,
-    /// What it is acknowledged with.
+    /// The handle with which the record is acknowledged.
     pub receipt: Receipt,
 }
 
-/// Which record was delivered, and by whom.
+/// Identifies a delivered record and the leader that delivered it.
 #[derive(Debug, Clone, Copy)]
 pub struct Receipt {
     leader: i32,
@@ -48,7 +48,7 @@ enum Answer {
 /// A member of a share group that reads one topic.
 pub struct ShareConsumer {
     cluster: Rc<Cluster>,
-    /// For heartbeats, which must not wait behind fetches.
+    /// A separate client, so that heartbeats do not queue behind fetches.
     coordinators: Rc<Cluster>,
     config: ShareConsumerConfig,
     topic: String,
@@ -57,14 +57,15 @@ pub struct ShareConsumer {
     leaders: BTreeMap<PartitionId, i32>,
     sessions: BTreeMap<i32, Session>,
     in_flight: FuturesUnordered<LocalBoxFuture<'static, Answer>>,
-    /// Leaders with a request on its way.
+    /// The leaders with a request in flight.
     busy: BTreeSet<i32>,
     deliveries: VecDeque<Delivery>,
-    /// Whether the topic was asked for, which creates it where the cluster does so. The group is joined after that.
+    /// Whether the topic's metadata was requested, which may auto-create the topic. The group is joined only after
+    /// that.
     has_asked: bool,
-    /// `None` while one is on its way.
+    /// When the next heartbeat is due; `None` while a heartbeat is in flight.
     next_heartbeat: Option<Instant>,
-    /// When leaders may be looked up; `None` while they are.
+    /// The earliest time for the next lookup of leaders; `None` while a lookup is in flight.
     next_look_up: Option<Instant>,
     /// The last error that was warned of, so that the warning is not repeated.
     told: Option<KafkaError>,
@@ -101,13 +102,13 @@ impl ShareConsumer {
         })
     }
 
-    /// Whether a record is here already.
+    /// Whether a fetched record is buffered, so that `next` need not wait.
     pub fn has_received(&self) -> bool {
         !self.deliveries.is_empty()
     }
 
-    /// From now on no fetch asks for more than so many records. A record that is fetched in vain has used up one of
-    /// its deliveries.
+    /// Limits all later fetches to `records` records, because a record that is fetched but not processed still uses up
+    /// a delivery attempt.
     pub fn ask_for_at_most(&mut self, records: u64) {
         let records = i32::try_from(records).unwrap_or(i32::MAX);
         self.config.max_records = self.config.max_records.min(records.max(1));
@@ -116,7 +117,7 @@ impl ShareConsumer {
     /// The next record; `None` when there is none until the deadline. Nothing is lost when the future is dropped.
     ///
     /// # Errors
-    /// When nothing can be read any more.
+    /// When a request fails with an error that retrying cannot fix.
     pub async fn next(
         &mut self,
         deadline: Option<Instant>,
@@ -140,8 +141,8 @@ impl ShareConsumer {
         }
     }
 
-    /// Says what became of a record, once. That goes to the leader with the next fetch, or at the close; a warning
-    /// tells if it fails.
+    /// Acknowledges a record. The acknowledgement is sent with the next fetch or on closing, and a failure is reported
+    /// as a warning.
     pub fn acknowledge(&mut self, receipt: Receipt, acknowledgement: Acknowledgement) {
         let run = Run {
             first: receipt.offset,
@@ -152,7 +153,7 @@ impl ShareConsumer {
         session.acknowledge(receipt.partition, run);
     }
 
-    /// Begins a heartbeat if it is time to; else returns when it will be.
+    /// Starts a heartbeat if one is due. Otherwise returns when the next one is due.
     fn beat(&mut self) -> Option<Instant> {
         let due = self.next_heartbeat.filter(|_| self.has_asked)?;
         if Instant::now() < due {
@@ -167,7 +168,7 @@ impl ShareConsumer {
         None
     }
 
-    /// Begins a look-up of leaders if one is missing and it is time to; if it is too early, returns when it will be.
+    /// Starts a lookup if a leader is missing. If the lookup is not due yet, returns when it will be.
     fn look_up(&mut self) -> Option<Instant> {
         let mut assigned = self.member.assigned.iter();
         let is_needed = !self.has_asked || assigned.any(|it| !self.leaders.contains_key(it));
@@ -185,7 +186,7 @@ impl ShareConsumer {
         None
     }
 
-    /// Goes on with each session that is not waiting for an answer; one without any of these partitions is closed.
+    /// Sends the next request of each idle share session. Closes the sessions that have none of `partitions`.
     fn ask_leaders(&mut self, partitions: BTreeSet<PartitionId>) {
         let mut of_leader: BTreeMap<i32, BTreeSet<PartitionId>> = BTreeMap::new();
         for partition in partitions {
@@ -214,7 +215,7 @@ impl ShareConsumer {
         }
     }
 
-    /// Takes up an answer, and fails only with what no other attempt will mend.
+    /// Handles a response. Fails only on a non-retriable error.
     fn settle(&mut self, answer: Answer) -> Result<(), KafkaError> {
         let after_backoff = Instant::now() + self.config.retry_backoff;
         let result = match answer {
@@ -235,8 +236,8 @@ impl ShareConsumer {
         result.or_else(|error| self.bear(error))
     }
 
-    /// Returns an error that retrying will not mend. Of the others, it warns of those that are unusual: a failed
-    /// connection, an unknown server error, or no free share session.
+    /// Returns `error` if retrying cannot fix it. Otherwise warns if the error is unusual: a failed connection, an
+    /// unknown server error, or no free share session.
     fn bear(&mut self, error: KafkaError) -> Result<(), KafkaError> {
         use ResponseError::*;
         let is_notable = match error.kind() {
@@ -342,7 +343,7 @@ impl ShareConsumer {
     /// Sends the last acknowledgements, releases all other records that were fetched, and leaves the group.
     ///
     /// # Errors
-    /// When a node refuses for good, or the coordinator or a leader does not answer in time.
+    /// When a node returns a non-retriable error, or the coordinator or a leader does not answer in time.
     pub async fn close(mut self) -> Result<(), KafkaError> {
         let closing = async {
             let mut result = Ok(());

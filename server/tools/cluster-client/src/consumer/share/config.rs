@@ -23,7 +23,8 @@ const REFUSED: &[&str] = &[
     "value.deserializer",
 ];
 
-/// Properties of other consumers, which Kafka refuses too: most are settings of the group here.
+/// Properties of ordinary consumers, which Kafka's share consumer also rejects. For share groups, most are group
+/// settings.
 const OF_OTHER_CONSUMERS: &[&str] = &[
     "auto.offset.reset",
     "enable.auto.commit",
@@ -40,9 +41,9 @@ const OF_OTHER_CONSUMERS: &[&str] = &[
 #[derive(Debug, Clone, PartialEq)]
 pub struct ShareConsumerConfig {
     pub(super) group: String,
-    /// Records that a fetch asks for.
+    /// The number of records that a fetch asks for.
     pub(super) max_records: i32,
-    /// Whether a fetch must keep to that number, or may go on to the end of a batch (KIP-1206).
+    /// Whether `max_records` is a strict limit, or a fetch may continue to the end of a batch (KIP-1206).
     pub(super) is_record_limit: bool,
     pub(super) fetch_min_bytes: i32,
     pub(super) fetch_max_bytes: i32,
@@ -51,10 +52,10 @@ pub struct ShareConsumerConfig {
 }
 
 impl ShareConsumerConfig {
-    /// Reads the properties; what is not set has Kafka's default.
+    /// Parses the properties, with Kafka's defaults for those that are not set.
     ///
     /// # Errors
-    /// Without a group, and for a property that is wrong or not supported.
+    /// When `group.id` is missing, or a property is invalid or not supported.
     pub fn of(properties: &ClientProperties) -> Result<Self, KafkaError> {
         let misplaced = OF_OTHER_CONSUMERS.iter().copied();
         let misplaced = Vec::from_iter(misplaced.filter(|key| properties.get(key).is_some()));

@@ -1,4 +1,4 @@
-//! Membership of a share group. Nothing is revoked: a member takes up each assignment at once.
+//! Membership of a share group. There is no revocation: a member applies each assignment immediately.
 //!
 //! Every heartbeat names the topic, so every answer has the assignment, and one that is lost does no harm.
 
@@ -16,7 +16,7 @@ use super::PartitionId;
 use crate::admin::{Cluster, KafkaError};
 use crate::consumer::member::{FENCED, JOINING, LEAVING};
 
-/// What a coordinator has answered.
+/// The result of a heartbeat request.
 pub(super) type Beat = Result<ShareGroupHeartbeatResponse, KafkaError>;
 
 pub(super) struct Member {
@@ -48,10 +48,10 @@ impl Member {
             .with_member_epoch(epoch)
     }
 
-    /// Takes up an answer; returns the time until the next heartbeat.
+    /// Handles a heartbeat response, and returns the time until the next heartbeat.
     ///
     /// # Errors
-    /// Those of the heartbeat. That the member was put out is retriable: it joins again.
+    /// When the heartbeat failed. Being fenced is retriable, because the member joins again.
     pub(super) fn on_beat(&mut self, beat: Beat) -> Result<Duration, KafkaError> {
         match beat {
             Ok(response) => {
@@ -75,7 +75,7 @@ impl Member {
             }
             Err(error) if error.is_unsupported() => Err(KafkaError::with_text(
                 ResponseError::UnsupportedVersion,
-                "The cluster does not serve share groups, or its feature share.version is 0.",
+                "The cluster does not support share groups, or its feature share.version is 0.",
             )),
             Err(error) => Err(error),
         }
@@ -84,7 +84,7 @@ impl Member {
     /// Leaves the group.
     ///
     /// # Errors
-    /// When the coordinator does not answer; it will put the member out then.
+    /// When the coordinator does not answer. It then removes the member after the session timeout.
     pub(super) async fn leave(&self, cluster: &Cluster) -> Result<(), KafkaError> {
         if self.epoch == JOINING {
             return Ok(());

@@ -1,4 +1,4 @@
-//! A share consumer (KIP-932): a member of a share group, which is lent records and says what became of each.
+//! A share consumer (KIP-932): a member of a share group, which acquires records and acknowledges each of them.
 
 mod acknowledgements;
 mod client;

@@ -1,4 +1,4 @@
-//! The share session with one leader: what is asked next, and what comes of it. One request is under way at a time.
+//! The share session with one leader: its requests and responses. One request is in flight at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ const CLOSING: i32 = -1;
 
 type Runs = BTreeMap<PartitionId, Vec<Run>>;
 
-/// A session as the member knows it; by default one that is not open.
+/// The member's view of a share session. The default is a session that is not open.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     /// The epoch of the next request.
@@ -43,7 +43,7 @@ pub(super) struct Request {
     forgotten: Option<Vec<PartitionId>>,
 }
 
-/// What a leader says about a partition.
+/// The leader's response for one partition.
 pub(super) struct Found {
     pub(super) partition: PartitionId,
     pub(super) acknowledged: Result<(), KafkaError>,
@@ -74,7 +74,7 @@ impl Session {
             });
         }
         self.epoch = epoch.checked_add(1).unwrap_or(1);
-        // A fetch that names a partition reads it too.
+        // A ShareFetch also fetches from every partition that it acknowledges, so all of them must be wanted.
         let may_fetch = partitions.keys().all(|named| wanted.contains(named));
         let forgotten = may_fetch.then(|| {
             for added in wanted.difference(&self.partitions) {
@@ -93,13 +93,13 @@ impl Session {
 }
 
 impl Request {
-    /// The partitions for which it has acknowledgements.
+    /// The partitions for which this request carries acknowledgements.
     pub(super) fn acknowledged(&self) -> impl Iterator<Item = PartitionId> {
         let partitions = self.partitions.iter();
         partitions.filter_map(|(partition, runs)| (!runs.is_empty()).then_some(*partition))
     }
 
-    /// Sends it for the member with this id.
+    /// Sends the request on behalf of the given member.
     pub(super) async fn send(
         &self,
         leader: &Client,
@@ -212,7 +212,7 @@ impl Request {
     }
 }
 
-/// One `topic` for each topic id, with its partitions.
+/// Groups partitions by topic id, and calls `topic` to build the entry for each id.
 fn by_id<P, T>(
     partitions: impl Iterator<Item = (Uuid, P)>,
     topic: impl Fn(Uuid, Vec<P>) -> T,

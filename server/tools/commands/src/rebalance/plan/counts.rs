@@ -1,15 +1,16 @@
 //! Evens out how many replicas, or how many leaders, the brokers have, in total and of each topic, with the fewest
 //! moves.
 //!
-//! This is a flow of minimal cost, found by cancelling negative cycles. A replica or a leadership travels
+//! This is a minimum-cost flow problem, solved by cancelling negative cycles. A replica or a leadership travels
 //!
 //! ```text
 //! cluster -> broker -> its share of a topic -> another broker's share of that topic -> that broker -> cluster
 //! ```
 //!
-//! and each edge costs what it adds to the unevenness of the totals, to that of the topic, or to the moves. A cycle
-//! that costs less than nothing is thus an improvement, and without one there is none. It may pass through several
-//! shares, where racks allow no direct step, and through several topics, so that brokers give one and get another.
+//! and the cost of each edge is what it adds to the imbalance of the totals, to the imbalance of the topic, or to the
+//! number of moves. So a cycle with a negative cost is an improvement, and without such a cycle no improvement exists.
+//! A cycle may pass through several shares if racks allow no direct step, and through several topics, so that a broker
+//! gives up a replica of one topic and receives a replica of another.
 
 use std::collections::VecDeque;
 use std::iter::successors;
@@ -18,13 +19,13 @@ use super::Priority;
 use super::layout::{Layout, Role};
 use super::steps::{Step, Steps};
 
-/// Three numbers in one, of which each outweighs the next: two kinds of unevenness, and moves.
+/// Three costs packed into one number, most significant first: two kinds of imbalance, and the number of moves.
 type Cost = i128;
 
-/// In a large cluster, the last cycles that only save a move are rare and slow to find. So the search gives those up
-/// once it has made this many visits to topics, and two to each, beyond those that its cycles have paid for.
+/// The search's budget of topic visits, to which two visits per topic are added. Once the budget is used up, the search
+/// ignores cycles that only save a move, because in a large cluster the last of those are rare and slow to find.
 const PATIENCE: usize = 10_000;
-/// How many visits a cycle pays for.
+/// How many visits each cycle that is found adds back to the budget.
 const VISITS_PER_CYCLE: usize = 50;
 
 /// Follows cycles until none is left that improves the layout.
@@ -65,7 +66,7 @@ pub(super) fn even_out(layout: &mut Layout<'_>, role: Role, priority: Priority) 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Node {
     broker: usize,
-    /// `None` for the broker as a whole.
+    /// The topic of this share, or `None` for the broker as a whole.
     topic: Option<usize>,
 }
 
@@ -76,14 +77,14 @@ struct Path {
     cost: Cost,
     /// The index of the path that is one edge shorter.
     before: Option<usize>,
-    /// That of the last edge, if it is a step between two shares.
+    /// The price of the last edge, if that edge is a step between two shares.
     price: Option<i8>,
 }
 
-/// The steps of a cycle that has been followed. All paths are out of date then.
+/// The steps of a cycle that has been applied to the layout, which invalidates all paths.
 struct Cycle(Vec<Step>);
 
-/// The cheapest paths from the cluster (Bellman and Ford), a topic at a time.
+/// A Bellman-Ford search for the cheapest paths from the cluster, one topic at a time.
 struct Search<'a, 'b> {
     steps: Steps<'a, 'b>,
     open: Vec<usize>,
@@ -132,7 +133,7 @@ impl<'a, 'b> Search<'a, 'b> {
         self.to_brokers = brokers.collect();
     }
 
-    /// What it costs to make the count of a node `more` than it is, from one less.
+    /// The cost of raising a node's count from `count + more - 1` to `count + more`.
     fn marginal(&self, node: Node, more: i64) -> Cost {
         let layout = &*self.steps.layout;
         let (totals, weight) = match node.topic {
@@ -150,7 +151,7 @@ impl<'a, 'b> Search<'a, 'b> {
         -self.marginal(node, 0)
     }
 
-    /// Lengthens the paths to the brokers through a topic; returns whether that gave a cheaper one.
+    /// Extends the paths to the brokers through `topic`. Returns whether a cheaper path was found.
     fn visit(&mut self, topic: usize) -> Result<bool, Cycle> {
         let known = self.paths.len();
         let to_shares = self.paths_to_shares(topic)?;
@@ -199,7 +200,7 @@ impl<'a, 'b> Search<'a, 'b> {
         Ok(to_shares)
     }
 
-    /// Goes on from the shares to their brokers, and from there to the cluster, the best cycle first.
+    /// Extends the paths from the shares to their brokers, and from there to the cluster, trying the best cycle first.
     fn return_to_brokers(&mut self, to_shares: &[usize]) -> Result<bool, Cycle> {
         let paths = self.open.iter().map(|&broker| {
             let share = self.paths[to_shares[broker]];
@@ -245,8 +246,8 @@ impl<'a, 'b> Search<'a, 'b> {
         Ok(is_cheaper)
     }
 
-    /// Gives a path an index. One that comes back to a node ends in a cycle, which is followed and returned if it
-    /// is an improvement, and otherwise left out.
+    /// Stores a path and returns its index. If the path revisits a node, its cycle is applied and returned if it is an
+    /// improvement, and otherwise dropped.
     fn add(&mut self, path: Path) -> Result<usize, Cycle> {
         let earlier = self.trail(path).find(|(_, it)| it.end == path.end);
         let Some((index, earlier)) = earlier else {
@@ -259,13 +260,14 @@ impl<'a, 'b> Search<'a, 'b> {
         Ok(index)
     }
 
-    /// The paths with which `path` begins, and their indexes, the longest first.
+    /// The prefixes of `path` with their indexes, longest first.
     fn trail(&self, path: Path) -> impl Iterator<Item = (usize, Path)> {
         let indexes = successors(path.before, |index| self.paths[*index].before);
         indexes.map(|index| (index, self.paths[index]))
     }
 
-    /// Takes the steps that `path` has more than the one at index `start`, if they go together. That ends the search.
+    /// Applies the steps of `path` after its prefix at index `start`, if they are compatible. Applying them ends the
+    /// search.
     fn follow(&mut self, mut path: Path, start: Option<usize>) -> Result<(), Cycle> {
         let mut steps = Vec::new();
         for (index, before) in self.trail(path) {

@@ -15,22 +15,22 @@ const NEGLIGIBLE_BYTES: i64 = 1 << 20;
 /// A replica that one broker could give to another.
 #[derive(Debug, Clone, Copy)]
 struct Offer {
-    /// `None` for giving nothing in return.
+    /// The replica's partition, or `None` if the broker gives nothing in return.
     partition: Option<usize>,
     topic: Option<usize>,
     price: i8,
     is_leader: bool,
     bytes: i64,
-    /// If nothing of its topic comes in return.
+    /// The harm of the move if no replica of the same topic comes in return.
     harm: Harm,
 }
 
-/// How much less even topics become in their replicas, and in their leaders.
+/// How much the topics' imbalance of replicas, and of leaders, increases.
 type Harm = [i64; 2];
 
 const HARMLESS: Harm = [0, 0];
 
-/// What the fuller broker gives, and what it gets.
+/// The replica that the fuller broker gives, and the replica that it receives.
 type Exchange = (Offer, Offer);
 
 fn harm((given, returned): &Exchange) -> Harm {
@@ -118,7 +118,8 @@ fn offers(layout: &Layout<'_>, from: usize, to: usize) -> Vec<Offer> {
     offers.collect()
 }
 
-/// What `empty` could give in return. With fewer replicas than `full`, it may also give nothing.
+/// The replicas that broker `empty` could give in return. If it has fewer replicas than `full`, it may also give
+/// nothing.
 fn returns(layout: &Layout<'_>, full: usize, empty: usize) -> Vec<Offer> {
     let mut returns = offers(layout, empty, full);
     if layout.totals[empty].replicas < layout.totals[full].replicas {

@@ -13,14 +13,14 @@ use super::{Broker, BrokerState, Partition};
 /// What a broker can pass on to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// A replica, with the preferred leadership if it has that.
+    /// A replica, together with the preferred leadership if the replica has it.
     Replica,
     /// The preferred leadership alone, to another replica.
     Leader,
 }
 
 impl Role {
-    /// Those of a partition's voters that have the role.
+    /// The entries of a partition's `voters` that have this role.
     pub(super) fn among(self, voters: &[usize]) -> &[usize] {
         match self {
             Role::Replica => voters,
@@ -46,14 +46,14 @@ impl Totals {
     }
 }
 
-/// A partition and its place.
+/// A partition and its placement in the plan so far.
 #[derive(Debug)]
 pub(super) struct Placed<'a> {
     pub(super) found: &'a Partition,
     /// The index of `found` among the partitions that were given.
     position: usize,
     pub(super) topic: usize,
-    /// The replicas that are no observers, the preferred leader first.
+    /// The replicas that are not observers, with the preferred leader first.
     pub(super) voters: Vec<usize>,
     /// The voters before the round.
     original: Vec<usize>,
@@ -61,32 +61,32 @@ pub(super) struct Placed<'a> {
     is_wider: bool,
     /// The replicas that observe, without those on drained brokers.
     observers: Vec<usize>,
-    /// Whether it must stay as it is.
+    /// Whether the plan must leave this partition unchanged.
     pub(super) is_fixed: bool,
 }
 
-/// All partitions and their places.
+/// The placement of all partitions in the plan so far.
 #[derive(Debug)]
 pub(super) struct Layout<'a> {
     pub(super) brokers: &'a [Broker],
     /// For each broker, the first broker of its rack.
     racks: Vec<usize>,
-    /// Topic by topic, and otherwise shuffled, so that neighbours are a fair sample.
+    /// The partitions, grouped by topic and otherwise shuffled, so that adjacent entries are a fair sample.
     pub(super) partitions: Vec<Placed<'a>>,
-    /// By topic, its partitions.
+    /// For each topic, its range in `partitions`.
     pub(super) topics: Vec<Range<usize>>,
     /// For each broker, the partitions of which it is a voter.
     pub(super) held: Vec<BTreeSet<usize>>,
-    /// By broker.
+    /// The totals of each broker.
     pub(super) totals: Vec<Totals>,
-    /// By topic, then by broker.
+    /// The totals indexed by topic, then by broker.
     pub(super) topic_totals: Vec<Vec<Totals>>,
-    /// Its seed is fixed, so that the plan that was printed is the one that is carried out.
+    /// The seed is fixed, so that `--execute` computes the same plan that was printed before.
     pub(super) random: Rng,
 }
 
 impl<'a> Layout<'a> {
-    /// The cluster as it is.
+    /// Builds the layout of the cluster's current assignment.
     ///
     /// # Errors
     /// When a replica is on none of `brokers`.
@@ -99,7 +99,7 @@ impl<'a> Layout<'a> {
             let mut is_fixed = found.is_offline;
             for id in &found.replicas {
                 let broker: usize = *indexes.get(id).with_context(|| {
-                    format!("Broker {id} has replicas but is not running. Start it, or give --drain {id}.")
+                    format!("Broker {id} has replicas but is not running. Start it, or move its replicas with --drain {id}.")
                 })?;
                 is_fixed |= brokers[broker].state == BrokerState::Cordoned;
                 if !found.observers.contains(id) {
@@ -150,7 +150,7 @@ impl<'a> Layout<'a> {
         Ok(layout)
     }
 
-    /// Forgets how the replicas have come to where they are.
+    /// Makes the current placement the baseline against which the next round counts its moves.
     pub(super) fn start_round(&mut self) {
         self.random = Rng::with_seed(0);
         for placed in &mut self.partitions {
@@ -159,8 +159,8 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// What a plan lowers, the most important first: the replicas on drained brokers, and then sums of squares, which
-    /// are least when the brokers have the same.
+    /// The measures that a plan minimises, most important first: the replicas on drained brokers, and then sums of
+    /// squares, which are lowest when the brokers are balanced.
     pub(super) fn unevenness(&self) -> [i128; 6] {
         let brokers = self.brokers.iter().zip(&self.totals);
         let drained = brokers.filter(|(broker, _)| broker.state == BrokerState::Drained);
@@ -178,7 +178,7 @@ impl<'a> Layout<'a> {
         ]
     }
 
-    /// The brokers that are evened out.
+    /// The brokers to balance: those that are neither cordoned nor drained.
     pub(super) fn open(&self) -> impl Iterator<Item = usize> + Clone + use<'a> {
         let brokers = self.brokers;
         (0..brokers.len()).filter(move |broker| brokers[*broker].state == BrokerState::Open)
@@ -189,7 +189,7 @@ impl<'a> Layout<'a> {
         self.partitions[partition].found.bytes as i64
     }
 
-    /// What a broker has of the partition's topic.
+    /// The broker's totals for the partition's topic.
     pub(super) fn of_topic(&self, partition: usize, broker: usize) -> Totals {
         self.topic_totals[self.partitions[partition].topic][broker]
     }
@@ -222,7 +222,7 @@ impl<'a> Layout<'a> {
         crowding
     }
 
-    /// Whether the partition is spread over the racks as well as now, or as before the round, with `to` for `from`.
+    /// Whether replacing `from` by `to` spreads the partition over the racks as well as now, or as before the round.
     fn keeps_racks(&self, partition: usize, from: usize, to: usize) -> bool {
         let placed = &self.partitions[partition];
         let is_as_before = || {
@@ -235,8 +235,8 @@ impl<'a> Layout<'a> {
             || placed.is_wider && is_as_before()
     }
 
-    /// How many moves the round gains if `from` passes its role on to the open broker `to`: 1 for a new move, 0 for
-    /// another destination of a move, -1 for a move that is taken back. `None` if it may not.
+    /// How the round's number of moves changes if `from` passes its role to the open broker `to`: 1 for a new move, 0
+    /// for a redirected move, -1 for an undone move. `None` if the step is not allowed.
     pub(super) fn price(&self, role: Role, partition: usize, from: usize, to: usize) -> Option<i8> {
         let placed = &self.partitions[partition];
         let is_allowed = match role {
@@ -247,7 +247,7 @@ impl<'a> Layout<'a> {
         (is_allowed && !placed.is_fixed).then(|| is_new(to) - is_new(from))
     }
 
-    /// Has `from` pass its role on. Passing it back restores the layout.
+    /// Passes the role from broker `from` to broker `to`. Passing it back restores the layout.
     pub(super) fn pass(&mut self, role: Role, partition: usize, from: usize, to: usize) {
         self.count(partition, -1);
         for voter in &mut self.partitions[partition].voters {
@@ -268,7 +268,7 @@ impl<'a> Layout<'a> {
         self.count(partition, 1);
     }
 
-    /// Adds the partition to its brokers' totals so many times.
+    /// Adds the partition to its brokers' totals, multiplied by `times`. A negative factor removes it.
     fn count(&mut self, partition: usize, times: i64) {
         let bytes = self.bytes(partition);
         let placed = &self.partitions[partition];
@@ -289,7 +289,7 @@ impl<'a> Layout<'a> {
             let replicas = placed.voters.iter().chain(&placed.observers);
             let replicas = Vec::from_iter(replicas.map(|broker| self.brokers[*broker].id));
             let found = &placed.found.replicas;
-            // Another order of the followers is not worth a request.
+            // A change in the order of the followers alone is not worth a reassignment.
             let leader = found.iter().find(|id| !placed.found.observers.contains(id));
             let is_same = leader.is_none_or(|id| replicas.first() == Some(id))
                 && found.iter().all(|id| replicas.contains(id));

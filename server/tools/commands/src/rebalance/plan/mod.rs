@@ -21,11 +21,12 @@ use self::layout::{Layout, Role};
 /// What a plan may do with a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BrokerState {
-    /// It gets its share.
+    /// The broker receives its share of replicas.
     Open,
-    /// The controller refuses every list of replicas that names it, so its partitions stay as they are.
+    /// The broker's partitions stay unchanged, because the controller rejects every replica list that includes the
+    /// broker.
     Cordoned,
-    /// It gives up all replicas.
+    /// All replicas move off the broker.
     Drained,
 }
 
@@ -33,35 +34,36 @@ pub(super) enum BrokerState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Broker {
     pub(super) id: i32,
-    /// Brokers without a rack are one rack.
+    /// All brokers without a rack count as one rack.
     pub(super) rack: Option<String>,
     pub(super) state: BrokerState,
 }
 
-/// A partition as the plan finds it.
+/// A partition before the plan is applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Partition {
     pub(super) name: TopicPartition,
-    /// Its brokers, the preferred leader first.
+    /// The ids of the replicas' brokers, with the preferred leader first.
     pub(super) replicas: Vec<i32>,
-    /// The brokers on which a replica of its topic only observes. Such a replica neither comes nor moves.
+    /// The brokers on which replicas of this topic are observers. A plan neither adds nor moves an observer.
     pub(super) observers: Vec<i32>,
     /// The size of one replica.
     pub(super) bytes: u64,
-    /// Whether it lacks a leader or a replica, so that a reassignment would not end.
+    /// Whether the partition has no leader or has an offline replica, so that a reassignment would never finish.
     pub(super) is_offline: bool,
 }
 
 /// Which counts are evened out at the expense of the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Priority {
-    /// What the brokers have of each topic.
+    /// Each broker's counts per topic.
     Topics,
-    /// What they have in all.
+    /// Each broker's counts over all topics.
     Totals,
 }
 
-/// The totals have the last word. Topics go first so that they give way only where nothing else evens out the totals.
+/// The totals are balanced last, so they take precedence. Topics are balanced first, so that a topic ends up uneven
+/// only if nothing else balances the totals.
 const PRIORITIES: [Priority; 2] = [Priority::Topics, Priority::Totals];
 
 /// The replicas that each of the partitions should have, in their order.
@@ -79,7 +81,7 @@ pub(super) fn plan(brokers: &[Broker], partitions: &[Partition]) -> Result<Vec<V
         }
         for priority in PRIORITIES {
             counts::even_out(&mut layout, Role::Leader, priority);
-            // Exchanges cost further moves, so they come only when another order of the replicas is not enough.
+            // Exchanges cost additional moves, so they are used only when reordering replicas is not enough.
             exchanges::even_out_leaders(&mut layout, priority);
         }
         while exchanges::even_out_bytes(&mut layout) {}
@@ -108,7 +110,7 @@ fn drain(layout: &mut Layout<'_>) -> Result<()> {
             );
             ensure!(
                 !placed.is_fixed,
-                "{refusal} is also on a cordoned broker. Drain that one too, or lift its cordon."
+                "{refusal} is also on a cordoned broker. Drain that broker too, or uncordon it."
             );
             if !placed.voters.contains(&from) {
                 continue;

@@ -16,15 +16,15 @@ pub(super) struct Step {
     pub(super) price: i8,
 }
 
-/// From a broker, to a broker, at each of [`PRICES`]: how many partitions of a topic could take that step. The row of
-/// a broker that has nothing to pass on may be empty.
+/// How many partitions of a topic could take a step, indexed by source broker, destination broker and entry of
+/// [`PRICES`]. The row of a broker that has nothing to pass on may be empty.
 type Ways = Vec<Vec<[i32; 3]>>;
 
 /// The steps that are possible in a layout.
 pub(super) struct Steps<'a, 'b> {
     pub(super) layout: &'a mut Layout<'b>,
     pub(super) role: Role,
-    /// By topic; counted when they are first needed.
+    /// The possible steps of each topic, counted on first use.
     ways: Vec<Option<Ways>>,
 }
 
@@ -49,15 +49,15 @@ impl<'a, 'b> Steps<'a, 'b> {
         ways[from].iter().enumerate().filter_map(lowest).collect()
     }
 
-    /// Frees what is known of a topic if it is soon counted again, so that memory does not grow with the number of
-    /// topics times the square of the number of brokers.
+    /// Frees a topic's counts if they are cheap to recompute, so that memory does not grow with the number of topics
+    /// times the square of the number of brokers.
     pub(super) fn release(&mut self, topic: usize) {
         if self.layout.topics[topic].len() < self.layout.brokers.len() {
             self.ways[topic] = None;
         }
     }
 
-    /// Takes all steps, or none if an earlier one rules out a later one; returns which.
+    /// Applies all steps, or none if an earlier step rules out a later one. Returns whether they were applied.
     pub(super) fn take_all(&mut self, steps: &[Step]) -> bool {
         let [step, later @ ..] = steps else {
             return true;
@@ -113,7 +113,7 @@ impl<'a, 'b> Steps<'a, 'b> {
     }
 }
 
-/// Adds the steps that a partition could take so many times.
+/// Adds `times` to the count of each step that the partition could take.
 fn count_ways(ways: &mut Ways, layout: &Layout<'_>, role: Role, partition: usize, times: i32) {
     for &from in role.among(&layout.partitions[partition].voters) {
         ways[from].resize(layout.brokers.len(), [0; 3]);

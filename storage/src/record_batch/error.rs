@@ -5,7 +5,7 @@
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// Fewer bytes than the batch's header or its length field promise.
-    #[error("batch needs {needed} bytes but only {available} are there")]
+    #[error("batch needs {needed} bytes but only {available} are available")]
     Truncated {
         /// Bytes the batch claims, header included (or the header's size if even that is cut).
         needed: usize,
@@ -38,7 +38,7 @@ pub enum BatchError {
         reason: String,
     },
     /// The payload inflates beyond the cap.
-    #[error("payload inflates to more than {max_bytes} bytes")]
+    #[error("payload decompresses to more than {max_bytes} bytes")]
     InflatesBeyondLimit {
         /// The cap that was in force.
         max_bytes: usize,

@@ -149,7 +149,7 @@ impl<'a> RecordReader<'a> {
         let value = self.field(FieldKind::Value, of_field, on_piece)?;
         let header_count = usize::try_from(self.stream.source.varint()?).ok();
         let header_count = header_count.filter(|count| *count <= self.stream.rest_bytes());
-        let header_count = header_count.ok_or(Fault::Malformed("its count of headers is wrong"))?;
+        let header_count = header_count.ok_or(Fault::Malformed("its header count is wrong"))?;
         let mut headers = Vec::new();
         for index in 0..header_count {
             let is_kept = index < keep.headers;
@@ -159,7 +159,7 @@ impl<'a> RecordReader<'a> {
             headers.extend(is_kept.then_some(header));
         }
         if self.stream.source.position() != self.stream.end {
-            return Err(Fault::Malformed("its length is not that of its fields"));
+            return Err(Fault::Malformed("its length does not match its fields"));
         }
         Ok(KeptRecord {
             key,

@@ -82,7 +82,7 @@ impl RecordIter {
             position: 0,
             index: 0,
             count: usize::try_from(header.records_count)
-                .map_err(|_| malformed("negative count of records"))?,
+                .map_err(|_| malformed("the record count is negative"))?,
             base_offset: header.base_offset,
             base_timestamp: header.base_timestamp,
             log_append_time: (header.timestamp_type() == TimestampType::LogAppendTime)
@@ -139,7 +139,7 @@ impl Iterator for RecordIter {
 }
 
 /// Reason given for bytes that follow the last record a batch declares.
-pub(crate) const TRAILING_BYTES: &str = "bytes follow the last record";
+pub(crate) const TRAILING_BYTES: &str = "extra bytes follow the last record";
 
 /// A record as it lies in the uncompressed payload.
 #[derive(Debug, Clone, Copy)]
@@ -161,7 +161,7 @@ impl<'a> RawRecord<'a> {
     ) -> Result<Self, BatchError> {
         let malformed = |reason| BatchError::MalformedRecord { index, reason };
         let mut at = *position;
-        let size = read_varint(records, &mut at).ok_or(malformed("its length is cut off"))?;
+        let size = read_varint(records, &mut at).ok_or(malformed("its length is truncated"))?;
         let size = usize::try_from(size).map_err(|_| malformed("its length is negative"))?;
         let end = at
             .checked_add(size)
@@ -178,10 +178,10 @@ impl<'a> RawRecord<'a> {
         if body.is_empty() {
             return Err("its attributes are cut off");
         }
-        let timestamp_delta = read_varlong(body, &mut at).ok_or("its timestamp is cut off")?;
-        let offset_delta = read_varint(body, &mut at).ok_or("its offset is cut off")?;
-        let key = read_nullable_bytes(body, &mut at).ok_or("its key is cut off")?;
-        let value = read_nullable_bytes(body, &mut at).ok_or("its value is cut off")?;
+        let timestamp_delta = read_varlong(body, &mut at).ok_or("its timestamp is truncated")?;
+        let offset_delta = read_varint(body, &mut at).ok_or("its offset is truncated")?;
+        let key = read_nullable_bytes(body, &mut at).ok_or("its key is truncated")?;
+        let value = read_nullable_bytes(body, &mut at).ok_or("its value is truncated")?;
         let headers = &body[at..];
         check_headers(headers)?;
         Ok(Self {
@@ -214,21 +214,21 @@ impl<'a> RawRecord<'a> {
 /// Checks that `headers` is a count followed by exactly that many well-formed headers. The error is the reason.
 fn check_headers(headers: &[u8]) -> Result<(), &'static str> {
     let mut at = 0;
-    let count = read_varint(headers, &mut at).ok_or("its count of headers is cut off")?;
-    let count = usize::try_from(count).map_err(|_| "its count of headers is negative")?;
+    let count = read_varint(headers, &mut at).ok_or("its header count is truncated")?;
+    let count = usize::try_from(count).map_err(|_| "its header count is negative")?;
     if count > headers.len() {
-        return Err("its count of headers is above its size");
+        return Err("its header count is too large for its size");
     }
     for _ in 0..count {
         match read_nullable_bytes(headers, &mut at) {
             Some(Some(_)) => {}
             Some(None) => return Err("a header's key is null"),
-            None => return Err("a header's key is cut off"),
+            None => return Err("a header's key is truncated"),
         }
-        read_nullable_bytes(headers, &mut at).ok_or("a header's value is cut off")?;
+        read_nullable_bytes(headers, &mut at).ok_or("a header's value is truncated")?;
     }
     if at != headers.len() {
-        return Err("bytes follow its headers");
+        return Err("extra bytes follow its headers");
     }
     Ok(())
 }

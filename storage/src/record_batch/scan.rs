@@ -298,7 +298,7 @@ pub(super) fn scan_records<S: RecordSource>(
         Err(SourceError::Inflate(error)) => Err(error),
         Err(SourceError::Cut) => Err(BatchError::MalformedRecord {
             index: count,
-            reason: "it is cut off",
+            reason: "it is truncated",
         }),
     }
 }
@@ -321,7 +321,7 @@ impl Fault {
 impl From<SourceError> for Fault {
     fn from(error: SourceError) -> Self {
         match error {
-            SourceError::Cut => Self::Malformed("it is cut off, or a number in it is too long"),
+            SourceError::Cut => Self::Malformed("it is truncated, or a number in it is too long"),
             SourceError::Inflate(error) => Self::Inflate(error),
         }
     }
@@ -345,7 +345,7 @@ fn scan_record<S: RecordSource>(
     let timestamp_delta = source.varlong()?;
     if usize::try_from(source.varint()?) != Ok(index) {
         return Err(Fault::Malformed(
-            "its offset does not follow that of the record before",
+            "its offset does not follow the offset of the previous record",
         ));
     }
     let has_key = skip_nullable_bytes(source, end)?;
@@ -355,7 +355,7 @@ fn scan_record<S: RecordSource>(
         scan_headers(source, headers_count, end)?;
     }
     if source.position() != end {
-        return Err(Fault::Malformed("its length is not that of its fields"));
+        return Err(Fault::Malformed("its length does not match its fields"));
     }
     Ok((timestamp_delta, has_key))
 }
@@ -367,11 +367,13 @@ pub(super) fn scan_headers<S: RecordSource + ?Sized>(
     end: usize,
 ) -> Result<(), Fault> {
     if count < 0 {
-        return Err(Fault::Malformed("its count of headers is negative"));
+        return Err(Fault::Malformed("its header count is negative"));
     }
     for _ in 0..count {
         if source.position() >= end {
-            return Err(Fault::Malformed("its count of headers is above its size"));
+            return Err(Fault::Malformed(
+                "its header count is too large for its size",
+            ));
         }
         if !skip_nullable_bytes(source, end)? {
             return Err(Fault::Malformed("a header's key is null"));

@@ -81,7 +81,7 @@ impl<'a> RecordStream<'a> {
         match usize::try_from(self.header.records_count) {
             Ok(count) if index == count => Ok(None),
             Ok(_) => self.read_head().map(Some),
-            Err(_) => Err(Fault::Malformed("negative count of records")),
+            Err(_) => Err(Fault::Malformed("the record count is negative")),
         }
         .map_err(|fault| fault.at(index))
     }
@@ -96,7 +96,7 @@ impl<'a> RecordStream<'a> {
         let timestamp_delta = self.source.varlong()?;
         let offset_delta = self.source.varint()?;
         if self.source.position() > self.end {
-            return Err(Fault::Malformed("its length is not that of its fields"));
+            return Err(Fault::Malformed("its length does not match its fields"));
         }
         self.begun += 1;
         Ok(RecordHead {
@@ -128,7 +128,7 @@ impl<'a> RecordStream<'a> {
             let headers_count = source.varint()?;
             scan_headers(source, headers_count, end)?;
             if source.position() != end {
-                return Err(Fault::Malformed("its length is not that of its fields"));
+                return Err(Fault::Malformed("its length does not match its fields"));
             }
             Ok(Fields {
                 has_key: key_bytes.is_some(),

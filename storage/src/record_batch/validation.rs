@@ -173,7 +173,7 @@ pub(crate) fn validate_within(
         BatchError::InflatesBeyondLimit { .. }
             if compression == Compression::Gzip && limits != rules.limits =>
         {
-            corrupt("the payload inflates to more bytes than it declares")
+            corrupt("the payload decompresses to more bytes than it declares")
         }
         error => refusal(error),
     })?;
@@ -223,13 +223,13 @@ fn stamp(batch: Bytes, log_append_time: Option<i64>, max_timestamp: i64) -> Vali
 /// or a magic other than 2. An incomplete batch after it is ignored, unless its framing is invalid.
 fn single_batch_size(records: &[u8]) -> Result<usize, AppendError> {
     let size = framed_size(records)?
-        .ok_or_else(|| not_one_batch("there must be a batch in the records of a partition"))?;
+        .ok_or_else(|| not_one_batch("the partition's data contains no complete record batch"))?;
     if records[HEADER_BYTES_UP_TO_MAGIC - 1] != MAGIC_V2 as u8 {
         return Err(not_one_batch("batches must have magic 2"));
     }
     if framed_size(&records[size..])?.is_some() {
         return Err(not_one_batch(
-            "there must be one batch only in the records of a partition",
+            "a produce request may contain only one record batch per partition",
         ));
     }
     if size < BATCH_HEADER_BYTES {
@@ -259,7 +259,9 @@ fn framed_size(bytes: &[u8]) -> Result<Option<usize>, AppendError> {
     }
     let magic = bytes[HEADER_BYTES_UP_TO_MAGIC - 1] as i8;
     if !(0..=MAGIC_V2).contains(&magic) {
-        return Err(corrupt(format!("there is no magic {magic}")));
+        return Err(corrupt(format!(
+            "unknown record format version: magic {magic}"
+        )));
     }
     let size = LOG_OVERHEAD_BYTES + length as usize;
     Ok((size <= bytes.len()).then_some(size))
@@ -286,13 +288,13 @@ fn check_batch(
     verify_crc(batch).map_err(refusal)?;
     if header.records_count <= 0 {
         return Err(invalid(format!(
-            "count of records {} is not positive",
+            "record count {} is not positive",
             header.records_count
         )));
     }
     if i64::from(header.last_offset_delta) + 1 != i64::from(header.records_count) {
         return Err(invalid(format!(
-            "count of records {} does not fit the last offset delta {}",
+            "record count {} does not match the last offset delta {}",
             header.records_count, header.last_offset_delta
         )));
     }
@@ -301,7 +303,7 @@ fn check_batch(
     }
     if is_client && header.has_producer_id() && header.base_sequence < 0 {
         return Err(invalid(format!(
-            "sequence {} of producer {} is negative",
+            "sequence number {} of producer {} is negative",
             header.base_sequence, header.producer_id
         )));
     }
@@ -371,14 +373,14 @@ impl RecordCheck {
                 self.has_timestamp_error = true;
                 self.add(
                     record,
-                    format!("timestamp {timestamp} is not within {earliest} to {latest}"),
+                    format!("timestamp {timestamp} is outside the allowed range of {earliest} to {latest}"),
                 );
             }
         } else if self.has_wrong_type {
             self.has_timestamp_error = true;
             self.add(
                 record,
-                "a producer may not set the type LogAppendTime".to_owned(),
+                "a producer may not set the timestamp type LogAppendTime".to_owned(),
             );
         }
     }
@@ -412,7 +414,7 @@ impl RecordCheck {
         }
         let first = record_errors.first().map_or("", |error| &error.message);
         let message = format!(
-            "{} records were refused, the first: {first}",
+            "{} records were rejected. The first error is: {first}",
             self.errors_count
         );
         Err(AppendError::InvalidRecord {

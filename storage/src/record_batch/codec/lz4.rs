@@ -106,7 +106,7 @@ pub(super) fn check_frame(payload: &[u8]) -> io::Result<()> {
     let reason = match layout(payload) {
         _ if !payload.starts_with(&FRAME_MAGIC) => "not an lz4 frame",
         None => "the frame is truncated",
-        Some(frame) if frame.size_bytes < payload.len() => "bytes follow the frame",
+        Some(frame) if frame.size_bytes < payload.len() => "extra bytes follow the frame",
         Some(frame) if frame.has_data_after_empty_block => "data follows an empty block",
         Some(_) => return Ok(()),
     };
@@ -118,7 +118,7 @@ pub(super) fn check_frame(payload: &[u8]) -> io::Result<()> {
 pub(super) fn frame_reader(payload: &[u8]) -> io::Result<FrameReader<'_>> {
     let refuse = |reason| Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     match payload {
-        [] => refuse("no frame"),
+        [] => refuse("the payload is empty"),
         _ if !payload.starts_with(&FRAME_MAGIC) => refuse("not an lz4 frame"),
         [_, _, _, _, flags, ..] if flags & BLOCK_INDEPENDENCE_FLAG == 0 => {
             refuse("blocks that depend on each other are not supported")

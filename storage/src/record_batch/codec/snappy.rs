@@ -56,7 +56,7 @@ impl<'a> SnappyReader<'a> {
             self.payload = self
                 .payload
                 .get(XERIAL_HEADER_BYTES..)
-                .ok_or_else(|| invalid("stream header is cut off"))?;
+                .ok_or_else(|| invalid("stream header is truncated"))?;
         }
         if self.payload.is_empty() {
             return Ok(None);
@@ -64,7 +64,7 @@ impl<'a> SnappyReader<'a> {
         let (length, rest) = self
             .payload
             .split_first_chunk::<4>()
-            .ok_or_else(|| invalid("chunk length is cut off"))?;
+            .ok_or_else(|| invalid("chunk length is truncated"))?;
         let length = usize::try_from(i32::from_be_bytes(*length))
             .map_err(|_| invalid("chunk length is negative"))?;
         let (block, rest) = rest

@@ -33,11 +33,13 @@ impl<'a> LongBlock<'a> {
                     window_bytes = window_bytes.max(distance);
                     length
                 }
-                Element::Copy { .. } => return Err(invalid("a copy is from outside its block")),
+                Element::Copy { .. } => {
+                    return Err(invalid("a back-reference points outside its block"));
+                }
             });
         }
         if position != inflated_bytes {
-            return Err(invalid("block has another size than it claims"));
+            return Err(invalid("block does not decompress to its declared size"));
         }
         Ok(Self {
             elements,
@@ -80,7 +82,7 @@ impl<'a> LongBlock<'a> {
 fn next_element<'a>(rest: &mut &'a [u8]) -> io::Result<Element<'a>> {
     let mut take = |count: usize| {
         let taken = rest.split_off(..count);
-        taken.ok_or_else(|| invalid("block is cut off"))
+        taken.ok_or_else(|| invalid("block is truncated"))
     };
     let number = |digits: &[u8]| {
         let digits = digits.iter().rev();

@@ -41,7 +41,7 @@ function chart(id, key, label) {
     line.setAttribute('points', points);
     fill.setAttribute('points', `${x(samples[0][0])},${height} ${points} ${width},${height}`);
     say(current, text(value));
-    say(highest, `peak ${text(top)}`);
+    say(highest, `at most ${text(top)}`);
     picture.setAttribute('aria-label', `${label}: ${text(value)} now, with a peak of ${text(top)} in the last 5 minutes`);
   };
   return element;

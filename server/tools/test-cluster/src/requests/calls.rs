@@ -64,11 +64,7 @@ impl Cluster {
                 api.starts_with("Sasl"),
                 "are part of authentication, where faults cannot be injected",
             ),
-            (
-                "topic",
-                has_topic && lacks(Role::Topic),
-                "have no topic field",
-            ),
+            ("topic", has_topic && lacks(Role::Topic), "name no topics"),
             (
                 "partition",
                 has_partition && lacks(Role::Partition),

@@ -5,9 +5,6 @@
 //! segments at 0, 100 and 200 and the recovery point at 150, `flush_below(200)` syncs segment 100 and the directory,
 //! and moves the recovery point to 200. Appends go on meanwhile.
 //!
-//! The sync for `flush.messages` skips the indexes. Syncing each index would cost as much as syncing the batches, and
-//! startup rebuilds the indexes from the recovery point onwards. The next sweep then advances the recovery point.
-//!
 //! A directory is synced with the next flush, not when a file is created in it. A file's name must be as durable as its
 //! flushed records, but no append and no topic creation should wait for that.
 //!

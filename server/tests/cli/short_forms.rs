@@ -1,6 +1,6 @@
 //! `produce`, `consume`, `topics list`, `groups describe` and the other short forms.
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use std::process::{Command, Output, Stdio};
 
@@ -145,6 +145,10 @@ fn consume_chooses_records_by_count_time_and_filter() {
         202
     );
     broker.assert_fails("consume absent -e", "UnknownTopicOrPartition");
+    broker.assert_fails(
+        "consume absent -e --timeout-ms 2900",
+        "UnknownTopicOrPartition",
+    );
     broker.assert_fails("consume t -e -p 3", "t-3 does not exist");
     broker.assert_fails("consume t --since yesterday", "expected an age");
     broker.assert_fails("consume t --last 1 -g g", "group");
@@ -377,27 +381,79 @@ fn consume_reaches_the_end_although_a_broker_briefly_does_not_know_the_topic() {
 }
 
 #[test]
-fn consume_exits_if_its_group_has_no_partition_for_it() {
+fn a_member_without_partitions_exits_only_when_the_backlog_is_consumed() {
     let broker = Broker::start("--topic t");
     broker.run_with("produce t", b"a\n");
     let server = broker.running.address("://");
-    for protocol in ["classic", "consumer"] {
-        let line = format!(
-            "consume t -b {server} -g {protocol} -X group.protocol={protocol} --timeout-ms 60000"
-        );
+    for (protocol, commits) in [
+        ("classic", true),
+        ("classic", false),
+        ("consumer", true),
+        ("consumer", false),
+    ] {
+        let start = |options: &str| {
+            let line = format!(
+                "consume t -b {server} -g {protocol}-{commits} -X group.protocol={protocol} --timeout-ms 60000 \
+                 -X enable.auto.commit={commits} -X auto.commit.interval.ms=100 {options}"
+            );
+            let mut command = highwater(&Vec::from_iter(line.split(' ')));
+            command.stdout(Stdio::piped()).stderr(Stdio::piped());
+            command.spawn().unwrap()
+        };
         // The range assignor favours the lowest member id, which begins with the client id.
-        let mut command = highwater(&Vec::from_iter(line.split(' ')));
-        command.args(["-X", "client.id=a"]).stdout(Stdio::piped());
-        let mut owner = command.spawn().unwrap();
+        let mut owner = start("-X client.id=a");
         owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-        let output = broker.try_with(&format!("{line} -e -X client.id=z"), b"");
+        let mut second = start("-X client.id=z -e");
+        let said = BufReader::new(second.stderr.take().unwrap()).lines();
+        let mut waits = said
+            .map(Result::unwrap)
+            .filter(|it| it.contains("waiting for an assignment"));
+        let has_waited = waits.next().is_some();
+        if !commits {
+            let stop = format!("kill {}", owner.id());
+            Command::new("sh").args(["-c", &stop]).status().unwrap();
+        }
+        let output = second.wait_with_output().unwrap();
+        let has_owner_stayed = owner.try_wait().unwrap().is_none();
         owner.kill().unwrap();
         owner.wait().unwrap();
-        assert!(
-            output.status.success() && stderr(&output).contains("assigned no partition"),
-            "{protocol}: {output:?}"
-        );
+        assert!(output.status.success(), "{protocol}: {output:?}");
+        assert_eq!(waits.count(), 0, "{protocol}");
+        if commits {
+            assert!(has_owner_stayed && output.stdout.is_empty(), "{protocol}");
+        } else {
+            assert!(has_waited && output.stdout == b"a\n", "{protocol}");
+        }
     }
+}
+
+#[test]
+fn consume_fails_if_the_topic_is_recreated() {
+    let (_, output) = consume_around(&["--timeout-ms", "60000"], |broker| {
+        broker.run("topics delete t");
+        broker.run("topics create t --partitions 2");
+        broker.run_with("produce t -p 0", b"new\n");
+    });
+    let said = stderr(&output);
+    assert!(said.contains("deleted and recreated"), "{said}");
+    assert_eq!(output.status.code(), Some(1));
+}
+
+#[test]
+fn consume_does_not_send_a_metadata_request_for_each_topic() {
+    const TOPICS: usize = 40;
+    let cluster = cluster_with_records(1);
+    for index in 0..TOPICS {
+        cluster
+            .create_topic(&format!("t{index}"), Some(1), None, &[])
+            .unwrap();
+    }
+    let server = cluster.bootstrap_servers();
+    cluster.clear_requests();
+    printed(&format!("consume --include t.* -e -g g -b {server}")).unwrap();
+    let apis = Vec::from_iter(cluster.requests().iter().map(|it| it.api)).join(" ");
+    assert!(apis.contains("OffsetCommit"), "{apis}");
+    assert!(!apis.contains(&"Metadata ".repeat(TOPICS)), "{apis}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use super::error::KafkaError;
 use super::topic_partition::{Results, TopicPartition, by_topic};
 
 /// How long to retry for an unknown topic. A topic that was just created may not be known to every broker yet.
-const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
 const NO_LEADER: [ResponseError; 2] = [
     ResponseError::LeaderNotAvailable,
     ResponseError::ListenerNotFound,

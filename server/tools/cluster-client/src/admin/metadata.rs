@@ -46,7 +46,7 @@ impl Cluster {
     }
 }
 
-fn partitions_of(
+pub(crate) fn partitions_of(
     topics: &[&str],
     response: &MetadataResponse,
 ) -> Result<BTreeSet<TopicPartition>, KafkaError> {

@@ -10,7 +10,6 @@ use super::position::Position;
 use super::protocol::Protocol;
 use super::subscription::Subscription;
 use crate::admin::KafkaError;
-use crate::warnings::warn;
 
 impl Consumer {
     /// Updates the set of partitions that this consumer reads.
@@ -92,25 +91,6 @@ impl Consumer {
             .map(|partition| (partition, Position::default()))
             .collect();
         self.rebalance_time += began.elapsed();
-        Box::pin(self.stop_if_unassigned()).await
-    }
-
-    /// Stops a consumer with end offsets if its group has no partition for it, since it would otherwise wait forever.
-    async fn stop_if_unassigned(&mut self) -> Result<(), KafkaError> {
-        if self.ends.is_none() || !self.positions.is_empty() {
-            return Ok(());
-        }
-        self.check_not_deleted().await?;
-        let partitions = Vec::from_iter(self.bounded_partitions().cloned());
-        self.is_unassigned = match &self.membership {
-            Some(Protocol::Consumer(member)) => member.are_left_to_others(&partitions).await,
-            _ => true,
-        };
-        if self.is_unassigned {
-            warn(
-                "The group has assigned no partition to this consumer, so there is nothing to read.",
-            );
-        }
         Ok(())
     }
 
@@ -137,10 +117,7 @@ impl Consumer {
         let Some(member) = self.member() else {
             return Ok(());
         };
-        let is_heartbeat_due = Instant::now() >= member.next_heartbeat();
-        let change = member.beat().await?;
-        let assigned = match change {
-            None if is_heartbeat_due => return Box::pin(self.stop_if_unassigned()).await,
+        let assigned = match member.beat().await? {
             None => return Ok(()),
             Some(Change::Lost) => {
                 self.has_joined = false;

@@ -2,18 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::Duration;
 
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep};
+use uuid::Uuid;
 
 use super::client::Consumer;
 use super::subscription::Subscription;
-use crate::admin::{KafkaError, LATEST, TopicPartition, by_topic, offsets_of};
+use crate::admin::{
+    EARLIEST, KafkaError, LATEST, TopicPartition, UNKNOWN_TOPIC_TIMEOUT, by_topic, offsets_of,
+    partitions_of,
+};
 use crate::warnings::warn;
-
-/// How long brokers must report a topic as unknown before it counts as missing. A broker's metadata may lag behind.
-const UNKNOWN_TOPIC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One offset for each partition.
 pub type Offsets = BTreeMap<TopicPartition, i64>;
@@ -25,14 +26,50 @@ pub struct Bounds {
     pub ends: Offsets,
 }
 
+/// What a consumer tracks in order to decide whether it can still reach its end offsets.
+#[derive(Default)]
+pub(super) struct BoundedRead {
+    /// The first id that the brokers reported for each topic.
+    topic_ids: BTreeMap<String, Uuid>,
+    /// The error for an unknown topic or partition, while the Metadata request is being retried.
+    unknown: Option<KafkaError>,
+    /// The partitions whose start offset equals their end offset.
+    empty: BTreeSet<TopicPartition>,
+    has_announced_wait: bool,
+    /// Whether the group's committed offsets reached the end offsets while this member had no partition.
+    is_read_by_group: bool,
+}
+
+impl BoundedRead {
+    /// Fails if a topic has a new id, or an error other than being unknown. Old brokers report only nil ids.
+    fn check_topics(&mut self, metadata: &MetadataResponse) -> Result<(), KafkaError> {
+        for topic in &metadata.topics {
+            if topic.error_code == ResponseError::UnknownTopicOrPartition.code() {
+                continue;
+            }
+            let name = topic.name.as_ref().map_or("", |name| name.0.as_str());
+            KafkaError::check(topic.error_code, None).map_err(|error| error.about_topic(name))?;
+            let id = topic.topic_id;
+            if !id.is_nil() && *self.topic_ids.entry(name.to_owned()).or_insert(id) != id {
+                let message =
+                    format!("The topic {name} was deleted and recreated while it was being read.");
+                return Err(KafkaError::of_client("UnknownTopicIdException", message));
+            }
+        }
+        Ok(())
+    }
+}
+
 #[doc(hidden)]
 impl Consumer {
     /// Looks up the end offset of each subscribed partition, at this consumer's isolation level, and its offset at the
-    /// timestamp `since`. Without `since`, or if all records are older, the start equals the end. No topic is created.
+    /// timestamp `since`. Without `since`, or if all records are older, the start equals the end. For a group member,
+    /// `since` defaults to the start of the log. No topic is created.
     ///
     /// # Errors
     /// When a topic or partition does not exist, or a leader does not answer.
-    pub async fn bounds(&self, since: Option<i64>) -> Result<Bounds, KafkaError> {
+    pub async fn bounds(&mut self, since: Option<i64>) -> Result<Bounds, KafkaError> {
+        let since = since.or(self.membership.is_some().then_some(EARLIEST));
         let partitions = Box::pin(self.subscribed_partitions()).await?;
         for partition in self.cluster.without_leader(&partitions).await? {
             warn(&format!(
@@ -60,9 +97,13 @@ impl Consumer {
                 }
                 Ok(ranges)
             });
+        let ranges = listed.await?;
         let mut bounds = Bounds::default();
-        for (partition, range) in listed.await? {
+        for (partition, range) in ranges {
             let range = range?;
+            if range.is_empty() {
+                self.bounded.empty.insert(partition.clone());
+            }
             bounds.starts.insert(partition.clone(), range.start);
             bounds.ends.insert(partition, range.end);
         }
@@ -70,59 +111,109 @@ impl Consumer {
     }
 
     /// The partitions of the subscription. Fails if a topic or partition that the subscription names does not exist.
-    async fn subscribed_partitions(&self) -> Result<BTreeSet<TopicPartition>, KafkaError> {
-        let mut partitions = BTreeSet::new();
-        match &self.subscription {
+    async fn subscribed_partitions(&mut self) -> Result<BTreeSet<TopicPartition>, KafkaError> {
+        let partitions = match &self.subscription {
             Subscription::Topics(topics) => {
-                for topic in topics {
-                    partitions.extend(self.existing_partitions(topic, &[]).await?);
-                }
+                let topics = BTreeSet::from_iter(topics.iter().cloned());
+                let topics = Vec::from_iter(topics.iter().map(String::as_str));
+                return self.existing_partitions(&topics, &[]).await;
             }
-            Subscription::Partition(only, _) => {
-                self.existing_partitions(&only.topic, &[only.partition])
-                    .await?;
-                partitions.insert(only.clone());
-            }
-            Subscription::Pattern(_) => partitions.extend(self.partitions().await?),
-        }
-        Ok(partitions)
+            Subscription::Partition(only, _) => vec![only.clone()],
+            Subscription::Pattern(_) => self.partitions().await?,
+        };
+        self.require(&partitions).await?;
+        Ok(BTreeSet::from_iter(partitions))
     }
 
-    /// The partitions of `topic`. Fails if the topic or one of the `required` partitions stays unknown for
-    /// [`UNKNOWN_TOPIC_TIMEOUT`].
+    /// Lists the partitions of `topics` with one Metadata request, which is repeated only while a topic or a `required`
+    /// partition is unknown. Fails if that lasts for `UNKNOWN_TOPIC_TIMEOUT`, or if a topic was recreated.
     async fn existing_partitions(
-        &self,
-        topic: &str,
-        required: &[i32],
+        &mut self,
+        topics: &[&str],
+        required: &[TopicPartition],
     ) -> Result<BTreeSet<TopicPartition>, KafkaError> {
         let deadline = Instant::now() + UNKNOWN_TOPIC_TIMEOUT;
         loop {
-            let error = match self.cluster.partitions_of(&[topic]).await {
+            let metadata = self.cluster.metadata(Some(topics)).await?;
+            self.bounded.unknown = None;
+            self.bounded.check_topics(&metadata)?;
+            let error = match partitions_of(topics, &metadata) {
                 Ok(found) => {
-                    let mut required = required.iter().map(|it| TopicPartition::new(topic, *it));
-                    let Some(missing) = required.find(|it| !found.contains(it)) else {
+                    let Some(missing) = required.iter().find(|it| !found.contains(*it)) else {
                         return Ok(found);
                     };
                     let message = format!("The partition {missing} does not exist.");
                     KafkaError::of_client("UnknownTopicOrPartitionException", message)
                 }
-                Err(error) if error.is(ResponseError::UnknownTopicOrPartition) => error,
-                Err(error) => return Err(error.about_topic(topic)),
+                Err(error) => error,
             };
             if Instant::now() >= deadline {
                 return Err(error);
             }
+            self.bounded.unknown = Some(error);
             sleep(self.config.retry_backoff).await;
         }
     }
 
-    /// Fails if a partition with an [end offset](Self::stop_at) has been deleted, because that end can never be reached.
-    /// Without end offsets this does nothing, and the consumer waits for the topic to be created again.
-    pub(super) async fn check_not_deleted(&self) -> Result<(), KafkaError> {
-        for (topic, indexes) in by_topic(self.bounded_partitions()) {
-            Box::pin(self.existing_partitions(topic, &indexes)).await?;
+    /// Fails if one of `partitions` does not exist, or its topic was recreated.
+    async fn require(&mut self, partitions: &[TopicPartition]) -> Result<(), KafkaError> {
+        if !partitions.is_empty() {
+            let topics = Vec::from_iter(by_topic(partitions).into_keys());
+            Box::pin(self.existing_partitions(&topics, partitions)).await?;
         }
         Ok(())
+    }
+
+    /// Fails if one of `partitions` has been deleted, because its [end offset](Self::stop_at) can never be reached.
+    /// Without end offsets this does nothing, and the consumer waits for the topic to be created again.
+    pub(super) async fn check_not_deleted(
+        &mut self,
+        partitions: impl IntoIterator<Item = &TopicPartition>,
+    ) -> Result<(), KafkaError> {
+        if self.ends.is_none() {
+            return Ok(());
+        }
+        self.require(&Vec::from_iter(partitions.into_iter().cloned()))
+            .await
+    }
+
+    /// For a member with end offsets but no partition, checks whether the group has committed those offsets. An empty
+    /// assignment alone proves nothing, because the partitions may still belong to a member that has crashed.
+    pub(super) async fn watch_group_if_unassigned(&mut self) -> Result<(), KafkaError> {
+        let (Some(ends), Some(membership), true) =
+            (&self.ends, &self.membership, self.positions.is_empty())
+        else {
+            return Ok(());
+        };
+        let member = membership.committer();
+        // The coordinator has not accepted this member yet.
+        if member.generation <= 0 {
+            return Ok(());
+        }
+        let committed = Box::pin(self.cluster.committed(&member.group)).await?;
+        let mut unread = ends.clone();
+        unread.retain(|partition, end| {
+            !self.bounded.empty.contains(partition)
+                && committed.get(partition).is_none_or(|it| it.offset < *end)
+        });
+        self.check_not_deleted(unread.keys()).await?;
+        self.bounded.is_read_by_group = unread.is_empty();
+        if !unread.is_empty() && !self.bounded.has_announced_wait {
+            self.bounded.has_announced_wait = true;
+            warn(
+                "The group has assigned no partition to this consumer; waiting for an assignment.",
+            );
+        }
+        Ok(())
+    }
+
+    /// The error to report when the caller's timeout expires, if the consumer was waiting for something other than a
+    /// broker's response.
+    pub fn timeout_cause(&self) -> Option<KafkaError> {
+        let is_waiting = self.bounded.has_announced_wait && self.positions.is_empty();
+        let message = "Timed out before the group assigned a partition to this consumer.";
+        let unassigned = is_waiting.then(|| KafkaError::of_client("TimeoutException", message));
+        self.bounded.unknown.clone().or(unassigned)
     }
 
     /// The partitions that have an [end offset](Self::stop_at).
@@ -162,7 +253,7 @@ impl Consumer {
                 .fetch
                 .is_some_and(|offset| self.is_beyond_end(it, offset))
         });
-        is_read && (ends.is_empty() || self.is_unassigned || !self.positions.is_empty())
+        is_read && (ends.is_empty() || self.bounded.is_read_by_group || !self.positions.is_empty())
     }
 
     pub(super) fn is_beyond_end(&self, partition: &TopicPartition, offset: i64) -> bool {

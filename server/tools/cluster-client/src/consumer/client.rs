@@ -10,6 +10,7 @@ use highwater_client::requests;
 use kafka_protocol::ResponseError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
+use super::bounds::BoundedRead;
 use super::config::{ConsumerConfig, Reset};
 use super::fetch;
 use super::fetch::Wanted;
@@ -43,8 +44,7 @@ pub struct Consumer {
     pub(super) subscription: Subscription,
     pub(super) membership: Option<Protocol>,
     pub(super) has_joined: bool,
-    /// Whether a consumer with end offsets has nothing to read, because its group assigns it no partition.
-    pub(super) is_unassigned: bool,
+    pub(super) bounded: BoundedRead,
     /// When a member in the consumer protocol began to wait for its first partitions.
     pub(super) joining_since: Option<Instant>,
     pub(super) positions: BTreeMap<TopicPartition, Position>,
@@ -100,7 +100,7 @@ impl Consumer {
             subscription,
             membership,
             has_joined: false,
-            is_unassigned: false,
+            bounded: BoundedRead::default(),
             joining_since: None,
             positions: BTreeMap::new(),
             ends: None,
@@ -201,6 +201,7 @@ impl Consumer {
     /// it has found so far is kept.
     pub(super) async fn prepare(&mut self) -> Result<(), KafkaError> {
         self.assign().await?;
+        self.watch_group_if_unassigned().await?;
         self.maybe_commit().await?;
         self.look_up().await
     }
@@ -274,9 +275,10 @@ impl Consumer {
             offsets.keys().map(|it| it.topic.as_str()),
         ));
         let about_topics = |error: KafkaError| error.about_topic(&topics.join(", "));
+        let committer = membership.committer();
         // A commit for a deleted topic would be retried until it times out.
-        self.check_not_deleted().await?;
-        match self.cluster.commit(&membership.committer(), &offsets).await {
+        self.check_not_deleted(offsets.keys()).await?;
+        match self.cluster.commit(&committer, &offsets).await {
             Err(error) if error.is(ResponseError::RebalanceInProgress) => Ok(()),
             Err(error) if error.is(ResponseError::StaleMemberEpoch) => Ok(()),
             Err(error) if error.is_any(&EVICTED) => Ok(()),
@@ -340,6 +342,10 @@ impl Consumer {
                         return Err(no_offset(&[found.partition]));
                     }
                     position.fetch = None;
+                    if self.ends.is_some() {
+                        // The topic may have been recreated, which the lookup of the leader detects.
+                        position.leader = None;
+                    }
                 }
                 Err(error) if error.is_retriable => position.leader = None,
                 Err(error) => return Err(error.about_topic(&found.partition.topic)),

@@ -154,13 +154,7 @@ impl Consumer {
             Err(error) if error.is_retriable => return Ok(()),
             result => result?,
         };
-        let is_unknown = |error: &KafkaError| error.is(ResponseError::UnknownTopicOrPartition);
-        if leaders
-            .values()
-            .any(|it| it.as_ref().is_err_and(is_unknown))
-        {
-            self.check_not_deleted().await?;
-        }
+        self.check_not_deleted(&missing).await?;
         for (partition, leader) in leaders {
             let leader = match leader {
                 Err(error) if error.is_retriable => continue,

@@ -2,7 +2,7 @@
 //!
 //! Every heartbeat carries all fields, so every response contains the assignment, and a lost response does no harm.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use highwater_host::random;
@@ -11,16 +11,14 @@ use highwater_wire::strings::{group_id, text, topic_name};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::consumer_group_heartbeat_response::Assignment;
-use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
-};
+use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::config::ConsumerConfig;
 use super::group::millis;
-use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, flatten};
+use crate::admin::{Cluster, Committer, KafkaError, TopicPartition};
 
 /// The epoch with which a member joins.
 pub(super) const JOINING: i32 = 0;
@@ -199,31 +197,6 @@ impl Member {
             }
         }
         Ok(partitions)
-    }
-
-    /// Whether the group's current target assignment gives all of `partitions` to other members; `false` if the group
-    /// cannot be described. A heartbeat does not show this, because its assignment is also empty while another member
-    /// has yet to revoke a partition.
-    pub(super) async fn are_left_to_others(&self, partitions: &[TopicPartition]) -> bool {
-        let request =
-            ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id(&self.group)]);
-        let Ok(response) = self.cluster.try_group(&self.group, &request).await else {
-            return false;
-        };
-        response.groups.iter().any(|group| {
-            let (own, others): (Vec<_>, Vec<_>) = group
-                .members
-                .iter()
-                .partition(|it| it.member_id.as_str() == self.id);
-            let topics = others
-                .iter()
-                .flat_map(|it| &it.target_assignment.topic_partitions);
-            let topics = topics.map(|it| (it.topic_name.as_str(), &it.partitions));
-            let taken = BTreeSet::from_iter(flatten(topics));
-            !own.is_empty()
-                && group.assignment_epoch == group.group_epoch
-                && partitions.iter().all(|it| taken.contains(it))
-        })
     }
 
     fn request(&self, epoch: i32) -> ConsumerGroupHeartbeatRequest {

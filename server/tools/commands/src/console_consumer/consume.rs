@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::Write;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use bytes::Bytes;
 use clap::Args;
 use highwater_cluster_client::admin::{EARLIEST, KafkaError, TopicPartition};
@@ -118,12 +118,18 @@ struct Selection<'a> {
 }
 
 impl Selection<'_> {
-    async fn bounds(&self, since: Option<i64>) -> Result<Bounds> {
+    async fn bounds(&mut self, since: Option<i64>) -> Result<Bounds> {
         let bounds = timeout(
             self.timeout.unwrap_or(Duration::MAX),
             self.consumer.bounds(since),
         );
-        Ok(bounds.await.ok().context(TIMED_OUT)??)
+        let bounds = bounds.await;
+        Ok(bounds.map_err(|_elapsed| self.timed_out())??)
+    }
+
+    fn timed_out(&self) -> anyhow::Error {
+        let cause = self.consumer.timeout_cause();
+        cause.map_or_else(|| anyhow!(TIMED_OUT), anyhow::Error::from)
     }
 
     fn matches(&mut self, received: &Received) -> bool {
@@ -188,7 +194,9 @@ impl Selection<'_> {
                     records.drain(..records.len().saturating_sub(count));
                 }
             }
-            ensure!(self.consumer.is_at_end(), TIMED_OUT);
+            if !self.consumer.is_at_end() {
+                return Err(self.timed_out());
+            }
             for (partition, mut records) in earlier {
                 let later = found.entry(partition).or_default();
                 records.append(later);
@@ -249,7 +257,10 @@ impl Source for Selection<'_> {
             None => self.consumer.next(deadline).await?,
         };
         if received.is_none() && self.consumer.has_ends() && !self.is_at_its_end() {
-            return Err(KafkaError::of_client("TimeoutException", TIMED_OUT));
+            let cause = self.consumer.timeout_cause();
+            return Err(
+                cause.unwrap_or_else(|| KafkaError::of_client("TimeoutException", TIMED_OUT))
+            );
         }
         Ok(received.map(|received| (received, None)))
     }

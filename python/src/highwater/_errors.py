@@ -8,7 +8,10 @@ class HighwaterError(Exception):
 
 
 class HighwaterWarning(UserWarning):
-    """A mistake in a test that would be an error in strict mode, such as a fault that was never triggered."""
+    """Warns of a mistake in a test, such as an injected request fault that no request triggered.
+
+    With `Cluster(strict=True)`, the same mistake raises an exception instead.
+    """
 
 
 class StartError(HighwaterError):

@@ -1,6 +1,7 @@
 //! The state of a loaded shard, with its parked requests and its appends in flight.
 //!
-//! Offset commits that reach a partition within the same millisecond are *gathered* into one batch, so that a busy
+//! The first offset commit that reaches a partition in each millisecond is written at once, in a batch of its own.
+//! Further commits to that partition within the same millisecond are *gathered* into one batch, so that a busy
 //! coordinator writes once for many commits. The shard's task writes the batch as soon as the worker thread has served
 //! its other ready connections, so no timer is involved. Any other append writes the gathered commits first, which
 //! keeps the log in the order of the requests.

@@ -133,8 +133,8 @@ impl View {
     }
 
     /// The newest partition state that a responding broker reports. The highest leader epoch wins, and within an epoch
-    /// a broker that is connected to the controller is preferred. A state older than that of an earlier view is
-    /// ignored, so that a stale broker cannot make the page go back in time.
+    /// a broker that is connected to the controller is preferred. A state with a lower leader epoch than that of an
+    /// earlier view is ignored, so that a stale broker cannot make the page go back in time.
     pub(crate) fn decided(&self) -> Option<&Belief> {
         let known = self.brokers.iter();
         let known = known.filter_map(|broker| Some((broker, broker.belief.as_ref()?)));

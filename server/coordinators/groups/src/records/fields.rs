@@ -15,7 +15,7 @@ pub enum RecordError {
     /// A length is negative where the field is not nullable.
     #[error("a length is negative")]
     NegativeLength,
-    #[error("a string is not valid UTF-8")]
+    #[error("a string in a stored record is not valid UTF-8")]
     InvalidUtf8,
     #[error("a variable-length integer is too long")]
     InvalidVarint,

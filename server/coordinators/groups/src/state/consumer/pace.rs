@@ -1,7 +1,7 @@
 //! The heartbeat interval, which is shortened while a group changes.
 //!
 //! Members learn of a change only through their own heartbeats, and moving a partition takes three heartbeats of two
-//! members. No coordinator can therefore rebalance in less than two intervals. So the interval is short right after a
+//! members. In the worst case, a rebalance therefore takes two intervals. So the interval is short right after a
 //! change and then grows back to the default. An interval that an operator has configured is never shortened.
 //!
 //! Kafka Streams logs every new interval. In a Streams group, the interval therefore stays short for one default

@@ -30,7 +30,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 pub(crate) const SYNC_EACH_BATCH: (&str, &str) = ("flush.messages", "1");
 
 /// Which brokers a workload wants to be given.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Setup {
     /// One that has run the earlier workloads too, and is warm.
     Shared,

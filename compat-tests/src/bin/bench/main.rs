@@ -7,6 +7,7 @@
 #![allow(clippy::print_stdout, reason = "the table is what this program is for")]
 
 mod broker;
+mod chart;
 mod floor;
 mod goal;
 mod load;
@@ -25,7 +26,7 @@ use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use goal::Goal;
 use plan::Workload;
@@ -67,6 +68,9 @@ struct Arguments {
     /// Print Markdown tables, and one of everything at the end.
     #[arg(long)]
     markdown: bool,
+    /// Draw the results of the `latency-curve` workloads into this file.
+    #[arg(long)]
+    svg: Option<PathBuf>,
     /// Measure only these. The floor takes part only in plain produce and fetch on one broker.
     #[arg(long, value_delimiter = ',', default_value = "highwater,kafka,floor")]
     product: Vec<Product>,
@@ -134,6 +138,10 @@ fn main() -> Result<()> {
         !chosen.is_empty(),
         "no workload has such a name; see --list"
     );
+    ensure!(
+        arguments.svg.is_none() || chosen.iter().any(|it| it.name.ends_with("latency-curve")),
+        "--svg needs one of the latency-curve workloads"
+    );
     let warm_up = Duration::try_from_secs_f64(arguments.warm_up_seconds)?;
     process::raise_open_file_limit()?;
     let has_kafka = arguments.product.contains(&Product::Kafka);
@@ -169,6 +177,10 @@ fn main() -> Result<()> {
         }
         report.push(section);
         println!("{}", report.table(Some(workload.name), arguments.markdown));
+        if let Some((path, svg)) = arguments.svg.as_ref().zip(chart::draw(&report)) {
+            std::fs::write(path, svg)
+                .with_context(|| format!("cannot write {}", path.display()))?;
+        }
     }
     if arguments.markdown && chosen.len() > 1 {
         println!("{}", report.table(None, true));

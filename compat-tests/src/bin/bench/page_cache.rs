@@ -63,3 +63,8 @@ pub(crate) fn dirty(bytes: usize) -> Result<File> {
     }
     Ok(file)
 }
+
+/// Queues all dirty pages of `file` for the disk, as the kernel's background writeback does. This is no fsync.
+pub(crate) fn start_writeback(file: &File) -> Result<()> {
+    Ok(rustix::fs::fadvise(file, 0, None, Advice::DontNeed)?)
+}

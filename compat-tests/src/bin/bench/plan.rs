@@ -10,20 +10,34 @@ use crate::broker::Setup::{
 use crate::broker::{Bench, Setup};
 use crate::goal::Base::{self, Floor, Kafka, Unit};
 use crate::goal::{Goal, at_least, at_most};
+use crate::load::PERCENTILES;
 use crate::load::produce::ProduceLoad;
 use crate::report::Figure;
 use crate::settings::Settings;
 use crate::workloads::groups::{self, Interval};
+use crate::workloads::real_clients::{self, CODECS, Client};
 use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{
-    clusters, distance, fetch, growth, idle, many_clients, open_loop, perf_tools, produce,
-    restarts, share, size,
+    clusters, distance, fetch, growth, idle, many_clients, open_loop, produce, restarts, share,
+    size,
 };
 
 const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
 
 type Round = dyn Fn(&mut Bench, &Settings) -> Result<Vec<Figure>>;
-type RateSearch = fn(&mut Bench, &Settings) -> Result<u32>;
+
+/// Finds the highest rate of a load that Apache Kafka holds.
+#[derive(Clone, Copy)]
+pub(crate) struct RateSearch {
+    /// Workloads with the same setup and load share one result.
+    pub(crate) load: &'static str,
+    pub(crate) run: fn(&mut Bench, &Settings) -> Result<u32>,
+}
+
+const OPEN_LOOP_SEARCH: RateSearch = RateSearch {
+    load: "produce",
+    run: open_loop::highest_rate,
+};
 
 /// One line of the plan.
 pub(crate) struct Workload {
@@ -33,7 +47,7 @@ pub(crate) struct Workload {
     pub(crate) rounds: usize,
     /// Of a window, when the command line names none.
     pub(crate) seconds: f64,
-    /// For a load at a fixed rate: finds the highest that Apache Kafka holds. One setup has one such search.
+    /// For a load at a fixed rate.
     pub(crate) rate_search: Option<RateSearch>,
     /// Whether the floor takes turns with the brokers.
     pub(crate) has_floor: bool,
@@ -100,13 +114,17 @@ impl Workload {
 pub(crate) fn all() -> Vec<Workload> {
     let parts = [
         one_broker(),
-        perf_tools(),
+        vec![latency_curve("latency-curve", Shared)],
+        single_records(),
+        clients_at_full_speed(Shared),
         transactions(Shared),
         vec![paced_transactions()],
         share_groups(Shared),
         groups(),
         tls(),
         three_brokers(),
+        vec![latency_curve("cluster-latency-curve", SharedCluster)],
+        clients_at_full_speed(SharedCluster),
         transactions(SharedCluster),
         share_groups(SharedCluster),
         recoveries(),
@@ -230,21 +248,61 @@ fn groups() -> Vec<Workload> {
     ]
 }
 
-fn perf_tools() -> Vec<Workload> {
-    let throughput = |name, codec| with(name, Shared, perf_tools::throughput, codec);
-    let all = [
-        workload("perf-e2e-latency", Shared, perf_tools::latency),
-        throughput("perf-uncompressed", "none"),
-        throughput("perf-lz4", "lz4"),
-        throughput("perf-zstd", "zstd"),
-    ];
-    all.map(|workload| workload.goal(at_most("broker CPU", 0.3, Kafka)))
-        .into()
+/// Real clients that send one record in each request.
+fn single_records() -> Vec<Workload> {
+    vec![
+        workload("perf-e2e-latency", Shared, real_clients::latency).goal(at_most(
+            "broker CPU",
+            0.3,
+            Kafka,
+        )),
+        workload("slow-producers", Shared, real_clients::slow_producers)
+            .seconds(5.0)
+            .goal(at_most("broker CPU", 0.25, Kafka)),
+    ]
+}
+
+/// Named by the client's program and the codec.
+fn clients_at_full_speed(setup: Setup) -> Vec<Workload> {
+    let (prefix, producing) = if setup == Shared {
+        ("", 0.2)
+    } else {
+        ("cluster-", 0.25)
+    };
+    let of_client = |(program, client)| {
+        CODECS.map(|codec| {
+            let name = format!("{prefix}{program}-{codec}").replace("none", "uncompressed");
+            workload(name.leak(), setup, move |bench, settings| {
+                real_clients::throughput(bench, settings, client, codec)
+            })
+            .goal(at_most("broker CPU producing", producing, Kafka))
+            .goal(at_most("broker CPU consuming", 0.25, Kafka))
+        })
+    };
+    let clients = [("perf", Client::Java), ("kcat", Client::Librdkafka)];
+    clients.into_iter().flat_map(of_client).collect()
+}
+
+fn latency_curve(name: &'static str, setup: Setup) -> Workload {
+    let common = open_loop::SHARES.into_iter().filter(|share| *share < 1.0);
+    let figures =
+        common.flat_map(|share| PERCENTILES.map(|(name, _)| open_loop::figure_at(name, share)));
+    Workload {
+        rate_search: Some(OPEN_LOOP_SEARCH),
+        goals: figures
+            .map(|name| at_most(name.leak(), 1.0, Kafka))
+            .collect(),
+        ..workload(name, setup, open_loop::curve)
+    }
+    .seconds(5.0)
 }
 
 fn paced_transactions() -> Workload {
     Workload {
-        rate_search: Some(transactions::highest_rate),
+        rate_search: Some(RateSearch {
+            load: "transactions",
+            run: transactions::highest_rate,
+        }),
         ..workload("transactions-paced", Shared, transactions::at_rate)
     }
     .seconds(3.0)
@@ -271,7 +329,7 @@ fn three_brokers() -> Vec<Workload> {
     const UNSYNCED: &str = "cluster-produce-1k";
     let produce = |name, load| with(name, SharedCluster, produce::closed_loop, load);
     let paced = |name, times| Workload {
-        rate_search: Some(open_loop::highest_rate),
+        rate_search: Some(OPEN_LOOP_SEARCH),
         ..with(name, SharedCluster, open_loop::at_rate, times)
     };
     vec![
@@ -292,6 +350,7 @@ fn three_brokers() -> Vec<Workload> {
             ProduceLoad::new(16 << 10, 1, 8),
         ),
         paced("cluster-open-loop-1x", 1)
+            .goal(at_most("p99", 25_000.0, Unit))
             .goal(at_most("p99", 0.1, Kafka))
             .goal(at_most("p999", 0.1, Kafka))
             .goal(at_most("p999", 10.0, Base::Figure("p50"))),

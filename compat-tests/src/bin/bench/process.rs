@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rustix::process::{Resource, getrlimit, setrlimit};
 
 pub(crate) const MIB: f64 = (1 << 20) as f64;
@@ -32,7 +32,7 @@ impl Used {
             ..Self::default()
         };
         for pid in pids {
-            all.cpu_seconds += cpu_seconds(&fs::read_to_string(format!("/proc/{pid}/stat"))?)?;
+            all.cpu_seconds += process_cpu_seconds(*pid)?;
             let memory_mib = most_memory_mib(&[*pid])?;
             all.memory_mib += memory_mib;
             all.most_memory_mib = all.most_memory_mib.max(memory_mib);
@@ -60,6 +60,25 @@ pub(crate) fn most_memory_mib(pids: &[u32]) -> Result<f64> {
     pids.iter().try_fold(0.0, |most: f64, pid| {
         Ok(most.max(field(&format!("/proc/{pid}/status"), "RssAnon:")? as f64 / 1024.0))
     })
+}
+
+/// Reads the CPU clock of a process. `/proc` counts in steps of 10 ms, which is all that some loads cost a broker.
+#[expect(unsafe_code)]
+fn process_cpu_seconds(pid: u32) -> Result<f64> {
+    let (mut clock, mut time) = (
+        0,
+        libc::timespec {
+            tv_sec: 0,
+            tv_nsec: 0,
+        },
+    );
+    // SAFETY: each call only writes to the local variable that it is given.
+    let is_read = unsafe {
+        libc::clock_getcpuclockid(pid.cast_signed(), &mut clock) == 0
+            && libc::clock_gettime(clock, &mut time) == 0
+    };
+    ensure!(is_read, "cannot read the CPU time of process {pid}");
+    Ok(time.tv_sec as f64 + time.tv_nsec as f64 / 1e9)
 }
 
 fn cpu_seconds(stat: &str) -> Result<f64> {

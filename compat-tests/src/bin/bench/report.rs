@@ -137,6 +137,17 @@ impl Report {
         self.sections.push(section);
     }
 
+    /// The median of a figure over its rounds; `None` if it was not measured.
+    pub(crate) fn median(&self, workload: &str, figure: &str, product: Product) -> Option<f64> {
+        let section = self.sections.iter().find(|it| it.name == workload)?;
+        let row = section.row(figure)?;
+        match product {
+            Product::Highwater => row.highwater.median(),
+            Product::Kafka => row.kafka.median(),
+            Product::Floor => row.floor.median(),
+        }
+    }
+
     /// The rows and notes of one workload, or of all, as text or as Markdown.
     pub(crate) fn table(&self, only: Option<&str>, markdown: bool) -> String {
         let mut lines = vec![HEADINGS.map(str::to_owned)];
@@ -201,10 +212,7 @@ impl Report {
             Base::Kafka => row.kafka.as_base()?,
             Base::Floor => row.floor.as_base()?,
             Base::Figure(name) => section.row(name)?.highwater.median()?,
-            Base::Workload(name) => {
-                let other = self.sections.iter().find(|other| other.name == name)?;
-                other.row(&row.name)?.highwater.median()?
-            }
+            Base::Workload(name) => self.median(name, &row.name, Product::Highwater)?,
         };
         Some(goal.is_met(row.highwater.median()?, base))
     }

@@ -15,7 +15,8 @@ use crate::settings::Settings;
 pub(crate) struct Runner {
     shared: HashMap<Product, Bench>,
     searches_rate: bool,
-    found_rate: Option<(Setup, u32)>,
+    /// The results of the rate searches, by setup and load.
+    found_rates: HashMap<(Setup, &'static str), u32>,
 }
 
 impl Runner {
@@ -23,7 +24,7 @@ impl Runner {
         Self {
             shared: HashMap::new(),
             searches_rate,
-            found_rate: None,
+            found_rates: HashMap::new(),
         }
     }
 
@@ -39,13 +40,13 @@ impl Runner {
         let setup = workload.setup;
         self.shared.retain(|_, bench| bench.setup() == setup);
         if let Some(search) = workload.rate_search.filter(|_| self.searches_rate) {
-            settings.rate = match self.found_rate {
-                Some((found_for, rate)) if found_for == setup => rate,
-                _ => self.turn(Product::Kafka, setup, section, |bench| {
-                    search(bench, &settings)
+            settings.rate = match self.found_rates.get(&(setup, search.load)) {
+                Some(rate) => *rate,
+                None => self.turn(Product::Kafka, setup, section, |bench| {
+                    (search.run)(bench, &settings)
                 })?,
             };
-            self.found_rate = Some((setup, settings.rate));
+            self.found_rates.insert((setup, search.load), settings.rate);
         }
         for round in 0..rounds {
             for &product in products.iter().cycle().skip(round).take(products.len()) {

@@ -3,8 +3,10 @@
 pub(crate) mod consumer;
 mod coordinator;
 pub(crate) mod fetch;
+pub(crate) mod librdkafka;
 pub(crate) mod member;
 pub(crate) mod paced;
+pub(crate) mod perf_tools;
 pub(crate) mod produce;
 mod samples;
 pub(crate) mod session;
@@ -15,6 +17,6 @@ mod topic;
 pub(crate) mod transactional;
 mod window;
 
-pub(crate) use samples::Samples;
+pub(crate) use samples::{PERCENTILES, Samples};
 pub(crate) use topic::Topic;
 pub(crate) use window::{Length, LoadThread, Measured, join, run_window};

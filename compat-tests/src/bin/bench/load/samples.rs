@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use crate::report::{Figure, figure};
 
+pub(crate) const PERCENTILES: [(&str, f64); 3] = [("p50", 0.5), ("p99", 0.99), ("p999", 0.999)];
+
 /// One entry a request, in nanoseconds.
 #[derive(Default)]
 pub(crate) struct Latencies(Vec<u64>);
@@ -31,7 +33,7 @@ impl Latencies {
 
     /// p50, p99 and p999, their names after `prefix`.
     pub(crate) fn figures(&mut self, prefix: &str) -> [Figure; 3] {
-        [("p50", 0.5), ("p99", 0.99), ("p999", 0.999)]
+        PERCENTILES
             .map(|(name, share)| figure(format!("{prefix}{name}"), "µs", self.percentile_us(share)))
     }
 }

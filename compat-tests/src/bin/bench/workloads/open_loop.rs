@@ -1,4 +1,4 @@
-//! Latency of replicated writes at a fixed rate.
+//! Latency of writes at a fixed rate.
 
 use std::time::Duration;
 
@@ -7,8 +7,9 @@ use anyhow::Result;
 use super::produce;
 use crate::broker::Bench;
 use crate::load::produce::ProduceLoad;
-use crate::load::{Length, paced, run_window};
+use crate::load::{Length, PERCENTILES, join, paced, run_window};
 use crate::page_cache;
+use crate::product::Product;
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
 
@@ -19,20 +20,67 @@ const HELD_US: f64 = 50_000.0;
 const SEARCH_STEPS: usize = 5;
 const SEARCH_WINDOW: Duration = Duration::from_secs(3);
 
+/// The points of a latency curve, as multiples of the highest rate that Apache Kafka holds.
+pub(crate) const SHARES: [f64; 12] = [
+    0.25, 0.5, 0.9, 1.5, 2.0, 3.0, 4.0, 6.0, 8.0, 12.0, 16.0, 24.0,
+];
+/// The figure that has the offered load at a point of a curve.
+pub(crate) const RATE: &str = "requests";
+
+/// The name of a figure at one point of a curve.
+pub(crate) fn figure_at(name: &str, share: f64) -> String {
+    format!("{name} at {share}")
+}
+
+/// Measures both products at the rates below Apache Kafka's limit, and Highwater at further ones, up to and including
+/// the first that it does not hold.
+pub(crate) fn curve(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+    produce::warm(bench, settings, LOAD)?;
+    let mut figures = Vec::new();
+    let mut may_go_higher = true;
+    for share in SHARES {
+        if share > 1.0 && !may_go_higher {
+            break;
+        }
+        let rate = (f64::from(settings.rate) * share).ceil();
+        let topic = bench.create_topic(LOAD.partitions, &[])?;
+        let threads = paced::threads(&topic, LOAD.batch_bytes, rate as u32)?;
+        page_cache::settle()?;
+        let mut samples = run_window(settings.length(), threads, &[])?.samples;
+        bench.delete_topics(&[topic])?;
+
+        let mut all = samples.all_paced();
+        figures.push(figure(figure_at(RATE, share), "1/s", rate));
+        figures.extend(PERCENTILES.map(|(name, percentile)| {
+            figure(figure_at(name, share), "µs", all.percentile_us(percentile))
+        }));
+        may_go_higher =
+            bench.product() != Product::Kafka && samples.worst_second_us(0.5) <= HELD_US;
+    }
+    Ok(figures)
+}
+
+/// Measures at a multiple of Apache Kafka's highest rate, while the kernel writes back other dirty pages.
 pub(crate) fn at_rate(bench: &mut Bench, settings: &Settings, times: u32) -> Result<Vec<Figure>> {
     produce::warm(bench, settings, LOAD)?;
     let rate = settings.rate.saturating_mul(times);
     let topic = bench.create_topic(LOAD.partitions, &[])?;
     let threads = paced::threads(&topic, LOAD.batch_bytes, rate)?;
     page_cache::settle()?;
-    // At such rates it takes minutes until the kernel writes back. With these pages it begins after a third of the
-    // window, unless the brokers write theirs out sooner.
-    let requests = f64::from(rate) * settings.measured.as_secs_f64();
-    let window_bytes = requests as usize * LOAD.batch_bytes * bench.addresses.len();
-    let missing = page_cache::room_until_writeback()?.saturating_sub(window_bytes / 3);
-    let dirty_pages = page_cache::dirty(settings.scaled(missing).min(missing))?;
-    let mut measured = run_window(settings.length(), threads, &bench.pids()?)?;
+    // At such rates it would take minutes to reach the kernel's threshold for writeback, and a broker that writes its
+    // pages early never reaches it. So the benchmark has that much written back itself, after a third of the window.
+    let dirty_bytes = page_cache::room_until_writeback()? / 10 * 9;
+    let dirty_pages = page_cache::dirty(settings.scaled(dirty_bytes).min(dirty_bytes))?;
+    let mut measured = std::thread::scope(|scope| {
+        let writeback = scope.spawn(|| {
+            std::thread::sleep(settings.length().lead_in + settings.measured / 3);
+            page_cache::start_writeback(&dirty_pages)
+        });
+        let measured = run_window(settings.length(), threads, &bench.pids()?);
+        join(writeback).and(measured)
+    })?;
     drop(dirty_pages);
+    let requests = f64::from(rate) * settings.measured.as_secs_f64();
     bench.delete_topics(&[topic])?;
 
     let samples = &mut measured.samples;

@@ -102,16 +102,7 @@ pub(super) fn warm(bench: &mut Bench, settings: &Settings, load: ProduceLoad) ->
         // A JVM compiles code by how often it runs, and a synced load runs the same code far less often.
         return warm(bench, settings, ProduceLoad::new(load.batch_bytes, 4, 8));
     }
-    if bench.setup() == Setup::SharedCluster {
-        // Three JVMs share the cores, and code is compiled by how often it runs: small requests get there first.
-        let small = ProduceLoad::new(1 << 10, 3, 1);
-        warm_up(
-            bench,
-            "small requests",
-            5 * settings.warm_up,
-            |bench, length| window(bench, length, small),
-        )?;
-    }
+    warm_cluster(bench, settings)?;
     let ProduceLoad {
         batch_bytes,
         connections,
@@ -122,6 +113,21 @@ pub(super) fn warm(bench: &mut Bench, settings: &Settings, load: ProduceLoad) ->
     warm_up(bench, &name, settings.warm_up, |bench, length| {
         window(bench, length, load)
     })
+}
+
+/// The first warm-up of a cluster. Does nothing for a single broker.
+pub(super) fn warm_cluster(bench: &mut Bench, settings: &Settings) -> Result<()> {
+    if bench.setup() == Setup::SharedCluster {
+        // Three JVMs share the cores, and code is compiled by how often it runs: small requests get there first.
+        let small = ProduceLoad::new(1 << 10, 3, 1);
+        warm_up(
+            bench,
+            "small requests",
+            5 * settings.warm_up,
+            |bench, length| window(bench, length, small),
+        )?;
+    }
+    Ok(())
 }
 
 /// One window on a topic of its own.

@@ -30,7 +30,9 @@ QuorumMessage is the internal API that Highwater's controllers use among themsel
 fn condition(api: &str, right: &Right) -> Option<String> {
     let text = match (right.purpose, right.resource_type) {
         (Purpose::FromVersion(first), _) => {
-            return Some(format!("from version {first}, instead of the other permissions"));
+            return Some(format!(
+                "from version {first}, instead of the other permissions"
+            ));
         }
         (Purpose::OnController, _) => "on a controller listener",
         (Purpose::Entry, ResourceType::User) => "for a token owner other than the client",
@@ -40,11 +42,15 @@ fn condition(api: &str, right: &Right) -> Option<String> {
         (Purpose::Request | Purpose::Entry, _) => return None,
         (Purpose::See, _) => "for the response to include it",
         (Purpose::AutoCreate, _) => "to create a missing topic",
-        (Purpose::AsReplica, _) if api == "Fetch" => "for a fetch with a replica id, instead of Read",
+        (Purpose::AsReplica, _) if api == "Fetch" => {
+            "for a fetch with a replica id, instead of Read"
+        }
         (Purpose::AsReplica, _) => {
             "for log levels on a controller listener, instead of AlterConfigs"
         }
-        (Purpose::AnyTopic, _) => "without a transactional id; permission for any one topic is enough",
+        (Purpose::AnyTopic, _) => {
+            "without a transactional id; permission for any one topic is enough"
+        }
     };
     Some(text.to_owned())
 }

@@ -123,8 +123,8 @@ fn failed(error: &anyhow::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-fn leaving_to_owners<T>(_: &[PathBuf], work: impl FnOnce() -> T) -> T {
-    work()
+fn leaving_to_owners<T>(_: &[PathBuf], work: impl FnOnce(&[()]) -> T) -> T {
+    work(&[])
 }
 
 fn in_full(error: &anyhow::Error) -> String {

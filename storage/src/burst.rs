@@ -3,6 +3,9 @@
 //! Writing a byte back takes about as much processor time as appending it. At moderate rates that buys a short disk
 //! queue, but in a burst it halves the rate. So the writes that nobody waits for pause until the burst is over, and the
 //! page cache absorbs it. A burst is detected by a leaky bucket, which the appends fill.
+//!
+//! The rule looks at the rate of appends and not at the disk's backlog, because early writeback costs CPU even on a
+//! disk that keeps up. A rule based on the backlog would leave a burst on a fast disk at half its rate.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

@@ -1,9 +1,25 @@
 //! The background work that appends ask for: its settings, its queues, and the rules for reserving space.
+//!
+//! # Why space is reserved, and when
+//!
+//! ext4 locks a file while it allocates blocks for it, and may have to read a block bitmap under that lock. If the
+//! disk's queue is full, the read takes up to seconds, and every append to the file waits for it. That is so whether
+//! `fallocate` allocates the blocks or writeback does, so reserving nothing would only move the stall.
+//!
+//! A busy log therefore allocates while the disk is known to be [responsive](DiskState::Responsive), and lives on
+//! that space while it is not. Appends and writeback within reserved space allocate no data blocks.
+//! Only a log that is about to run out reserves without that knowledge.
+//!
+//! # Queues
+//!
+//! Each log directory has three queues, so that reserving keeps up when writeback does not. Only the queue of the
+//! recovery marks waits for writes to complete.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 pub use highwater_types::settings::UpkeepSettings;
 use parking_lot::Mutex;
@@ -18,6 +34,17 @@ const PERIOD_MS: i64 = 5000;
 const MAX_STEP_BYTES: u32 = 1 << 20;
 /// Nothing is reserved unless the disk has this many times as much free as would be reserved on it.
 const FREE_FACTOR: u64 = 32;
+/// A disk that completes a write within this time has no long queue. A read is then unlikely to take longer, so this is
+/// also about how long a reservation may delay an append.
+pub(crate) const RESPONSIVE_WITHIN: Duration = Duration::from_millis(20);
+
+/// What is known about the disk when a log considers reserving space.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum DiskState {
+    /// It has just completed a write within [`RESPONSIVE_WITHIN`].
+    Responsive,
+    Unknown,
+}
 
 /// After how many appended bytes a log queues itself for background work, such as reserving more disk space.
 pub(crate) fn step_bytes(settings: &UpkeepSettings) -> u32 {
@@ -37,9 +64,26 @@ pub(crate) fn space_to_reserve(
     settings: &UpkeepSettings,
     recent: u64,
     reserved: u32,
+    disk: DiskState,
 ) -> Option<u32> {
-    let wanted = (2 * recent).min(settings.reserve_ahead_bytes.into()) as u32;
-    (recent >= u64::from(step_bytes(settings)) && reserved < wanted / 2).then_some(wanted)
+    let (wanted, refill_below) = match disk {
+        DiskState::Responsive => {
+            let wanted = (4 * recent).min(settings.reserve_ahead_bytes.into()) as u32;
+            (wanted, wanted / 4 * 3)
+        }
+        DiskState::Unknown => {
+            let wanted = (2 * recent).min(urgent_bytes(settings).into()) as u32;
+            (wanted, wanted / 2)
+        }
+    };
+    (recent >= u64::from(step_bytes(settings)) && reserved < refill_below).then_some(wanted)
+}
+
+/// The most that a log reserves while the state of the disk is unknown: 16 MiB, or an eighth of a larger setting than
+/// the default.
+fn urgent_bytes(settings: &UpkeepSettings) -> u32 {
+    let most = settings.reserve_ahead_bytes;
+    (most / 8).max(16 << 20).min(most)
 }
 
 /// Whether the disk lags behind a log that has `waiting` bytes whose writeback has not begun. No space is reserved
@@ -47,18 +91,22 @@ pub(crate) fn space_to_reserve(
 /// lock meanwhile.
 pub(crate) fn is_disk_behind(settings: &UpkeepSettings, waiting: u32) -> bool {
     let beyond_a_piece = waiting.saturating_sub(settings.writeback_bytes);
-    settings.writeback_bytes > 0 && beyond_a_piece > settings.reserve_ahead_bytes
+    settings.writeback_bytes > 0 && beyond_a_piece > urgent_bytes(settings)
 }
 
-/// Whether a disk with `free` bytes can afford `reserved` bytes of reserved space.
-pub(crate) fn can_reserve(free: u64, reserved: u64) -> bool {
-    free / FREE_FACTOR >= reserved
+/// Whether a disk with `free` bytes can afford `reserved` bytes of reserved space. The large reservations on a
+/// responsive disk leave half of that allowance to the logs that are about to run out.
+pub(crate) fn can_reserve(free: u64, reserved: u64, disk: DiskState) -> bool {
+    match disk {
+        DiskState::Responsive => free / FREE_FACTOR / 2 >= reserved,
+        DiskState::Unknown => free / FREE_FACTOR >= reserved,
+    }
 }
 
 /// Whether the disk is so full that all reserved space must be released. The threshold is half that of [`can_reserve`],
 /// so that reserving and releasing do not alternate.
 pub(crate) fn must_release(free: u64, reserved: u64) -> bool {
-    !can_reserve(free.saturating_mul(2), reserved)
+    !can_reserve(free.saturating_mul(2), reserved, DiskState::Unknown)
 }
 
 /// Measures how much a log has appended lately.
@@ -179,7 +227,32 @@ impl DirUpkeep {
 
 #[cfg(test)]
 mod tests {
+    use super::DiskState::{Responsive, Unknown};
     use super::*;
+
+    #[test]
+    fn a_log_reserves_much_on_a_responsive_disk_and_otherwise_only_when_it_runs_out() {
+        let settings = UpkeepSettings {
+            reserve_ahead_bytes: 128 << 20,
+            writeback_bytes: 1 << 20,
+            recovery_mark_bytes: 1 << 20,
+        };
+        let mib = |recent: u64, reserved: u32| {
+            [Responsive, Unknown].map(|disk| {
+                space_to_reserve(&settings, recent << 20, reserved << 20, disk).map(|it| it >> 20)
+            })
+        };
+        assert_eq!(mib(0, 0), [None, None]);
+        assert_eq!(mib(3, 0), [Some(12), Some(6)]);
+        assert_eq!(mib(1000, 96), [None, None]);
+        assert_eq!(mib(1000, 95), [Some(128), None]);
+        assert_eq!(mib(1000, 8), [Some(128), None]);
+        assert_eq!(mib(1000, 7), [Some(128), Some(16)]);
+        assert_eq!(
+            [Responsive, Unknown].map(|disk| can_reserve(3200, 51, disk)),
+            [false, true]
+        );
+    }
 
     #[test]
     fn space_is_reserved_in_step_with_appends_and_before_it_runs_out() {
@@ -188,15 +261,18 @@ mod tests {
             writeback_bytes: 0,
             recovery_mark_bytes: 100,
         };
-        assert_eq!(space_to_reserve(&settings, 99, 0), None);
-        assert_eq!(space_to_reserve(&settings, 100, 0), Some(200));
-        assert_eq!(space_to_reserve(&settings, 1 << 40, 800), None);
-        assert_eq!(space_to_reserve(&settings, 1 << 40, 799), Some(1600));
+        assert_eq!(space_to_reserve(&settings, 99, 0, Unknown), None);
+        assert_eq!(space_to_reserve(&settings, 100, 0, Unknown), Some(200));
+        assert_eq!(space_to_reserve(&settings, 1 << 40, 800, Unknown), None);
+        assert_eq!(
+            space_to_reserve(&settings, 1 << 40, 799, Unknown),
+            Some(1600)
+        );
         let off = UpkeepSettings {
             reserve_ahead_bytes: 0,
             ..settings
         };
-        assert_eq!(space_to_reserve(&off, 1 << 40, 0), None);
+        assert_eq!(space_to_reserve(&off, 1 << 40, 0, Unknown), None);
     }
 
     #[test]

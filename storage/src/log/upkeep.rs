@@ -12,7 +12,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use highwater_host::fs;
+use highwater_host::{clock, fs};
 use parking_lot::MutexGuard;
 
 use super::listing::remove;
@@ -23,7 +23,10 @@ use crate::log_dir::LogDir;
 use crate::producer_state::snapshot_file;
 use crate::segment::Segment;
 use crate::types::CLUSTER_METADATA_TOPIC;
-use crate::upkeep::{UpkeepSettings, can_reserve, is_disk_behind, space_to_reserve, step_bytes};
+use crate::upkeep::{
+    DiskState, RESPONSIVE_WITHIN, UpkeepSettings, can_reserve, is_disk_behind, space_to_reserve,
+    step_bytes,
+};
 
 /// A sweep asks for a recovery mark once the log has grown by the usual distance between marks divided by this.
 const SWEEP_DIVISOR: u32 = 16;
@@ -113,12 +116,10 @@ impl Log {
             let Some(settings) = self.upkeep_settings(log_dir) else {
                 return;
             };
-            let recent = rewrites.pace.recent_bytes(self.appended_bytes());
-            if let Some(bytes) = space_to_reserve(&settings, recent, active.reserved_bytes())
-                && (!is_disk_behind(&settings, active.bytes_before_writeback())
-                    || log_dir.upkeep.bursts.pauses_writeback())
+            if !is_disk_behind(&settings, active.bytes_before_writeback())
+                || log_dir.upkeep.bursts.pauses_writeback()
             {
-                self.reserve_ahead(log_dir, active, bytes);
+                self.reserve_ahead(rewrites, active, DiskState::Unknown);
             }
             if let Err(error) = active.write_pending() {
                 tracing::warn!(%error, "cannot write index entries, trying again later");
@@ -146,9 +147,15 @@ impl Log {
         });
     }
 
-    /// Reserves disk space for `bytes` behind the end of `active`, up to `segment.bytes`. Does nothing if the disk is
-    /// short of space or cannot reserve.
-    fn reserve_ahead(&self, log_dir: &LogDir, active: &Arc<Segment>, bytes: u32) {
+    /// Reserves more disk space behind the end of `active` if that is due, up to `segment.bytes`. Does nothing if the
+    /// disk is short of space or cannot reserve.
+    fn reserve_ahead(&self, rewrites: &Rewrites, active: &Arc<Segment>, disk: DiskState) {
+        let log_dir = &self.location().log_dir;
+        let recent = rewrites.pace.recent_bytes(self.appended_bytes());
+        let due = |settings| space_to_reserve(&settings, recent, active.reserved_bytes(), disk);
+        let Some(bytes) = self.upkeep_settings(log_dir).and_then(due) else {
+            return;
+        };
         let (upkeep, size) = (&log_dir.upkeep, active.size());
         let end = size
             .saturating_add(bytes)
@@ -159,7 +166,11 @@ impl Log {
         if more == 0
             || upkeep.is_reserving_unsupported.load(Ordering::Relaxed)
             || log_dir.is_full()
-            || !can_reserve(log_dir.space().1, upkeep.reserved_bytes() + u64::from(more))
+            || !can_reserve(
+                log_dir.space().1,
+                upkeep.reserved_bytes() + u64::from(more),
+                disk,
+            )
         {
             return;
         }
@@ -230,13 +241,13 @@ impl Log {
 
     /// Writes the `recovery-mark` file, which says how far a start may skip verifying the log. It first waits, without
     /// a lock, for the writeback of the segments that the mark covers, and writes nothing if they have changed
-    /// meanwhile.
+    /// meanwhile. That wait also shows whether this is a good moment to reserve space.
     fn write_mark(&self) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let Some((mark, segments)) = self.prepare_mark(&mut rewrites)? else {
             return Ok(());
         };
-        let truncations = rewrites.truncations;
+        let (truncations, began) = (rewrites.truncations, clock::now());
         MutexGuard::unlocked(&mut rewrites, || {
             self.on_writeback(
                 segments
@@ -250,6 +261,10 @@ impl Log {
             || !segments.iter().all(|segment| current.contains(segment))
         {
             return Ok(());
+        }
+        // If a flush has already written everything, a short wait says nothing about the disk.
+        if self.synced_offset() < mark.offset() && began.elapsed() < RESPONSIVE_WITHIN {
+            self.reserve_ahead(&rewrites, &self.active_segment()?, DiskState::Responsive);
         }
         let dir = &self.location().dir;
         let written = mark.write(dir);

@@ -142,6 +142,33 @@ fn nothing_is_reserved_while_the_disk_is_behind_but_in_a_burst() {
 }
 
 #[test]
+fn space_is_topped_up_only_while_the_disk_is_responsive() {
+    let (machine, _entered) = Machine::enter();
+    let Some(node) = busy() else { return };
+    let reserved = || node.log.active_segment().expect("open").reserved_bytes();
+    machine.is_disk_busy.store(true, Relaxed);
+    // A top-up is due below 192 KiB, and the log is about to run out below 128 KiB.
+    let has_fallen = (0..100).any(|_| {
+        node.produce(1);
+        reserved() < 160 << 10
+    });
+    assert!(has_fallen);
+
+    machine.is_disk_busy.store(false, Relaxed);
+    node.log.flush().expect("flushed");
+    node.log.mark();
+    assert!(reserved() < 160 << 10, "that mark had nothing to write");
+
+    append(&node.log, &sequenced(node.log.log_end_offset())).expect("appended");
+    // A mark during which this thread was not scheduled counts as slow.
+    let is_topped_up = (0..1000).any(|_| {
+        node.log.mark();
+        reserved() == SETTINGS.reserve_ahead_bytes
+    });
+    assert!(is_topped_up);
+}
+
+#[test]
 fn a_file_system_that_cannot_reserve_is_asked_once() {
     let (machine, _entered) = Machine::enter();
     machine.cannot_reserve.store(true, Relaxed);

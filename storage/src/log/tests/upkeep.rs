@@ -11,7 +11,7 @@ use highwater_host::{Entered, Host};
 use parking_lot::Mutex;
 
 use super::*;
-use crate::upkeep::{UpkeepQueue, UpkeepSettings};
+use crate::upkeep::{RESPONSIVE_WITHIN, UpkeepQueue, UpkeepSettings};
 
 pub(super) const SETTINGS: UpkeepSettings = UpkeepSettings {
     reserve_ahead_bytes: 256 << 10,
@@ -24,6 +24,7 @@ pub(super) const SETTINGS: UpkeepSettings = UpkeepSettings {
 pub(super) struct Machine {
     pub(super) boots: AtomicU64,
     pub(super) is_nearly_full: AtomicBool,
+    pub(super) is_disk_busy: AtomicBool,
     pub(super) cannot_reserve: AtomicBool,
     pub(super) reservations: AtomicU64,
     pub(super) written_back: Mutex<Vec<Range<u64>>>,
@@ -60,6 +61,13 @@ impl Host for Machine {
         } else {
             fs::reserve(file, range.end)
         }
+    }
+
+    fn finish_writeback(&self, _: &File) -> io::Result<()> {
+        if self.is_disk_busy.load(Relaxed) {
+            std::thread::sleep(RESPONSIVE_WITHIN);
+        }
+        Ok(())
     }
 
     fn start_writeback(&self, _: &File, range: Range<u64>) -> io::Result<()> {

@@ -88,7 +88,7 @@ impl RecordSource for SliceSource<'_> {
         Ok(&self.bytes[self.position - count..self.position])
     }
 
-    #[inline]
+    #[inline(always)]
     fn usual_record(&mut self, index: usize) -> Result<Option<(i64, bool)>, SourceError> {
         Ok(usual_record(self.bytes, &mut self.position, index))
     }
@@ -101,7 +101,7 @@ impl RecordSource for SliceSource<'_> {
 /// The fast path of validation: reads the record at `*position` and moves on, if it has no headers, small varints
 /// before its key, and `index` as its offset delta. Returns its timestamp delta and whether it has a key; for any other
 /// record `None`, without moving.
-#[inline]
+#[inline(always)]
 fn usual_record(bytes: &[u8], position: &mut usize, index: usize) -> Option<(i64, bool)> {
     let head = bytes.get(*position..)?.first_chunk::<HEAD_BYTES>()?;
     let mut at = 0;
@@ -128,9 +128,10 @@ fn usual_record(bytes: &[u8], position: &mut usize, index: usize) -> Option<(i64
 const HEAD_BYTES: usize = 16;
 
 /// Reads an `i32` of at most three bytes.
-#[inline]
+#[inline(always)]
 fn short_varint(head: &[u8; HEAD_BYTES], at: &mut usize) -> Option<i32> {
-    let [a, b, c] = [*at, *at + 1, *at + 2].map(|at| u32::from(head[at % HEAD_BYTES]));
+    let byte = |ahead: usize| u32::from(head[(*at + ahead) % HEAD_BYTES]);
+    let (a, b, c) = (byte(0), byte(1), byte(2));
     let (value, bytes) = if a < 0x80 {
         (a, 1)
     } else if b < 0x80 {
@@ -169,10 +170,16 @@ impl<'a> InflatingSource<'a> {
     }
 
     /// Inflates until the window has at least `count` unread bytes, or the payload ends.
+    #[inline(always)]
     fn fill(&mut self, count: usize) -> Result<(), SourceError> {
         if self.end - self.start >= count {
             return Ok(());
         }
+        self.refill(count)
+    }
+
+    /// The part of [`Self::fill`] that runs once for a window, and not for each record.
+    fn refill(&mut self, count: usize) -> Result<(), SourceError> {
         self.window.copy_within(self.start..self.end, 0);
         self.before_window += self.start;
         self.end -= self.start;
@@ -228,6 +235,7 @@ impl RecordSource for InflatingSource<'_> {
         piece.ok_or(SourceError::Cut)
     }
 
+    #[inline(always)]
     fn usual_record(&mut self, index: usize) -> Result<Option<(i64, bool)>, SourceError> {
         self.fill(LOW_WINDOW_BYTES)?;
         Ok(usual_record(

@@ -1,5 +1,7 @@
 //! What a batch must be like to be appended by a leader (Kafka's checks, in Kafka's order).
 
+use std::fmt;
+
 use bytes::Bytes;
 
 use super::builder::RecordBatchBuilder;
@@ -365,7 +367,7 @@ impl RecordCheck {
         if self.requires_key && !record.has_key {
             self.add(
                 record,
-                "a record in a compacted topic must have a key".to_owned(),
+                format_args!("a record in a compacted topic must have a key"),
             );
         } else if let Some((earliest, latest)) = self.bounds {
             let timestamp = record.timestamp;
@@ -373,26 +375,26 @@ impl RecordCheck {
                 self.has_timestamp_error = true;
                 self.add(
                     record,
-                    format!("timestamp {timestamp} is outside the allowed range of {earliest} to {latest}"),
+                    format_args!("timestamp {timestamp} is outside the allowed range of {earliest} to {latest}"),
                 );
             }
         } else if self.has_wrong_type {
             self.has_timestamp_error = true;
             self.add(
                 record,
-                "a producer may not set the timestamp type LogAppendTime".to_owned(),
+                format_args!("a producer may not set the timestamp type LogAppendTime"),
             );
         }
     }
 
     #[cold]
     /// Counts the error of `record`, and lists it unless too many are listed already.
-    fn add(&mut self, record: ScannedRecord, message: String) {
+    fn add(&mut self, record: ScannedRecord, message: fmt::Arguments<'_>) {
         self.errors_count += 1;
         if self.errors.len() < MAX_RECORD_ERRORS {
             self.errors.push(RecordError {
                 batch_index: record.index as i32,
-                message,
+                message: message.to_string(),
             });
         }
     }

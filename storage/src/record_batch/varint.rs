@@ -8,7 +8,7 @@ pub(crate) const MAX_VARINT_BYTES: usize = 5;
 pub(crate) const MAX_VARLONG_BYTES: usize = 10;
 
 /// Reads an `i32` at `*position` and moves on. `None` if the bytes end or it is longer than five.
-#[inline]
+#[inline(always)]
 pub(crate) fn read_varint(bytes: &[u8], position: &mut usize) -> Option<i32> {
     let first = *bytes.get(*position)?;
     if first < 0x80 {

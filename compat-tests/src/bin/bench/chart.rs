@@ -162,7 +162,7 @@ mod tests {
     use crate::report::{Section, figure};
 
     #[test]
-    fn a_curve_has_a_point_for_each_rate_that_its_product_was_measured_at() {
+    fn a_curve_has_a_point_for_each_rate_that_its_product_reached_in_all_rounds() {
         let mut report = Report::default();
         assert_eq!(draw(&report), None);
         let mut section = Section::new("latency-curve", &[]);
@@ -170,6 +170,8 @@ mod tests {
             (Product::Highwater, 0.25, 100.0, 100.0),
             (Product::Highwater, 2.0, 300.0, 1000.0),
             (Product::Kafka, 0.25, 100.0, 10_000.0),
+            (Product::Kafka, 0.25, 100.0, 10_000.0),
+            (Product::Kafka, 2.0, 300.0, 10_000.0),
         ] {
             let rate = figure(figure_at(RATE, share), "1/s", rate);
             section.add(

@@ -74,6 +74,16 @@ struct Row {
     floor: Rounds,
 }
 
+impl Row {
+    fn of(&self, product: Product) -> &Rounds {
+        match product {
+            Product::Highwater => &self.highwater,
+            Product::Kafka => &self.kafka,
+            Product::Floor => &self.floor,
+        }
+    }
+}
+
 /// The outcome of one workload.
 #[derive(Default)]
 pub(crate) struct Section {
@@ -137,15 +147,13 @@ impl Report {
         self.sections.push(section);
     }
 
-    /// The median of a figure over its rounds; `None` if it was not measured.
+    /// The median of a figure over its rounds. `None` if some rounds lack the figure, since only lucky rounds reach the
+    /// highest rates of a curve.
     pub(crate) fn median(&self, workload: &str, figure: &str, product: Product) -> Option<f64> {
         let section = self.sections.iter().find(|it| it.name == workload)?;
-        let row = section.row(figure)?;
-        match product {
-            Product::Highwater => row.highwater.median(),
-            Product::Kafka => row.kafka.median(),
-            Product::Floor => row.floor.median(),
-        }
+        let rounds = section.row(figure)?.of(product);
+        let all_rounds = section.rows.first()?.of(product).0.len();
+        rounds.median().filter(|_| rounds.0.len() >= all_rounds)
     }
 
     /// The rows and notes of one workload, or of all, as text or as Markdown.

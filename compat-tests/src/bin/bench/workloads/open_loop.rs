@@ -7,9 +7,8 @@ use anyhow::Result;
 use super::produce;
 use crate::broker::Bench;
 use crate::load::produce::ProduceLoad;
-use crate::load::{Length, PERCENTILES, join, paced, run_window};
+use crate::load::{Length, PERCENTILES, Samples, join, paced, run_window};
 use crate::page_cache;
-use crate::product::Product;
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
 
@@ -32,8 +31,8 @@ pub(crate) fn figure_at(name: &str, share: f64) -> String {
     format!("{name} at {share}")
 }
 
-/// Measures both products at the rates below Apache Kafka's limit, and Highwater at further ones, up to and including
-/// the first that it does not hold.
+/// Measures at the rates below Apache Kafka's limit, and then at higher ones, up to and including the first that these
+/// brokers do not hold.
 pub(crate) fn curve(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     produce::warm(bench, settings, LOAD)?;
     let mut figures = Vec::new();
@@ -43,21 +42,29 @@ pub(crate) fn curve(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure
             break;
         }
         let rate = (f64::from(settings.rate) * share).ceil();
-        let topic = bench.create_topic(LOAD.partitions, &[])?;
-        let threads = paced::threads(&topic, LOAD.batch_bytes, rate as u32)?;
-        page_cache::settle()?;
-        let mut samples = run_window(settings.length(), threads, &[])?.samples;
-        bench.delete_topics(&[topic])?;
-
+        let mut samples = window(bench, settings.length(), rate as u32)?;
         let mut all = samples.all_paced();
         figures.push(figure(figure_at(RATE, share), "1/s", rate));
         figures.extend(PERCENTILES.map(|(name, percentile)| {
             figure(figure_at(name, share), "µs", all.percentile_us(percentile))
         }));
-        may_go_higher =
-            bench.product() != Product::Kafka && samples.worst_second_us(0.5) <= HELD_US;
+        may_go_higher = is_held(&mut samples);
     }
     Ok(figures)
+}
+
+/// One window at a fixed rate, on a new topic and with a clean page cache.
+fn window(bench: &mut Bench, length: Length, rate: u32) -> Result<Samples> {
+    let topic = bench.create_topic(LOAD.partitions, &[])?;
+    let threads = paced::threads(&topic, LOAD.batch_bytes, rate)?;
+    page_cache::settle()?;
+    let measured = run_window(length, threads, &[])?;
+    bench.delete_topics(&[topic])?;
+    Ok(measured.samples)
+}
+
+fn is_held(samples: &mut Samples) -> bool {
+    samples.worst_second_us(0.5) <= HELD_US
 }
 
 /// Measures at a multiple of Apache Kafka's highest rate, while the kernel writes back other dirty pages.
@@ -131,19 +138,15 @@ pub(crate) fn highest_rate(bench: &mut Bench, settings: &Settings) -> Result<u32
         ..LOAD
     };
     let capacity = produce::window(bench, length, saturating)?.requests_per_second();
-    let topic = bench.create_topic(LOAD.partitions, &[])?;
     let mut tried = Vec::new();
     let found = bisect((capacity * 1.25) as u32, |rate| {
-        let mut measured =
-            run_window(length, paced::threads(&topic, LOAD.batch_bytes, rate)?, &[])?;
-        let is_held = measured.samples.worst_second_us(0.5) <= HELD_US;
+        let is_held = is_held(&mut window(bench, length, rate)?);
         tried.push(format!(
             "{rate} {}",
             if is_held { "held" } else { "not held" }
         ));
         Ok(is_held)
     })?;
-    bench.delete_topics(&[topic])?;
     bench.notes.push(format!(
         "{capacity:.0} requests/s in a closed loop; {}",
         tried.join(", ")

@@ -11,9 +11,12 @@ mod client;
 mod wire;
 
 use highwater_host::system::ProcessStats;
+use highwater_storage::record_batch::Compression;
 use wire::Exchange;
 
 const SMALL_BYTES: usize = 1 << 10;
+/// The Java producer's default `batch.size`.
+const JAVA_BATCH_BYTES: usize = 16 << 10;
 const LARGE_BYTES: usize = 256 << 10;
 const ROUNDS: usize = 7;
 const REQUESTS: usize = 32;
@@ -48,6 +51,18 @@ const REPLICATED_PRODUCE: Cost = Cost {
     copies: 3.9,
     cpu: 33.0,
 };
+
+/// The budgets of copies and CPU for batches of small JSON records. The bare server does not decompress, and a debug
+/// build does not optimise most codecs. It takes about a quarter of these CPU budgets, and 0.7 copies less.
+const JSON_BUDGETS: [(Compression, f64, f64); 5] = [
+    (Compression::None, 1.7, 8.0),
+    (Compression::Gzip, 1.1, 100.0),
+    (Compression::Snappy, 1.1, 90.0),
+    (Compression::Lz4, 2.3, 55.0),
+    (Compression::Zstd, 0.9, 100.0),
+];
+/// A decoder adds a few allocations to a batch. One for each record would add 150.
+const JSON_ALLOCATIONS: f64 = 18.0;
 
 /// Allocations, allocated bytes and CPU seconds for one request.
 fn round(exchange: &mut Exchange) -> [f64; 3] {
@@ -132,6 +147,16 @@ fn requests_stay_within_their_budgets() {
         costs.push(("produce", produce(address, 1), PRODUCE));
         let fetches = topics.map(|(topic, bytes)| wire::fetch(address, topic, bytes));
         costs.push(("fetch", measure(fetches), FETCH));
+        for (codec, copies, cpu) in JSON_BUDGETS {
+            let batches = [("small", JAVA_BATCH_BYTES), ("large", LARGE_BYTES)]
+                .map(|(topic, bytes)| wire::produce_json(address, topic, bytes, codec));
+            let budget = Cost {
+                allocations: JSON_ALLOCATIONS,
+                copies,
+                cpu,
+            };
+            costs.push((codec.name(), measure(batches), budget));
+        }
     });
     brokers::with(3, |address| {
         costs.push((

@@ -2,10 +2,11 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::ops::Range;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use bytes::Bytes;
-use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -26,6 +27,8 @@ pub(crate) struct Exchange {
     received: Vec<u8>,
     /// So many bytes at the start, the error code among them, are the same in every reply.
     constant_bytes: usize,
+    /// The position in `request` of an idempotent batch, whose sequence has to advance.
+    idempotent_batch: Option<Range<usize>>,
 }
 
 impl Exchange {
@@ -40,10 +43,14 @@ impl Exchange {
             received: reply.clone(),
             reply,
             constant_bytes: 4,
+            idempotent_batch: None,
         }
     }
 
     pub(crate) fn repeat(&mut self) {
+        if let Some(batch) = self.idempotent_batch.clone() {
+            advance_sequence(&mut self.request[batch]);
+        }
         self.stream.write_all(&self.request).unwrap();
         self.stream.read_exact(&mut self.received).unwrap();
         assert_eq!(
@@ -51,6 +58,16 @@ impl Exchange {
             self.reply[..self.constant_bytes]
         );
     }
+}
+
+/// Turns `batch` into its producer's next one. The broker would not append the same batch twice.
+fn advance_sequence(batch: &mut [u8]) {
+    let (crc, base_sequence, records_count) = (17..21, 53..57, 57..61);
+    let read = |field: Range<usize>| i32::from_be_bytes(batch[field].try_into().unwrap());
+    let next = read(base_sequence.clone()) + read(records_count);
+    batch[base_sequence].copy_from_slice(&next.to_be_bytes());
+    let checksum = crc32c::crc32c(&batch[crc.end..]);
+    batch[crc].copy_from_slice(&checksum.to_be_bytes());
 }
 
 /// Asks until the reply is good: a new cluster or partition takes a moment.
@@ -103,7 +120,41 @@ pub(crate) fn produce(address: &str, topic: &'static str, bytes: usize) -> Excha
     for _ in 0..16 {
         batch.append(now_ms, None, Some(&vec![7; bytes / 16]));
     }
-    let partition = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
+    produce_batch(address, topic, batch.build().unwrap())
+}
+
+/// A batch as a client with default settings fills it: idempotent, with `bytes` of JSON records of 100 bytes each.
+pub(crate) fn produce_json(
+    address: &str,
+    topic: &'static str,
+    bytes: usize,
+    codec: Compression,
+) -> Exchange {
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    let producer_id = codec.id().into();
+    let mut batch = RecordBatchBuilder::new()
+        .compression(codec)
+        .producer(producer_id, 0, 0);
+    while batch.uncompressed_size_in_bytes() < bytes {
+        let user = batch.records_count() as u64;
+        let session = user.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let value = format!(
+            r#"{{"time":{now_ms},"user":"{user:07}","event":"click","amount":19.99,"session":"{session:016x}"}}"#
+        );
+        batch.append(now_ms, None, Some(value.as_bytes()));
+    }
+    let batch = batch.build().unwrap();
+    let exchange = produce_batch(address, topic, batch.clone());
+    // The tags of the partition, the topic and the request follow the batch.
+    let end = exchange.request.len() - 3;
+    Exchange {
+        idempotent_batch: Some(end - batch.len()..end),
+        ..exchange
+    }
+}
+
+fn produce_batch(address: &str, topic: &'static str, batch: Bytes) -> Exchange {
+    let partition = PartitionProduceData::default().with_records(Some(batch));
     let data = TopicProduceData::default()
         .with_name(name(topic))
         .with_partition_data(vec![partition]);

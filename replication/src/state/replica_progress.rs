@@ -32,7 +32,7 @@ pub struct FollowerFetch {
 /// A fetch that its broker sent before it restarted. It acknowledges nothing, since the broker may
 /// have lost records in the restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("broker epoch {requested} of the fetch is older than the known broker epoch {current}")]
+#[error("broker epoch {requested} of the fetch is older than {current}")]
 pub struct StaleBrokerEpoch {
     /// The broker epoch in the fetch.
     pub requested: BrokerEpoch,

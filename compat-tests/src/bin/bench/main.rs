@@ -20,6 +20,7 @@ mod runner;
 mod settings;
 mod sparse_log;
 mod warm_up;
+mod workload;
 mod workloads;
 
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -29,11 +30,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use goal::Goal;
-use plan::Workload;
 use product::Product;
 use report::{Report, Section};
 use runner::Runner;
 use settings::Settings;
+use workload::Workload;
 
 /// Benchmark of Highwater against Apache Kafka.
 #[derive(Parser)]

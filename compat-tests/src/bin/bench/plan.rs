@@ -2,18 +2,15 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
-
+use crate::broker::Setup;
 use crate::broker::Setup::{
     DistantCluster, Fresh, FreshCluster, OwnCluster, Shared, SharedCluster, SharedTls,
 };
-use crate::broker::{Bench, Setup};
 use crate::goal::Base::{self, Floor, Kafka, Unit};
-use crate::goal::{Goal, at_least, at_most};
+use crate::goal::{at_least, at_most};
 use crate::load::PERCENTILES;
 use crate::load::produce::ProduceLoad;
-use crate::report::Figure;
-use crate::settings::Settings;
+use crate::workload::{RateSearch, Workload, with, workload};
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::real_clients::{self, CODECS, Client};
 use crate::workloads::transactions::{self, TransactionLoad};
@@ -24,91 +21,10 @@ use crate::workloads::{
 
 const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
 
-type Round = dyn Fn(&mut Bench, &Settings) -> Result<Vec<Figure>>;
-
-/// Finds the highest rate of a load that Apache Kafka holds.
-#[derive(Clone, Copy)]
-pub(crate) struct RateSearch {
-    /// Workloads with the same setup and load share one result.
-    pub(crate) load: &'static str,
-    pub(crate) run: fn(&mut Bench, &Settings) -> Result<u32>,
-}
-
 const OPEN_LOOP_SEARCH: RateSearch = RateSearch {
     load: "produce",
     run: open_loop::highest_rate,
 };
-
-/// One line of the plan.
-pub(crate) struct Workload {
-    pub(crate) name: &'static str,
-    pub(crate) setup: Setup,
-    /// When the command line names none.
-    pub(crate) rounds: usize,
-    /// Of a window, when the command line names none.
-    pub(crate) seconds: f64,
-    /// For a load at a fixed rate.
-    pub(crate) rate_search: Option<RateSearch>,
-    /// Whether the floor takes turns with the brokers.
-    pub(crate) has_floor: bool,
-    pub(crate) goals: Vec<Goal>,
-    pub(crate) run: Box<Round>,
-}
-
-fn workload(
-    name: &'static str,
-    setup: Setup,
-    run: impl Fn(&mut Bench, &Settings) -> Result<Vec<Figure>> + 'static,
-) -> Workload {
-    Workload {
-        name,
-        setup,
-        rounds: 3,
-        seconds: 10.0,
-        rate_search: None,
-        has_floor: false,
-        goals: Vec::new(),
-        run: Box::new(run),
-    }
-}
-
-/// A workload whose function has a further parameter.
-fn with<T: Copy + 'static>(
-    name: &'static str,
-    setup: Setup,
-    run: fn(&mut Bench, &Settings, T) -> Result<Vec<Figure>>,
-    parameter: T,
-) -> Workload {
-    workload(name, setup, move |bench, settings| {
-        run(bench, settings, parameter)
-    })
-}
-
-impl Workload {
-    fn rounds(self, rounds: usize) -> Self {
-        Self { rounds, ..self }
-    }
-
-    fn seconds(self, seconds: f64) -> Self {
-        Self { seconds, ..self }
-    }
-
-    fn floor(self) -> Self {
-        Self {
-            has_floor: true,
-            ..self
-        }
-    }
-
-    fn in_little_memory(self) -> Self {
-        self.goal(at_most("memory", 32.0, Unit))
-    }
-
-    fn goal(mut self, goal: Goal) -> Self {
-        self.goals.push(goal);
-        self
-    }
-}
 
 /// Everything, in the order in which it runs: those that share brokers follow each other.
 pub(crate) fn all() -> Vec<Workload> {

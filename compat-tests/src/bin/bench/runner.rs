@@ -6,10 +6,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use anyhow::{Context, Result, anyhow};
 
 use crate::broker::{Bench, Setup};
-use crate::plan::Workload;
 use crate::product::Product;
 use crate::report::Section;
 use crate::settings::Settings;
+use crate::workload::Workload;
 
 /// Keeps shared brokers from one workload to the next, so that a JVM is started and warmed once.
 pub(crate) struct Runner {

@@ -144,7 +144,10 @@ fn consume_chooses_records_by_count_time_and_filter() {
             .count(),
         202
     );
-    broker.assert_fails("consume absent -e", "UnknownTopicOrPartition");
+    broker.assert_fails(
+        "consume absent -e",
+        "UnknownTopicOrPartitionException: The topic absent does not exist",
+    );
     broker.assert_fails(
         "consume absent -e --timeout-ms 2900",
         "UnknownTopicOrPartition",
@@ -428,15 +431,47 @@ fn a_member_without_partitions_exits_only_when_the_backlog_is_consumed() {
 }
 
 #[test]
+fn a_member_warns_if_it_reads_only_some_partitions() {
+    let broker = Broker::start("--topic t:2");
+    broker.run_with("produce t", b"a\n");
+    let server = broker.running.address("://");
+    let member = || {
+        highwater(&[
+            "consume",
+            "t",
+            "-b",
+            &server,
+            "-g",
+            "g",
+            "--timeout-ms",
+            "60000",
+        ])
+    };
+    let mut owner = member().stdout(Stdio::piped()).spawn().unwrap();
+    owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    let output = member().arg("-e").output().unwrap();
+    owner.kill().unwrap();
+    owner.wait().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(
+        stderr(&output).contains("assigned 1 of 2 partitions"),
+        "{output:?}"
+    );
+}
+
+#[test]
 fn consume_fails_if_the_topic_is_recreated() {
-    let (_, output) = consume_around(&["--timeout-ms", "60000"], |broker| {
-        broker.run("topics delete t");
-        broker.run("topics create t --partitions 2");
-        broker.run_with("produce t -p 0", b"new\n");
-    });
-    let said = stderr(&output);
-    assert!(said.contains("deleted and recreated"), "{said}");
-    assert_eq!(output.status.code(), Some(1));
+    // The new topic ends before the consumer's position, or beyond its end offset.
+    for records in [1, 3000] {
+        let (_, output) = consume_around(&["--timeout-ms", "60000"], |broker| {
+            broker.run("topics delete t");
+            broker.run("topics create t --partitions 2");
+            broker.run_with("produce t -p 0", &b"new\n".repeat(records));
+        });
+        let said = stderr(&output);
+        assert!(said.contains("deleted and recreated"), "{said}");
+        assert_eq!(output.status.code(), Some(1));
+    }
 }
 
 #[test]

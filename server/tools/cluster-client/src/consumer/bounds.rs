@@ -137,16 +137,19 @@ impl Consumer {
             let metadata = self.cluster.metadata(Some(topics)).await?;
             self.bounded.unknown = None;
             self.bounded.check_topics(&metadata)?;
-            let error = match partitions_of(topics, &metadata) {
-                Ok(found) => {
-                    let Some(missing) = required.iter().find(|it| !found.contains(*it)) else {
-                        return Ok(found);
-                    };
-                    let message = format!("The partition {missing} does not exist.");
-                    KafkaError::of_client("UnknownTopicOrPartitionException", message)
+            let missing = match partitions_of(topics, &metadata) {
+                Ok(found) => match required.iter().find(|it| !found.contains(*it)) {
+                    Some(partition) => format!("partition {partition}"),
+                    None => return Ok(found),
+                },
+                Err(error) => {
+                    let unknown = metadata.topics.iter().find(|it| it.error_code != 0);
+                    let name = unknown.and_then(|it| it.name.as_ref()).ok_or(error)?;
+                    format!("topic {}", name.0)
                 }
-                Err(error) => error,
             };
+            let message = format!("The {missing} does not exist.");
+            let error = KafkaError::of_client("UnknownTopicOrPartitionException", message);
             if Instant::now() >= deadline {
                 return Err(error);
             }
@@ -241,10 +244,32 @@ impl Consumer {
         self.ends.is_some()
     }
 
-    /// Whether all records before the end offsets of the assigned partitions have been returned. This compares fetch
-    /// positions, because the last offsets may be transaction markers, which are never returned.
+    /// Whether all records before the end offsets of the assigned partitions have been returned.
     pub fn is_at_end(&self) -> bool {
-        let Some(ends) = self.ends.as_ref().filter(|_| self.received.is_empty()) else {
+        self.received.is_empty() && self.has_fetched_all()
+    }
+
+    /// After the last fetch, fails if a topic was recreated meanwhile, which a fetch by topic name cannot notice. Also
+    /// warns if the group has assigned only some of the partitions to this member.
+    pub(super) async fn check_complete_read(&mut self) -> Result<(), KafkaError> {
+        if !self.has_fetched_all() || self.positions.is_empty() {
+            return Ok(());
+        }
+        let read = Vec::from_iter(self.positions.keys().cloned());
+        let all = self.bounded_partitions().count();
+        if self.membership.is_some() && read.len() < all {
+            warn(&format!(
+                "The group has assigned {} of {all} partitions to this consumer; it does not read the others.",
+                read.len()
+            ));
+        }
+        self.require(&read).await
+    }
+
+    /// Compares fetch positions with the end offsets, because the last offsets may be transaction markers, which are
+    /// never returned.
+    fn has_fetched_all(&self) -> bool {
+        let Some(ends) = &self.ends else {
             return false;
         };
         let mut positions = self.positions.iter();

@@ -100,7 +100,7 @@ function recordsCard(topic, query) {
     const counts = isTail ? `${plural(found, 'record')}${left ? `, ${numberText(left)} skipped to keep up` : ''}`
       : asked.search ? `${numberText(found)} found in ${numberText(passed)} of ${plural(passed + left, 'offset')}`
         : `${plural(found, 'record')}${left ? `, ${plural(left, 'offset')} to go` : ''}`;
-    const how = !asked.search || !asked.cursors ? '' : isFilter ? ', matched by a filter on JSON' : ', as a text search';
+    const how = !asked.search || !asked.cursors ? '' : isFilter ? ', by a filter on JSON' : ', as a text search';
     say(status, `${state}${counts}${how}${isInOrder ? '' : '. The records are in the order found, not in timestamp order.'}`);
     progress.hidden = !asked.search || isTail;
     progress.max = passed + left || 1;

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
 use super::client::Consumer;
@@ -251,7 +251,10 @@ impl Consumer {
 
     /// After the last fetch, fails if a topic was recreated meanwhile, which a fetch by topic name cannot notice. Also
     /// warns if the group has assigned only some of the partitions to this member.
-    pub(super) async fn check_complete_read(&mut self) -> Result<(), KafkaError> {
+    pub(super) async fn check_complete_read(
+        &mut self,
+        deadline: Option<Instant>,
+    ) -> Result<(), KafkaError> {
         if !self.has_fetched_all() || self.positions.is_empty() {
             return Ok(());
         }
@@ -263,7 +266,17 @@ impl Consumer {
                 read.len()
             ));
         }
-        self.require(&read).await
+        let Some(deadline) = deadline else {
+            return self.require(&read).await;
+        };
+        // The fetch may have used up the caller's time, so this request gets some of its own.
+        let deadline = deadline.max(Instant::now() + UNKNOWN_TOPIC_TIMEOUT);
+        let checked = timeout_at(deadline, self.require(&read)).await;
+        checked.map_err(|_elapsed| {
+            let message = "Timed out while checking that the topics still exist.";
+            self.timeout_cause()
+                .unwrap_or_else(|| KafkaError::of_client("TimeoutException", message))
+        })?
     }
 
     /// Compares fetch positions with the end offsets, because the last offsets may be transaction markers, which are

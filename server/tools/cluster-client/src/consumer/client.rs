@@ -150,7 +150,7 @@ impl Consumer {
             }
             let stepped = self.step(deadline).await;
             stepped.map_err(|error| error.about_group(self.group()))?;
-            self.check_complete_read().await?;
+            self.check_complete_read(deadline).await?;
         }
     }
 

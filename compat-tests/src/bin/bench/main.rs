@@ -36,6 +36,9 @@ use runner::Runner;
 use settings::Settings;
 use workload::Workload;
 
+/// With more steal time than this, in percent of a core, tail latencies measure the hypervisor.
+const MAX_STOLEN_PERCENT: f64 = 5.0;
+
 /// Benchmark of Highwater against Apache Kafka.
 #[derive(Parser)]
 struct Arguments {
@@ -172,9 +175,17 @@ fn main() -> Result<()> {
                 .push(format!("sizes are scaled by {}", arguments.scale));
         }
         let products = arguments.products(workload);
+        let (started, stolen) = (Instant::now(), process::stolen_seconds()?);
         if let Err(error) = runner.run(workload, &products, rounds, settings, &mut section) {
             section.doubts.push(format!("failed: {error:#}"));
             failed.push(workload.name);
+        }
+        let percent =
+            100.0 * (process::stolen_seconds()? - stolen) / started.elapsed().as_secs_f64();
+        if percent > MAX_STOLEN_PERCENT {
+            section
+                .doubts
+                .push(format!("the hypervisor took {percent:.0} % of a core"));
         }
         report.push(section);
         println!("{}", report.table(Some(workload.name), arguments.markdown));

@@ -104,6 +104,14 @@ pub(crate) fn vmstat_bytes(name: &str) -> Result<usize> {
     Ok(field("/proc/vmstat", name)? * rustix::param::page_size())
 }
 
+/// The time since boot for which a hypervisor has kept this machine's cores waiting, summed over the cores.
+pub(crate) fn stolen_seconds() -> Result<f64> {
+    let stat = fs::read_to_string("/proc/stat")?;
+    let ticks = stat.split_whitespace().nth(8);
+    let ticks: f64 = ticks.context("/proc/stat has no steal time")?.parse()?;
+    Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
+}
+
 /// CPU time of the threads in which JVMs compile.
 pub(crate) fn compiler_seconds(pids: &[u32]) -> Result<f64> {
     let mut seconds = 0.0;

@@ -73,13 +73,17 @@ fn memory() -> String {
 }
 
 fn perf_tool() -> [String; 2] {
-    let table = Section::of(MORE_BENCHMARKS, "Kafka's own tools");
-    let workloads = ["`perf-uncompressed`", "`perf-lz4`", "`perf-zstd`"];
-    let rates = workloads.map(|name| table.value(name, 0, RATIO));
-    let saved = workloads.map(|name| {
-        let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value(name, 1, column));
-        100.0 * (1.0 - ours / kafka)
-    });
+    const THROUGHPUT_RATIO: usize = 1;
+    let table = Section::of(BENCHMARKS, "Real clients");
+    let workloads =
+        ["uncompressed", "gzip", "snappy", "lz4", "zstd"].map(|codec| format!("`perf-{codec}`"));
+    let column = |column| {
+        workloads
+            .each_ref()
+            .map(|name| table.value(name, 0, column))
+    };
+    let rates = column(THROUGHPUT_RATIO);
+    let saved = column(RATIO).map(|ratio| 100.0 * (1.0 - ratio));
     [
         format!("{:.2} to {:.2} times", lowest(&rates), highest(&rates)),
         format!("{:.0} to {:.0} % less CPU", lowest(&saved), highest(&saved)),

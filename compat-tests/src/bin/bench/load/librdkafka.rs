@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
-use compat_tests::cache::client_sources;
+use anyhow::{Result, ensure};
+use compat_tests::cache::{client_sources, run};
 use compat_tests::clients::{Client, python};
 
 use super::Topic;
@@ -14,7 +14,7 @@ use super::Topic;
 pub(crate) fn produce(topic: &Topic, file: &Path, codec: &str, records: usize) -> Result<f64> {
     let began = Instant::now();
     let codec = format!("compression.codec={codec}");
-    output_of(kcat(topic).args(["-P", "-X", &codec, "-l"]).arg(file))?;
+    run(kcat(topic).args(["-P", "-X", &codec, "-l"]).arg(file))?;
     Ok(records as f64 / began.elapsed().as_secs_f64())
 }
 
@@ -22,7 +22,7 @@ pub(crate) fn produce(topic: &Topic, file: &Path, codec: &str, records: usize) -
 pub(crate) fn consume(topic: &Topic, records: usize) -> Result<f64> {
     let began = Instant::now();
     let count = records.to_string();
-    let dots = output_of(kcat(topic).args(["-C", "-e", "-c", &count, "-f", "."]))?;
+    let dots = run(kcat(topic).args(["-C", "-e", "-c", &count, "-f", "."]))?;
     ensure!(
         dots.len() == records,
         "{} of {records} records were consumed",
@@ -47,20 +47,11 @@ pub(crate) fn produce_slowly(
         .args([&topic.leaders[0].to_string(), &topic.name])
         .arg(file)
         .args([producers, rate, records].map(|number| number.to_string()));
-    Ok(output_of(&mut command)?.trim().parse()?)
+    Ok(run(&mut command)?.trim().parse()?)
 }
 
 fn kcat(topic: &Topic) -> Command {
     let mut command = Command::new("kcat");
     command.args(["-b", &topic.leaders[0].to_string(), "-t", &topic.name]);
     command
-}
-
-fn output_of(command: &mut Command) -> Result<String> {
-    let output = command
-        .output()
-        .with_context(|| format!("cannot run {command:?}"))?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {errors}");
-    Ok(String::from_utf8(output.stdout)?)
 }

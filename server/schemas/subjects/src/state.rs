@@ -1,0 +1,209 @@
+//! The subjects, and one index of their versions. No answer depends on the order in which versions
+//! arrived, because compaction changes that order.
+
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use rpds::{RedBlackTreeMapSync as Map, RedBlackTreeSetSync as Set};
+
+use crate::content::Content;
+use crate::error::*;
+use crate::topic::Entry;
+
+/// The name under which the global config and mode are kept.
+pub(crate) const GLOBAL: &str = "";
+
+/// The state at one offset of the topic. A clone takes constant time.
+#[derive(Clone, Default)]
+pub struct Subjects {
+    pub(crate) subjects: Map<Arc<str>, Subject>,
+    index: Set<(Link, Arc<str>, i32)>,
+    pub(crate) highest_id: i32,
+    /// The id in the topic's `NOOP` record.
+    pub(crate) saved_id: i32,
+    pub(crate) bytes: usize,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Subject {
+    pub versions: Map<i32, Version>,
+    /// The values of its `CONFIG` and `MODE` records, which are empty if there is none.
+    pub settings: [Vec<u8>; 2],
+    /// Every key that has a value in the topic, as its writer spelled it.
+    pub keys: Set<(Entry, Vec<u8>)>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Version {
+    pub subject: Arc<str>,
+    pub number: i32,
+    pub id: i32,
+    pub guid: uuid::Uuid,
+    pub is_deleted: bool,
+    pub content: Arc<Content>,
+    /// JSON members of its record that only another registry knows.
+    pub unknown: String,
+    /// Digests of its text as we would print it, once a look-up has needed them.
+    pub reprints: OnceLock<Vec<[u8; 16]>>,
+}
+
+/// What versions can be found by.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Link {
+    Id(i32),
+    Guid(uuid::Uuid),
+    /// See [`Content::words`].
+    Words(u64),
+    ReferenceTo(String, i32),
+}
+
+#[non_exhaustive]
+pub struct VersionView<'a> {
+    pub version: i32,
+    pub id: i32,
+    pub is_deleted: bool,
+    pub schema_type: &'a str,
+    pub text: &'a str,
+    /// Name, subject and version.
+    pub references: Vec<(&'a str, &'a str, i32)>,
+}
+
+impl Subjects {
+    /// An estimate of its memory.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// The live subjects, sorted.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let latest = self.subjects.values().filter_map(Subject::latest);
+        latest.map(|version| &*version.subject)
+    }
+
+    /// Ascending, with the soft-deleted ones.
+    pub fn versions(&self, subject: &str) -> Vec<VersionView<'_>> {
+        let views = self.get(subject).visible(true).map(|it| VersionView {
+            version: it.number,
+            id: it.id,
+            is_deleted: it.is_deleted,
+            schema_type: &it.content.schema_type,
+            text: &it.content.schema,
+            references: (it.content.references.iter())
+                .map(|it| (&*it.name, &*it.subject, it.version))
+                .collect(),
+        });
+        views.collect()
+    }
+
+    /// An unknown subject is empty.
+    pub(crate) fn get(&self, name: &str) -> &Subject {
+        static EMPTY: LazyLock<Subject> = LazyLock::new(Subject::default);
+        self.subjects.get(name).unwrap_or(&EMPTY)
+    }
+
+    /// The versions of one subject, or of all for [`GLOBAL`].
+    pub(crate) fn in_scope(&self, name: &Arc<str>) -> impl Iterator<Item = &Version> {
+        let from = self.subjects.range(name.clone()..);
+        from.take_while(move |(next, _)| &**name == GLOBAL || *next == name)
+            .flat_map(|(_, subject)| subject.visible(true))
+    }
+
+    /// A version, or else the latest one. With `deleted`, soft-deleted versions count too.
+    pub(crate) fn find(&self, name: &str, number: Option<i32>, deleted: bool) -> Result<&Version> {
+        let Some(last) = self.get(name).visible(deleted).next_back() else {
+            refuse!(NO_SUBJECT, "Subject '{name}' not found.");
+        };
+        let number = number.unwrap_or_else(|| self.get(name).latest().unwrap_or(last).number);
+        match self.get(name).versions.get(&number) {
+            Some(version) if deleted || !version.is_deleted => Ok(version),
+            _ => refuse!(NO_VERSION, "Version {number} of '{name}' not found."),
+        }
+    }
+
+    /// Sorted by subject and version, with the soft-deleted ones.
+    pub(crate) fn linked(&self, link: Link) -> impl Iterator<Item = &Version> {
+        let from = self.index.range((link.clone(), Arc::default(), 0)..);
+        from.take_while(move |(next, ..)| *next == link)
+            .filter_map(|(_, subject, number)| self.get(subject).versions.get(number))
+    }
+
+    /// The version whose content is served for `id`.
+    pub(crate) fn owner(&self, id: i32) -> Option<&Version> {
+        self.linked(Link::Id(id)).next()
+    }
+
+    pub(crate) fn referrers(&self, target: &Version) -> Vec<&Version> {
+        Vec::from_iter(self.linked(Link::ReferenceTo(target.subject.to_string(), target.number)))
+    }
+
+    pub(crate) fn with_content(&self, wanted: &Content, guid: uuid::Uuid) -> Option<&Version> {
+        self.linked(Link::Guid(guid))
+            .find(|version| *version.content == *wanted)
+    }
+
+    pub(crate) fn edit(&mut self, name: &Arc<str>) -> &mut Subject {
+        if !self.subjects.contains_key(name) {
+            self.subjects.insert_mut(name.clone(), Subject::default());
+        }
+        self.subjects.get_mut(name).expect("it was just inserted")
+    }
+
+    /// Adds, replaces or removes a version. Equal contents are stored and counted once.
+    pub(crate) fn put(&mut self, name: &Arc<str>, number: i32, new: Option<Version>) {
+        if let Some(old) = self.get(name).versions.get(&number).cloned() {
+            self.edit(name).versions.remove_mut(&number);
+            old.links().for_each(|it| _ = self.index.remove_mut(&it));
+            self.bytes -= old.bytes(self.with_content(&old.content, old.guid).is_some());
+        }
+        if let Some(mut new) = new {
+            let twin = self.with_content(&new.content, new.guid);
+            new.content = twin.map_or(new.content, |twin| twin.content.clone());
+            self.bytes += new.bytes(twin.is_some());
+            self.highest_id = self.highest_id.max(new.id);
+            new.links().for_each(|it| self.index.insert_mut(it));
+            self.edit(name).versions.insert_mut(number, new);
+        }
+    }
+}
+
+impl Subject {
+    pub(crate) fn visible(&self, deleted: bool) -> impl DoubleEndedIterator<Item = &Version> {
+        let all = self.versions.values();
+        all.filter(move |version| deleted || !version.is_deleted)
+    }
+
+    pub(crate) fn latest(&self) -> Option<&Version> {
+        self.visible(false).next_back()
+    }
+}
+
+impl Version {
+    pub(crate) fn new(subject: &Arc<str>, number: i32, id: i32, content: Arc<Content>) -> Self {
+        Self {
+            subject: subject.clone(),
+            number,
+            id,
+            guid: content.guid(),
+            is_deleted: false,
+            content,
+            unknown: String::new(),
+            reprints: OnceLock::new(),
+        }
+    }
+
+    pub(crate) fn label(&self) -> String {
+        format!("version {} of subject '{}'", self.number, self.subject)
+    }
+
+    fn links(&self) -> impl Iterator<Item = (Link, Arc<str>, i32)> {
+        (self.content.references.iter())
+            .map(|it| Link::ReferenceTo(it.subject.clone(), it.version))
+            .chain([Link::Id(self.id), Link::Guid(self.guid)])
+            .chain([Link::Words(self.content.words())])
+            .map(|link| (link, self.subject.clone(), self.number))
+    }
+
+    fn bytes(&self, is_shared: bool) -> usize {
+        let own = 700 + self.unknown.len() + 200 * self.content.references.len();
+        own + if is_shared { 0 } else { self.content.bytes() }
+    }
+}

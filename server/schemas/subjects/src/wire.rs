@@ -1,0 +1,144 @@
+//! Keys and values as Confluent's serializers frame them: byte 0 and a schema's id before the
+//! payload, or byte 1 and its guid in a header.
+
+use highwater_schema_formats::Schema;
+
+use crate::error::Result;
+use crate::parser::Parser;
+use crate::state::{Link, Subjects, Version};
+
+pub const KEY_HEADER: &str = "__key_schema_id";
+pub const VALUE_HEADER: &str = "__value_schema_id";
+
+/// Limits on estimated memory: of one parsed schema, and of those that are kept beside it.
+const MAX_SCHEMA_BYTES: usize = 128 << 20;
+const CACHE_BYTES: usize = 64 << 20;
+/// The least that a cached schema or failure counts for.
+const MIN_ENTRY_BYTES: usize = 16 << 10;
+
+/// Converts keys and values to JSON.
+#[derive(Default)]
+pub struct Decoder {
+    subjects: Subjects,
+    cache: std::collections::HashMap<(i32, uuid::Uuid), Result<(Schema, usize)>>,
+    cached_bytes: usize,
+}
+
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Decoded {
+    pub json: String,
+    pub id: i32,
+    pub schema_type: &'static str,
+}
+
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Undecoded {
+    pub reason: String,
+    /// Newer [`Subjects`] may have the schema.
+    pub is_unknown_schema: bool,
+}
+
+impl Decoder {
+    pub fn new(subjects: Subjects) -> Self {
+        let empty = Self::default();
+        Self { subjects, ..empty }
+    }
+
+    /// Whether a key or value names a schema. `header` is the value of the record's last
+    /// [`KEY_HEADER`] or [`VALUE_HEADER`].
+    pub fn is_framed(data: &[u8], header: Option<&[u8]>) -> bool {
+        frame(data, header).is_some()
+    }
+
+    /// `None` if it is not framed. `max_bytes` limits the JSON.
+    pub fn decode(
+        &mut self,
+        data: &[u8],
+        header: Option<&[u8]>,
+        max_bytes: usize,
+    ) -> Option<Result<Decoded, Undecoded>> {
+        let (link, parts) = frame(data, header)?;
+        let version = self.subjects.linked(link.clone()).next().cloned();
+        let decoded = match (&version, link) {
+            (Some(version), _) => self.decode_by(version, &parts.concat(), max_bytes),
+            (_, Link::Id(id)) => Err(format!("there is no schema with id {id}")),
+            _ => Err("there is no schema with the guid in the header".to_owned()),
+        };
+        Some(decoded.map_err(|reason| Undecoded {
+            reason,
+            is_unknown_schema: version.is_none(),
+        }))
+    }
+
+    fn decode_by(&mut self, version: &Version, data: &[u8], max: usize) -> Result<Decoded, String> {
+        let key = (version.id, version.guid);
+        if self.cached_bytes > CACHE_BYTES && !self.cache.contains_key(&key) {
+            (self.cache, self.cached_bytes) = Default::default();
+        }
+        let parsed = self.cache.entry(key).or_insert_with(|| {
+            let parsed = parse(&self.subjects, version);
+            let bytes = parsed.as_ref().map_or(0, |(_, bytes)| *bytes);
+            self.cached_bytes += bytes.max(MIN_ENTRY_BYTES);
+            parsed
+        });
+        let (schema, _) = parsed.as_ref().map_err(|error| error.message.clone())?;
+        let json = schema.decode(data, max);
+        Ok(Decoded {
+            json: json.map_err(|cause| format!("schema {}: {cause}", version.id))?,
+            id: version.id,
+            schema_type: schema.format().name(),
+        })
+    }
+}
+
+/// The schema's id or guid, and what follows it in the header and in the data.
+fn frame<'a>(data: &'a [u8], header: Option<&'a [u8]>) -> Option<(Link, [&'a [u8]; 2])> {
+    let (framed, payload) = match (header, data) {
+        (Some([1, rest @ ..]), _) if rest.len() >= 16 => {
+            let (guid, path) = rest.split_first_chunk()?;
+            return Some((Link::Guid(uuid::Uuid::from_bytes(*guid)), [path, data]));
+        }
+        (Some([0, rest @ ..]), _) if rest.len() >= 4 => (rest, data),
+        (_, [0, rest @ ..]) => (rest, &[][..]),
+        _ => return None,
+    };
+    let (id, rest) = framed.split_first_chunk()?;
+    Some((Link::Id(i32::from_be_bytes(*id)), [rest, payload]))
+}
+
+fn parse(subjects: &Subjects, version: &Version) -> Result<(Schema, usize)> {
+    Parser::new(subjects, &version.subject, MAX_SCHEMA_BYTES).stored(version)
+}
+
+/// Converts JSON to keys or values of one schema.
+pub struct Encoder {
+    schema: Schema,
+    id: i32,
+    message: Option<String>,
+}
+
+impl Encoder {
+    /// The defaults are the latest version, and a Protobuf schema's first message.
+    pub fn new(
+        subjects: &Subjects,
+        subject: &str,
+        version: Option<i32>,
+        message: Option<&str>,
+    ) -> Result<Self, String> {
+        let found = subjects.find(subject, version.filter(|it| *it != -1), false);
+        let version = found.map_err(|error| error.message)?;
+        Ok(Self {
+            schema: parse(subjects, version).map_err(|error| error.message)?.0,
+            id: version.id,
+            message: message.map(str::to_owned),
+        })
+    }
+
+    /// Byte 0, the id and the payload, or why `json` does not fit the schema.
+    pub fn encode(&self, json: &str) -> Result<Vec<u8>, String> {
+        let payload = self.schema.encode(json, self.message.as_deref())?;
+        Ok([&[0][..], &self.id.to_be_bytes(), &payload].concat())
+    }
+}

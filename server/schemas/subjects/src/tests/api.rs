@@ -1,0 +1,282 @@
+//! The rules of the routes, by example.
+
+use super::*;
+
+#[test]
+fn reads_and_deletes_follow_a_subjects_life() {
+    let mut it = Registry::default();
+    for (subject, doc) in [("a", 1), ("a", 2), ("b%2F+", 1)] {
+        it.add(subject, &plain(doc)).unwrap();
+    }
+    it.set_level("a", "FULL");
+    let script = r#"GET / -> {}
+        GET /contexts/ -> ["."]
+        GET /associations/resources/-/t -> []
+        GET /subjects?subjectPrefix=:*:&limit=-1&offset= -> ["a","b/+"]
+        GET /subjects?subjectPrefix=b%2F -> ["b/+"]
+        GET /subjects?offset=1&limit=1 -> ["b/+"]
+        GET /subjects?limit=x -> 400
+        GET /nothing -> 404
+        PUT /subjects -> 405
+        GET /subjects/a -> 405
+        GET /schemas/ids/x -> 404
+        GET /schemas/guids/x -> 40403
+        GET /subjects/a/versions/0 -> 42202
+        GET /subjects/a/versions/2147483648 -> 42202
+        POST /subjects/__GLOBAL/versions -> 42208
+        DELETE /subjects/a?permanent=True -> 40405
+        DELETE /subjects/a/versions/1?permanent=true -> 40407
+        DELETE /subjects/a/versions/-1 -> 2
+        DELETE /subjects/a/versions/2 -> 40406
+        GET /subjects/a/versions/2 -> 40402
+        GET /subjects/a/versions?deletedOnly=true -> [2]
+        DELETE /subjects/a -> [1]
+        DELETE /subjects/a -> 40404
+        GET /subjects/a/versions -> 40401
+        GET /subjects?deletedOnly=true -> ["a"]
+        GET /schemas/ids/1/versions -> [{"subject":"b/+","version":1}]
+        GET /schemas/ids/1/subjects?deleted=true -> ["a","b/+"]
+        GET /config/a -> {"compatibilityLevel":"FULL"}
+        DELETE /subjects/a?permanent=true -> [1,2]
+        GET /schemas/ids/2 -> 40403
+        GET /config/a -> 40408
+        GET /mode/a -> 40409
+        GET /mode/a?defaultToGlobal=true -> {"mode":"READWRITE"}
+        DELETE /config/a -> 40401"#;
+    for step in script.lines() {
+        let (line, wanted) = step.trim().split_once(" -> ").unwrap();
+        assert_eq!(it.ask(line).to_string(), wanted, "{line}");
+    }
+    assert_eq!(it.add("a", &plain(2)), Ok((1, 3)));
+    assert_eq!(it.ask("DELETE /subjects/a/versions/1"), 1);
+    assert_eq!(it.post("a?deleted=true", &plain(2)), Ok((1, 3)));
+    assert_eq!(it.add("a", &plain(2)), Ok((2, 3)));
+}
+
+#[test]
+fn what_is_left_out_is_refused_by_name() {
+    let mut it = Registry::default();
+    let rules = json!({"domainRules": [{"name": "r"}]});
+    for (line, key, status, name) in [
+        ("POST /subjects/a/versions", "ruleSet", 422, "ruleSet"),
+        ("POST /subjects/:.x:a/versions", "", 422, "contexts"),
+        ("PUT /config/a", "alias", 422, "alias"),
+        ("PUT /config", "defaultRuleSet", 422, "defaultRuleSet"),
+        ("GET /schemas?ruleType=x", "", 422, "ruleType"),
+        ("GET /exporters", "", 404, "exporters"),
+        ("POST /associations", "", 404, "associations"),
+    ] {
+        let error = it
+            .send(line, &and(plain(1), key, rules.clone()))
+            .unwrap_err();
+        assert!(
+            error.status() == status && error.body().contains(name),
+            "{error:?}"
+        );
+    }
+    let blank = and(
+        imported(plain(1), 0, -1),
+        "ruleSet",
+        json!({"domainRules": []}),
+    );
+    assert_eq!(it.add("a", &and(blank, "later", 1)), Ok((1, 1)));
+    assert_eq!(it.add("b", &and(plain(1), "references", ())), Ok((1, 1)));
+}
+
+#[test]
+fn metadata_is_part_of_the_identity_and_is_inherited() {
+    let mut it = Registry::default();
+    let metadata = json!({"tags": {"p": ["y", "x"]}, "properties": {"k": 2}, "sensitive": ["s"]});
+    assert_eq!(it.add("a", &avro(json!("int"))), Ok((1, 1)));
+    assert_eq!(it.add("a", &json!({"metadata": metadata})), Ok((2, 2)));
+    let guid =
+        uuid::Uuid::from_bytes(<md5::Md5 as md5::Digest>::digest("\"int\"\u{1}pxyk2s").into());
+    assert_eq!(it.ask(&format!("GET /schemas/guids/{guid}"))["version"], 2);
+    let long = avro(json!("long"));
+    assert_eq!(it.add("a", &long), Ok((3, 3)));
+    assert_eq!(it.post("a", &long), Ok((3, 3)));
+    assert_eq!(it.add("a", &and(long, "metadata", json!({}))), Ok((4, 4)));
+    assert_eq!(
+        it.ask("GET /subjects/a/metadata?key=k&value=2")["version"],
+        3
+    );
+}
+
+#[test]
+fn a_chosen_version_must_be_the_next() {
+    let mut it = Registry::default();
+    assert_eq!(it.add("a", &and(plain(1), "version", 2)), Err(42201));
+    assert_eq!(it.add("a", &and(plain(1), "version", 1)), Ok((1, 1)));
+    assert_eq!(it.add("a", &plain(2)), Ok((2, 2)));
+    assert_eq!(it.add("a", &plain(1)), Ok((1, 1)));
+    assert_eq!(it.add("a", &and(plain(1), "version", 3)), Ok((3, 3)));
+}
+
+#[test]
+fn references_form_diamonds_and_block_deletes() {
+    let mut it = Registry::default();
+    let base = wrapper("B", json!("int"));
+    it.add("B", &avro(base.clone())).unwrap();
+    let side = |name| referring(avro(wrapper(name, json!("B"))), &[("B", -1)]);
+    it.add("R", &side("R")).unwrap();
+    it.add("L", &side("L")).unwrap();
+    let top = referring(avro(json!(["L", "R"])), &[("L", 1), ("R", 1)]);
+    it.add("T", &top).unwrap();
+    assert_eq!(it.subjects.versions("L")[0].references, [("B", "B", 1)]);
+    assert_eq!(it.post("L", &avro(wrapper("L", base))), Ok((1, 3)));
+    assert_eq!(
+        it.ask("GET /subjects/B/versions/1/referencedby"),
+        json!([2, 3])
+    );
+    assert_eq!(it.ask("DELETE /subjects/L"), 42206);
+    assert_eq!(it.ask("DELETE /subjects/T"), json!([1]));
+    assert_eq!(it.ask("DELETE /subjects/L"), json!([1]));
+    assert_eq!(it.ask("DELETE /subjects/L?permanent=true"), 42206);
+    assert_eq!(it.add("T", &top), Err(42201));
+}
+
+#[test]
+fn each_level_compares_its_versions_in_its_directions() {
+    let unions = [
+        json!(["int", "string"]),
+        json!(["string"]),
+        json!(["string", "null"]),
+        json!(["int"]),
+        json!(["int", "string", "null"]),
+    ]
+    .map(avro);
+    for (level, wanted) in [
+        ("NONE", "1111"),
+        ("BACKWARD", "1010"),
+        ("BACKWARD_TRANSITIVE", "0010"),
+        ("FORWARD", "0001"),
+        ("FORWARD_TRANSITIVE", "0000"),
+        ("FULL", "0000"),
+        ("full_transitive", "0000"),
+    ] {
+        let verdicts = [(0, 2), (0, 3), (1, 4), (1, 3)].map(|(first, new)| {
+            let mut it = Registry::default();
+            it.store("a", 1, 1, unions[first].clone());
+            it.store("a", 2, 2, unions[1 - first].clone());
+            it.set_level("", level);
+            let verdict = it.with("POST /compatibility/subjects/a/versions", &unions[new]);
+            let passes = it.add("a", &unions[new]) != Err(40901);
+            assert_eq!(verdict, json!({"is_compatible": passes}));
+            if passes { "1" } else { "0" }
+        });
+        assert_eq!(verdicts.concat(), wanted, "{level}");
+    }
+    let (mut it, line) = (
+        Registry::default(),
+        "POST /compatibility/subjects/a/versions",
+    );
+    assert_eq!(
+        it.with(&format!("{line}/latest"), &plain(1))["is_compatible"],
+        true
+    );
+    assert_eq!(it.with(&format!("{line}/1"), &plain(1)), 40402);
+}
+
+#[test]
+fn config_merges_and_normalizes() {
+    let (mut it, on) = (Registry::default(), json!({"normalize": true}));
+    assert_eq!(it.with("PUT /config", &on), on);
+    it.set_level("", "NONE");
+    let body = json!({"schemaType": "JSON", "schema": r#"{"b":1,"a":2}"#});
+    it.add("a", &body).unwrap();
+    assert_eq!(it.subjects.versions("a")[0].text, r#"{"a":2,"b":1}"#);
+    assert_eq!(
+        it.ask("DELETE /config"),
+        and(on, "compatibilityLevel", "NONE")
+    );
+    assert_eq!(it.post("a", &body), Err(40403));
+    assert_eq!(it.post("a?normalize=true", &body), Ok((1, 1)));
+}
+
+#[test]
+fn modes_restrict_changes() {
+    let mut it = Registry::default();
+    it.add("a", &plain(1)).unwrap();
+    it.set_mode("", "READONLY");
+    assert_eq!(it.add("a", &plain(1)), Ok((1, 1)));
+    for line in [
+        "POST /subjects/a/versions",
+        "DELETE /subjects/a",
+        "PUT /config/a",
+        "PUT /mode",
+    ] {
+        assert_eq!(it.with(line, &and(plain(2), "mode", "IMPORT")), 42205);
+    }
+    it.set_mode("a", "READWRITE");
+    assert_eq!(it.add("a", &imported(plain(2), 2, 9)), Err(42205));
+    it.ask("DELETE /subjects/a");
+    it.set_mode("a", "IMPORT");
+    assert_eq!(it.ask("GET /schemas/ids/1"), 40403);
+    assert_eq!(it.add("a", &imported(plain(2), 7, 9)), Ok((7, 9)));
+    for body in [
+        plain(3),
+        imported(plain(3), 8, 9),
+        imported(plain(3), 7, 10),
+    ] {
+        assert_eq!(it.add("a", &body), Err(42205));
+    }
+    it.set_mode("", "READONLY_OVERRIDE");
+    assert_eq!(it.ask("DELETE /subjects/a"), 42205);
+}
+
+#[test]
+fn only_what_cannot_change_is_answered_from_memory() {
+    let mut it = Registry::default();
+    it.add("a", &plain(1)).unwrap();
+    for (end, is_known, is_cheap) in [
+        ("1?subject=b&format=", true, true),
+        ("1/schema", true, true),
+        ("1?format=resolved", true, false),
+        ("1?fetchMaxId=true", false, false),
+        ("1/versions", false, false),
+        ("2", false, false),
+    ] {
+        let line = format!("GET /schemas/ids/{end}");
+        let (call, answer) = (call(&line, &json!({})).unwrap(), it.send(&line, &json!({})));
+        assert_eq!(call.is_known_id(&it.subjects), is_known);
+        assert_eq!(
+            call.answer_from_memory(&it.subjects),
+            answer.ok().filter(|_| is_cheap)
+        );
+    }
+}
+
+#[test]
+fn records_round_trip_with_a_prefix_or_a_header() {
+    let mut it = Registry::default();
+    let text = "syntax = \"proto3\"; message M {} message N { int32 a = 1; }";
+    it.add("a", &json!({"schemaType": "PROTOBUF", "schema": text}))
+        .unwrap();
+    let encoder = Encoder::new(&it.subjects, "a", None, Some("N")).unwrap();
+    let data = encoder.encode(r#"{"a":7}"#).unwrap();
+    assert_eq!(data, [0, 0, 0, 0, 1, 2, 2, 8, 7]);
+    let header = [
+        &[1][..],
+        it.subjects.owner(1).unwrap().guid.as_bytes(),
+        &[2, 2],
+    ]
+    .concat();
+    let mut decoder = Decoder::new(it.subjects);
+    for (data, header) in [(&data[..], None), (&data[7..], Some(&header[..]))] {
+        assert_eq!(
+            decoder.decode(data, header, 1000).unwrap().unwrap().json,
+            r#"{"a":7}"#
+        );
+    }
+    for (data, is_unknown) in [(&data[..8], false), (&[0; 5][..], true)] {
+        assert_eq!(
+            decoder
+                .decode(data, None, 1000)
+                .unwrap()
+                .unwrap_err()
+                .is_unknown_schema,
+            is_unknown
+        );
+    }
+    assert!(!Decoder::is_framed(&[0; 4], Some(&[1])));
+}

@@ -1,0 +1,73 @@
+//! Each limit, from both sides.
+
+use super::*;
+
+#[test]
+fn a_thousand_versions_are_checked_looked_up_and_deleted() {
+    let mut it = Registry::default();
+    let large = |number| plain(format!("{number:2000}"));
+    (1..=1000).for_each(|number| it.store("a", number, number, large(number)));
+    it.set_level("a", "FULL_TRANSITIVE");
+    assert_eq!(it.add("a", &plain(0)), Ok((1001, 1001)));
+    // This is too little memory to parse a large version, so the miss cannot have parsed one.
+    let decide = |line| call(line, &plain(-1))?.decide(&it.subjects, 10_000);
+    assert_eq!(decide("POST /subjects/a").err().unwrap().code, 40403);
+    assert!(decide("GET /schemas?limit=10").is_ok());
+    for line in ["GET /schemas", "POST /subjects/a/versions"] {
+        let error = decide(line).err().unwrap();
+        assert!(error.code == 50001 && error.message.contains("memory"));
+    }
+    for line in ["DELETE /subjects/a", "DELETE /subjects/a?permanent=true"] {
+        let records = call(line, &json!({}))
+            .unwrap()
+            .decide(&it.subjects, 0)
+            .unwrap()
+            .records;
+        let sizes = records
+            .iter()
+            .map(|it| it.0.len() + it.1.as_ref().map_or(0, Vec::len));
+        assert!(sizes.sum::<usize>() < 100_000);
+        it.append(records);
+    }
+    assert_eq!(it.subjects.bytes(), 0);
+}
+
+#[test]
+fn a_schema_must_fit_a_record_and_is_kept_once() {
+    let mut it = Registry::default();
+    assert_eq!(it.add("a", &plain(",".repeat(1 << 20))), Err(42209));
+    for subject in ["a", "b"] {
+        assert_eq!(it.add(subject, &plain(",".repeat(1_000_000))), Ok((1, 1)));
+    }
+    assert!((1_000_000..1_010_000).contains(&it.subjects.bytes()));
+    assert_eq!(it.add("a", &and(plain(1), "x", vec![0; 30_000])), Err(400));
+    let deep = Call::parse("PUT", "/config", "", &[b'['; 10_000]);
+    assert_eq!(deep.err().unwrap().code, 400);
+}
+
+#[test]
+fn many_references_into_a_long_cycle_resolve() {
+    let mut it = Registry::default();
+    let names = Vec::from_iter((0..5000).map(|it| format!("s{it}")));
+    let any = json!({"schemaType": "JSON", "schema": "{}"});
+    for (id, name) in names.iter().enumerate() {
+        it.store(
+            name,
+            1,
+            id as i32,
+            referring(any.clone(), &[(&names[(id + 1) % 5000], 1)]),
+        );
+    }
+    let targets = Vec::from_iter(names[..200].iter().map(|it| (it.as_str(), 1)));
+    assert_eq!(it.add("a", &referring(any, &targets)), Ok((1, 5000)));
+}
+
+#[test]
+fn ids_and_versions_do_not_wrap() {
+    let (mut it, max) = (Registry::default(), i32::MAX.into());
+    it.store("a", i32::MAX - 1, i32::MAX - 1, plain(1));
+    assert_eq!(it.add("a", &plain(2)), Ok((max, max)));
+    assert_eq!(it.add("a", &plain(3)), Err(42202));
+    assert_eq!(it.add("b", &plain(3)), Err(50001));
+    assert_eq!(it.ask("DELETE /subjects/a"), json!([max - 1, max]));
+}

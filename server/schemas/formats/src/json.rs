@@ -1,0 +1,221 @@
+//! JSON that keeps the order of its keys and the digits of its numbers, since both are part of a schema's identity.
+//!
+//! serde_json does that only with cargo features that would change it for every crate of a program that embeds the
+//! broker. It still reads and writes the strings and checks the numbers here.
+
+use std::fmt::{self, Display, Formatter, Write as _};
+
+use indexmap::IndexMap;
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use crate::Result;
+
+/// How deeply arrays and objects may be nested.
+pub(crate) const MAX_DEPTH: usize = 400;
+
+/// Of a repeated key, an object keeps the first position and the last value.
+pub(crate) type Object = IndexMap<String, Json>;
+
+/// Equality ignores the order of keys. [`Display`] writes no white space.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Json {
+    Null,
+    Bool(bool),
+    /// As it was written.
+    Number(String),
+    String(String),
+    Array(Vec<Json>),
+    Object(Box<Object>),
+}
+
+impl Json {
+    /// Also accepts comments, as Avro's parser does.
+    pub(crate) fn parse(text: &str) -> Result<Self> {
+        let mut parser = Parser { rest: text };
+        let parsed = parser.value(0).and_then(|value| match parser.peek() {
+            None => Ok(value),
+            Some(_) => Err("there is more text after the value".to_owned()),
+        });
+        parsed.map_err(|cause| {
+            let before = &text[..text.len() - parser.rest.len()];
+            let line = 1 + before.matches('\n').count();
+            let column = 1 + before.chars().rev().take_while(|it| *it != '\n').count();
+            format!("invalid JSON at line {line}, column {column}: {cause}")
+        })
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Option<&Json> {
+        self.as_object()?.get(key)
+    }
+
+    pub(crate) fn as_object(&self) -> Option<&Object> {
+        if let Self::Object(object) = self {
+            Some(object)
+        } else {
+            None
+        }
+    }
+
+    pub(crate) fn as_array(&self) -> Option<&[Json]> {
+        if let Self::Array(items) = self {
+            Some(items)
+        } else {
+            None
+        }
+    }
+
+    pub(crate) fn as_str(&self) -> Option<&str> {
+        if let Self::String(text) = self {
+            Some(text)
+        } else {
+            None
+        }
+    }
+
+    /// Sorts the keys of all objects in this value.
+    pub(crate) fn sort_keys(&mut self) {
+        match self {
+            Self::Array(items) => items.iter_mut().for_each(Self::sort_keys),
+            Self::Object(object) => {
+                object.sort_keys();
+                object.values_mut().for_each(Self::sort_keys);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Display for Json {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let comma = |index| if index == 0 { "" } else { "," };
+        match self {
+            Self::Null => f.write_str("null"),
+            Self::Bool(value) => value.fmt(f),
+            Self::Number(digits) => f.write_str(digits),
+            Self::String(text) => f.write_str(&quoted(text)),
+            Self::Array(items) => {
+                f.write_char('[')?;
+                for (index, item) in items.iter().enumerate() {
+                    write!(f, "{}{item}", comma(index))?;
+                }
+                f.write_char(']')
+            }
+            Self::Object(object) => {
+                f.write_char('{')?;
+                for (index, (key, value)) in object.iter().enumerate() {
+                    write!(f, "{}{}:{value}", comma(index), quoted(key))?;
+                }
+                f.write_char('}')
+            }
+        }
+    }
+}
+
+/// `text` as a JSON string. Confluent writes hexadecimal escapes in upper case, and the guid depends on that.
+pub(crate) fn quoted(text: &str) -> String {
+    let mut json = serde_json::to_string(text).expect("every string can be written as JSON");
+    let mut at = 0;
+    while let Some(offset) = json[at..].find('\\') {
+        at += offset + 2;
+        if json[..at].ends_with('u') {
+            json[at..at + 4].make_ascii_uppercase();
+        }
+    }
+    json
+}
+
+struct Parser<'a> {
+    rest: &'a str,
+}
+
+impl Parser<'_> {
+    /// Skips white space and comments, and returns the next byte.
+    fn peek(&mut self) -> Option<u8> {
+        loop {
+            self.rest = self.rest.trim_ascii_start();
+            if self.rest.starts_with("//") {
+                self.rest = self.rest.trim_start_matches(|it| it != '\n' && it != '\r');
+            } else if let Some((_, rest)) = self
+                .rest
+                .strip_prefix("/*")
+                .and_then(|it| it.split_once("*/"))
+            {
+                self.rest = rest;
+            } else {
+                return self.rest.bytes().next();
+            }
+        }
+    }
+
+    fn skip(&mut self, token: &str) -> bool {
+        self.peek();
+        let rest = self.rest.strip_prefix(token);
+        self.rest = rest.unwrap_or(self.rest);
+        rest.is_some()
+    }
+
+    fn expect(&mut self, token: &str) -> Result<()> {
+        self.skip(token)
+            .then_some(())
+            .ok_or_else(|| format!("`{token}` is expected"))
+    }
+
+    /// Reads a string or a number from the next `length` bytes.
+    fn scalar<T: DeserializeOwned>(&mut self, length: usize, what: &str) -> Result<T> {
+        let mut values = serde_json::Deserializer::from_str(&self.rest[..length]).into_iter();
+        let value = values.next().and_then(|value| value.ok());
+        let value = value.ok_or_else(|| format!("{what} is expected"))?;
+        self.rest = &self.rest[values.byte_offset()..];
+        Ok(value)
+    }
+
+    fn string(&mut self) -> Result<String> {
+        self.peek();
+        self.scalar(self.rest.len(), "a valid string")
+    }
+
+    fn value(&mut self, depth: usize) -> Result<Json> {
+        match self.peek() {
+            _ if depth > MAX_DEPTH => {
+                Err(format!("it is nested more than {MAX_DEPTH} levels deep"))
+            }
+            Some(b'"') => self.string().map(Json::String),
+            _ if self.skip("[") => {
+                let mut items = Vec::new();
+                while !self.skip("]") {
+                    self.expect(if items.is_empty() { "" } else { "," })?;
+                    items.push(self.value(depth + 1)?);
+                }
+                items.shrink_to_fit();
+                Ok(Json::Array(items))
+            }
+            _ if self.skip("{") => {
+                let mut object = Box::new(Object::new());
+                while !self.skip("}") {
+                    self.expect(if object.is_empty() { "" } else { "," })?;
+                    let key = self.string()?;
+                    self.expect(":")?;
+                    object.insert(key, self.value(depth + 1)?);
+                }
+                object.shrink_to_fit();
+                Ok(Json::Object(object))
+            }
+            _ if self.skip("null") => Ok(Json::Null),
+            _ if self.skip("true") => Ok(Json::Bool(true)),
+            _ if self.skip("false") => Ok(Json::Bool(false)),
+            _ => {
+                let length = self
+                    .rest
+                    .bytes()
+                    .take_while(|it| b"+-.0123456789eE".contains(it))
+                    .count();
+                let digits = self.rest[..length].to_owned();
+                self.scalar(length, "a value")
+                    .map(|IgnoredAny| Json::Number(digits))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

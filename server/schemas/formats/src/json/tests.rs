@@ -1,0 +1,34 @@
+use super::*;
+
+#[test]
+fn order_and_digits_are_kept() {
+    let text = "/* licence */ { \"b\": [1.50, -12345678901234567890123e999/**/], // remark\r\n \"a\": \"\\u00e4\\n\" }";
+    let printed = r#"{"b":[1.50,-12345678901234567890123e999],"a":"ä\n"}"#;
+    assert_eq!(Json::parse(text).unwrap().to_string(), printed);
+}
+
+#[test]
+fn only_escapes_are_upper_case() {
+    assert_eq!(quoted("\u{1f}a\\u001f\n"), r#""\u001Fa\\u001f\n""#);
+}
+
+#[test]
+fn nesting_is_limited() {
+    let nested = |depth| Json::parse(&format!("{}1{}", "[".repeat(depth), "]".repeat(depth)));
+    assert!(nested(MAX_DEPTH).is_ok());
+    assert!(nested(1_000_000).unwrap_err().contains("levels deep"));
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config {
+        cases: 2000,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..Default::default()
+    })]
+    #[test]
+    fn it_accepts_what_serde_json_accepts(text in r#"(\[|\]|\{|\}|,|:|"a"|"|1|0|-|\.|null| |ä){0,7}"#) {
+        let theirs = serde_json::from_str::<serde_json::Value>(&text).ok();
+        let ours = Json::parse(&text).ok().map(|it| serde_json::from_str(&it.to_string()).unwrap());
+        assert_eq!(ours, theirs);
+    }
+}

@@ -1,0 +1,168 @@
+//! Avro, Protobuf and JSON Schema as Confluent's Schema Registry treats them: which schemas are valid, which text is
+//! stored for one, which changes are compatible, and how a record converts to and from JSON.
+//!
+//! Everything here is a pure function. A reference is resolved only against the [`Import`]s that the caller passes, and
+//! is never fetched. Schemas and records come from clients, and a stack overflow would end the broker. So every
+//! recursion has a depth limit, and everything that can take more than linear time spends from a [`Work`] budget.
+
+mod avro;
+mod json;
+mod json_schema;
+mod protobuf;
+mod work;
+
+pub use work::Work;
+
+/// An error is a sentence for the client that names the cause.
+pub type Result<T> = std::result::Result<T, String>;
+
+/// The language of a schema.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Format {
+    Avro,
+    Json,
+    Protobuf,
+}
+
+impl Format {
+    pub const ALL: [Self; 3] = [Self::Json, Self::Protobuf, Self::Avro];
+
+    /// Its `schemaType`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Avro => "AVRO",
+            Self::Json => "JSON",
+            Self::Protobuf => "PROTOBUF",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| format.name() == name)
+    }
+}
+
+/// A referenced schema: the reference's name, and the stored text of its target.
+pub type Import<'a> = (&'a str, &'a str);
+
+/// Where the text of a schema comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Origin {
+    /// A client wants to register it, so all rules apply.
+    New,
+    /// It is in the topic. Another registry may have accepted it by looser rules, such as an Avro default of the wrong
+    /// type, so only what makes it unusable is an error.
+    Stored,
+}
+
+/// A valid schema with its references resolved.
+pub struct Schema(Parsed);
+
+enum Parsed {
+    Avro(Box<avro::Schema>),
+    Json(Box<json_schema::Schema>),
+    Protobuf(Box<protobuf::Schema>),
+}
+
+impl Schema {
+    /// `imports` has the direct and indirect references, each once, and each after those that it references itself.
+    ///
+    /// # Errors
+    /// Why the schema is invalid.
+    pub fn parse(
+        format: Format,
+        text: &str,
+        imports: &[Import<'_>],
+        origin: Origin,
+    ) -> Result<Self> {
+        let text = text.trim_start_matches('\u{feff}');
+        Ok(Self(match format {
+            Format::Avro => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
+            Format::Json => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
+            Format::Protobuf => {
+                Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into())
+            }
+        }))
+    }
+
+    pub fn format(&self) -> Format {
+        match self.0 {
+            Parsed::Avro(_) => Format::Avro,
+            Parsed::Json(_) => Format::Json,
+            Parsed::Protobuf(_) => Format::Protobuf,
+        }
+    }
+
+    /// The text that is stored for this schema. Spellings that print alike are the same schema.
+    pub fn text(&self, normalize: bool) -> String {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.text(normalize),
+            Parsed::Json(schema) => schema.text(normalize),
+            Parsed::Protobuf(schema) => schema.text(normalize),
+        }
+    }
+
+    /// The text of an Avro schema with the referenced types written out. `None` for other formats, or if that text
+    /// would be nested too deeply.
+    pub fn resolved_text(&self, normalize: bool) -> Option<String> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.resolved_text(normalize),
+            _ => None,
+        }
+    }
+
+    /// The `FileDescriptorProto` of a Protobuf schema, in Base64. `None` for other formats.
+    pub fn serialized(&self) -> Option<String> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => Some(schema.serialized()),
+            _ => None,
+        }
+    }
+
+    /// Some of the reasons why this schema cannot read data of `writer`; none if it can.
+    ///
+    /// # Errors
+    /// When the comparison exceeds `work` or a depth limit, so that the answer is unknown.
+    pub fn incompatibilities(&self, writer: &Self, work: &mut Work) -> Result<Vec<String>> {
+        match (&self.0, &writer.0) {
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.incompatibilities(writer, work),
+            (Parsed::Json(reader), Parsed::Json(writer)) => reader.incompatibilities(writer, work),
+            (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
+                reader.incompatibilities(writer, work)
+            }
+            _ => {
+                let (reader, writer) = (self.format().name(), writer.format().name());
+                Ok(vec![format!(
+                    "a schema of type {reader} cannot read data of type {writer}"
+                )])
+            }
+        }
+    }
+
+    /// Converts a record's key or value to one line of JSON. `data` is what follows the schema's id: for Protobuf, the
+    /// path of the message and then the payload.
+    ///
+    /// # Errors
+    /// When the data does not fit the schema, or the JSON would be longer than `max_bytes`.
+    pub fn decode(&self, data: &[u8], max_bytes: usize) -> Result<String> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.decode(data, max_bytes),
+            Parsed::Json(_) => json_schema::decode(data, max_bytes),
+            Parsed::Protobuf(schema) => schema.decode(data, max_bytes),
+        }
+    }
+
+    /// The reverse of [`decode`](Self::decode). `message` names a Protobuf message; the default is the first one.
+    ///
+    /// # Errors
+    /// When `json` does not fit the schema, or there is no such message.
+    pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
+        match (&self.0, message) {
+            (Parsed::Protobuf(schema), _) => schema.encode(json, message),
+            (_, Some(_)) => Err("only a Protobuf schema has messages to choose from".to_owned()),
+            (Parsed::Avro(schema), None) => schema.encode(json),
+            (Parsed::Json(schema), None) => schema.encode(json),
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! Reads and validates a schema. As in Java, a name may be used before its definition.
+
+use std::sync::Arc;
+
+use indexmap::{IndexMap, IndexSet};
+
+use super::{Field, Id, Kind, Name, Node, PRIMITIVES, Schema, within};
+use crate::{Import, Origin, Result, json::Json, json::Object};
+
+/// A namespace is written once, but hashed for each name in it.
+const MAX_NAME_BYTES: usize = 1000;
+
+impl Schema {
+    pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
+        let json = Json::parse(text)?;
+        let documents: Vec<_> = imports.iter().map(|it| Json::parse(it.1)).collect();
+        let mut parser = Parser::default();
+        for keyword in PRIMITIVES {
+            parser.add(keyword, Kind::Primitive, &Json::Null);
+        }
+        for ((name, _), document) in imports.iter().zip(&documents) {
+            let document = document.as_ref().map_err(String::clone);
+            let parsed = document.and_then(|it| parser.document(it));
+            parsed.map_err(|cause| format!("in the reference `{name:.100}`: {cause}"))?;
+        }
+        parser.is_new = origin == Origin::New;
+        let schema = Self {
+            first_own: parser.nodes.len(),
+            root: parser.document(&json)?,
+            nodes: parser.nodes,
+        };
+        // A type is printed at its first use, so forward references can deepen the nesting.
+        if parser.has_forward_reference {
+            Json::parse(&schema.print(schema.first_own, false)?)?;
+        }
+        if parser.is_new {
+            schema.check_defaults()?;
+        }
+        Ok(schema)
+    }
+}
+
+#[derive(Default)]
+struct Parser<'a> {
+    nodes: Vec<Node>,
+    ids: IndexMap<Name, Id>,
+    definitions: IndexMap<Id, &'a Json>,
+    is_new: bool,
+    has_forward_reference: bool,
+}
+
+impl<'a> Parser<'a> {
+    fn document(&mut self, json: &'a Json) -> Result<Id> {
+        let start = self.nodes.len();
+        let root = self.any(json, &Arc::default())?;
+        let undefined = self.nodes[start..].iter().find(|it| it.keyword.is_empty());
+        let error = undefined.map(|it| format!("the type `{}` is not defined", it.label()));
+        error.map_or(Ok(root), Err)
+    }
+
+    fn add(&mut self, keyword: &str, kind: Kind, json: &Json) -> Id {
+        let reserved = "type name namespace doc aliases fields symbols items values size";
+        let mut node = Node::default();
+        (node.keyword, node.kind) = (keyword.to_owned(), kind);
+        node.properties = without(json, reserved);
+        self.nodes.push(node);
+        self.nodes.len() - 1
+    }
+
+    /// The node of a named type, which is created when the name first appears.
+    fn declare(&mut self, name: &Name) -> Id {
+        let id = *self.ids.entry(name.clone()).or_insert(self.nodes.len());
+        let is_first = id == self.nodes.len();
+        self.nodes.extend(is_first.then(Node::default));
+        self.nodes[id].name = Some(name.clone());
+        id
+    }
+
+    fn any(&mut self, json: &'a Json, space: &Arc<str>) -> Result<Id> {
+        let keyword = match json {
+            Json::String(name) => return self.reference(name, space),
+            Json::Array(branches) => return self.union(branches, space),
+            _ => text(json, "type")?,
+        };
+        let kind = match keyword {
+            "record" | "error" | "enum" | "fixed" => return self.named(keyword, json, space),
+            "array" => Kind::ArrayOrMap(self.any(member(json, "items")?, space)?),
+            "map" => Kind::ArrayOrMap(self.any(member(json, "values")?, space)?),
+            _ if PRIMITIVES.contains(&keyword) => Kind::Primitive,
+            _ => return self.reference(keyword, space),
+        };
+        Ok(self.add(keyword, kind, json))
+    }
+
+    /// Looks for a name in the enclosing namespace, and then in the null namespace.
+    fn reference(&mut self, written: &str, space: &Arc<str>) -> Result<Id> {
+        if let Some(id) = PRIMITIVES.iter().position(|it| *it == written) {
+            return Ok(id);
+        }
+        let (name, global) = (qualify(written, space)?, qualify(written, &Arc::default())?);
+        let known = self.ids.get(&name).or(self.ids.get(&global)).copied();
+        self.has_forward_reference |= known.is_none();
+        Ok(known.unwrap_or_else(|| self.declare(&name)))
+    }
+
+    fn union(&mut self, branches: &'a [Json], space: &Arc<str>) -> Result<Id> {
+        let (mut ids, mut seen) = (Vec::new(), IndexSet::new());
+        for branch in branches {
+            let id = self.any(branch, space)?;
+            let node = &self.nodes[id];
+            let identity = node.name.as_ref().map(|_| id).ok_or_else(|| node.label());
+            if node.keyword == "union" || !seen.insert(identity) {
+                return Err(format!("a union cannot contain another `{}`", node.label()));
+            }
+            ids.push(id);
+        }
+        Ok(self.add("union", Kind::Union(ids), &Json::Null))
+    }
+
+    fn named(&mut self, keyword: &str, json: &'a Json, space: &Arc<str>) -> Result<Id> {
+        let space = text(json, "namespace").map_or_else(|_| Arc::clone(space), Arc::from);
+        let name = qualify(text(json, "name")?, &space)?;
+        let (id, full) = (self.declare(&name), name.full());
+        full.split('.').try_for_each(|it| self.check_name(it))?;
+        let earlier = self.definitions.insert(id, json);
+        if earlier.is_some() || PRIMITIVES.contains(&full.as_str()) {
+            // Java accepts a repeated enum or fixed. Two references may also share a record.
+            let is_same = |key| earlier.and_then(|it| it.get(key)) == json.get(key);
+            let may_repeat = !self.is_new || matches!(keyword, "enum" | "fixed");
+            let keys = ["type", "fields", "symbols", "size", "logicalType", "scale"];
+            let id = (may_repeat && keys.into_iter().all(is_same)).then_some(id);
+            return id.ok_or_else(|| format!("the type `{full}` is already defined"));
+        }
+        self.nodes[id].kind = match keyword {
+            "enum" => self.enumeration(json)?,
+            "fixed" => match member(json, "size")?.to_string().parse::<i32>() {
+                Ok(size @ 0..) => Kind::Fixed(size as usize),
+                _ => return Err(format!("the size of `{full}` must be an int of at least 0")),
+            },
+            _ => self.record(id, json, &name.space)?,
+        };
+        let node = &mut self.nodes[id];
+        node.keyword = keyword.to_owned();
+        node.properties = without(json, "name namespace fields symbols items values");
+        let aliases = aliases(json)?.into_iter();
+        node.aliases = Result::from_iter(aliases.map(|it| qualify(it, &name.space)))?;
+        Ok(id)
+    }
+
+    fn enumeration(&self, json: &Json) -> Result<Kind> {
+        let mut symbols = IndexSet::new();
+        for symbol in list(json, "symbols")? {
+            let symbol = symbol.as_str().ok_or("a symbol must be a string")?;
+            self.check_name(symbol)?;
+            if !symbols.insert(symbol.to_owned()) {
+                return Err(format!("the symbol `{symbol:.100}` occurs twice"));
+            }
+        }
+        if self.is_new && text(json, "default").is_ok_and(|it| !symbols.contains(it)) {
+            return Err("the default of an enum must be one of its symbols".to_owned());
+        }
+        Ok(Kind::Enum(symbols))
+    }
+
+    fn record(&mut self, id: Id, json: &'a Json, space: &Arc<str>) -> Result<Kind> {
+        for json in list(json, "fields")? {
+            let name = text(json, "name")?;
+            self.check_name(name)?;
+            let field = self.field(json, space).map_err(|it| within(it, name))?;
+            if self.nodes[id].fields.insert(name.into(), field).is_some() {
+                return Err(within("it occurs twice".to_owned(), name));
+            }
+        }
+        Ok(Kind::Record)
+    }
+
+    fn field(&mut self, json: &'a Json, space: &Arc<str>) -> Result<Field> {
+        let mut properties = without(json, "name type order");
+        if json.get("order").is_some() {
+            let order = text(json, "order")?.to_ascii_lowercase();
+            if order == "descending" || order == "ignore" {
+                properties.insert("order".to_owned(), Json::String(order));
+            } else if order != "ascending" && self.is_new {
+                return Err("`order` must be ascending, descending or ignore".to_owned());
+            }
+        }
+        Ok(Field {
+            id: self.any(member(json, "type")?, space)?,
+            aliases: aliases(json)?.into_iter().map(str::to_owned).collect(),
+            properties,
+        })
+    }
+
+    fn check_name(&self, name: &str) -> Result<()> {
+        let is_letter = |it: char| it.is_ascii_alphabetic() || it == '_';
+        let is_word = name.chars().all(|it| is_letter(it) || it.is_ascii_digit());
+        let valid = (!self.is_new || is_word && name.starts_with(is_letter)).then_some(());
+        valid.ok_or_else(|| format!("the name `{name:.100}` must match [A-Za-z_][A-Za-z0-9_]*"))
+    }
+}
+
+fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
+    let parts = written.rsplit_once('.');
+    let space = parts.map_or_else(|| Arc::clone(space), |(space, _)| space.into());
+    let short = parts.map_or(written, |(_, short)| short).to_owned();
+    if short.len().max(space.len()) > MAX_NAME_BYTES {
+        return Err(format!(
+            "a name or namespace is longer than {MAX_NAME_BYTES} bytes"
+        ));
+    }
+    Ok(Name { short, space })
+}
+
+fn without(json: &Json, keys: &str) -> Object {
+    let all = json.as_object().into_iter().flatten();
+    let kept = all.filter(|(key, _)| !keys.split(' ').any(|it| it == *key));
+    kept.map(|it| (it.0.clone(), it.1.clone())).collect()
+}
+
+fn member<'a>(json: &'a Json, key: &str) -> Result<&'a Json> {
+    json.get(key).ok_or_else(|| format!("`{key}` is missing"))
+}
+
+fn text<'a>(json: &'a Json, key: &str) -> Result<&'a str> {
+    let text = member(json, key)?.as_str();
+    text.ok_or_else(|| format!("`{key}` must be a string"))
+}
+
+fn list<'a>(json: &'a Json, key: &str) -> Result<&'a [Json]> {
+    let list = member(json, key)?.as_array();
+    list.ok_or_else(|| format!("`{key}` must be an array"))
+}
+
+fn aliases(json: &Json) -> Result<Vec<&str>> {
+    let list = json.get("aliases").map_or(Some(&[][..]), Json::as_array);
+    let aliases = list.and_then(|it| it.iter().map(Json::as_str).collect());
+    aliases.ok_or_else(|| "`aliases` must be an array of strings".to_owned())
+}

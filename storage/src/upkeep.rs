@@ -94,19 +94,22 @@ pub(crate) fn is_disk_behind(settings: &UpkeepSettings, waiting: u32) -> bool {
     settings.writeback_bytes > 0 && beyond_a_piece > urgent_bytes(settings)
 }
 
-/// Whether a disk with `free` bytes can afford `reserved` bytes of reserved space. The large reservations on a
-/// responsive disk leave half of that allowance to the logs that are about to run out.
-pub(crate) fn can_reserve(free: u64, reserved: u64, disk: DiskState) -> bool {
-    match disk {
-        DiskState::Responsive => free / FREE_FACTOR / 2 >= reserved,
-        DiskState::Unknown => free / FREE_FACTOR >= reserved,
-    }
+/// How many of the `wanted` bytes a disk with `free` bytes can afford to reserve, beside `reserved` ones. The large
+/// reservations on a responsive disk leave half of the allowance to the logs that are about to run out. Only they are
+/// reduced to fit, because on a disk that may be busy every further call can stall an append.
+pub(crate) fn affordable(wanted: u32, free: u64, reserved: u64, disk: DiskState) -> u32 {
+    let (allowance, least) = match disk {
+        DiskState::Responsive => (free / FREE_FACTOR / 2, wanted.min(1 << 20)),
+        DiskState::Unknown => (free / FREE_FACTOR, wanted),
+    };
+    let fitting = allowance.saturating_sub(reserved).min(wanted.into()) as u32;
+    if fitting < least { 0 } else { fitting }
 }
 
-/// Whether the disk is so full that all reserved space must be released. The threshold is half that of [`can_reserve`],
+/// Whether the disk is so full that all reserved space must be released. The threshold is half that of [`affordable`],
 /// so that reserving and releasing do not alternate.
 pub(crate) fn must_release(free: u64, reserved: u64) -> bool {
-    !can_reserve(free.saturating_mul(2), reserved, DiskState::Unknown)
+    free.saturating_mul(2) / FREE_FACTOR < reserved
 }
 
 /// Measures how much a log has appended lately.
@@ -249,8 +252,12 @@ mod tests {
         assert_eq!(mib(1000, 8), [Some(128), None]);
         assert_eq!(mib(1000, 7), [Some(128), Some(16)]);
         assert_eq!(
-            [Responsive, Unknown].map(|disk| can_reserve(3200, 51, disk)),
-            [false, true]
+            [Responsive, Unknown].map(|disk| affordable(1, 3200, 50, disk)),
+            [0, 1]
+        );
+        assert_eq!(
+            [Responsive, Unknown].map(|disk| affordable(128 << 20, 3200 << 20, 10 << 20, disk)),
+            [40 << 20, 0]
         );
     }
 

@@ -24,7 +24,7 @@ use crate::producer_state::snapshot_file;
 use crate::segment::Segment;
 use crate::types::CLUSTER_METADATA_TOPIC;
 use crate::upkeep::{
-    DiskState, RESPONSIVE_WITHIN, UpkeepSettings, can_reserve, is_disk_behind, space_to_reserve,
+    DiskState, RESPONSIVE_WITHIN, UpkeepSettings, affordable, is_disk_behind, space_to_reserve,
     step_bytes,
 };
 
@@ -163,18 +163,15 @@ impl Log {
         let more = end
             .saturating_sub(size)
             .saturating_sub(active.reserved_bytes());
-        if more == 0
-            || upkeep.is_reserving_unsupported.load(Ordering::Relaxed)
-            || log_dir.is_full()
-            || !can_reserve(
-                log_dir.space().1,
-                upkeep.reserved_bytes() + u64::from(more),
-                disk,
-            )
+        if more == 0 || upkeep.is_reserving_unsupported.load(Ordering::Relaxed) || log_dir.is_full()
         {
             return;
         }
-        let reserved = active.reserve_until(end);
+        let granted = affordable(more, log_dir.space().1, upkeep.reserved_bytes(), disk);
+        if granted == 0 {
+            return;
+        }
+        let reserved = active.reserve_until(end - (more - granted));
         upkeep.on_reserved(active);
         match reserved {
             Ok(()) => {}

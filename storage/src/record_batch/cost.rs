@@ -62,13 +62,13 @@ pub(crate) fn turn_to_validate(
         _ if cost > EXPENSIVE_COST => Lane::Expensive,
         _ => Lane::Quick,
     };
-    let bytes = if cost == 0 { 0 } else { decoder_bytes(records) };
+    let bytes = || if cost == 0 { 0 } else { decoder_bytes(records) };
     match effort {
         Effort::Within(budget) => {
             let left = budget.checked_sub(cost)?;
-            Turn::take(lane, bytes, false).inspect(|_| *budget = left)
+            Turn::take(lane, bytes(), false).inspect(|_| *budget = left)
         }
-        Effort::Unlimited => Turn::take(lane, bytes, true),
+        Effort::Unlimited => Turn::take(lane, bytes(), true),
     }
 }
 

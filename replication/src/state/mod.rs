@@ -14,6 +14,8 @@
 
 pub mod alter_partition;
 pub mod commit;
+#[doc(hidden)]
+pub mod conditional;
 pub(crate) mod epoch_gaps;
 #[cfg(test)]
 mod epochs;

@@ -15,6 +15,7 @@ use super::view::RoleView;
 use crate::runtime::commit_wait::CommitWait;
 use crate::runtime::error::PartitionError;
 use crate::state::commit::{Acks, CommitStatus, commit_status};
+use crate::state::conditional::Condition;
 use crate::state::fencing::check_leader_epoch;
 use crate::state::leadership::Moment;
 
@@ -142,6 +143,38 @@ impl Partition {
             on_appended(self.appended(info, acks, progress));
         }
         Ok(())
+    }
+
+    /// Appends one validated batch with `acks=all` if `condition` holds, and otherwise returns `None`.
+    ///
+    /// # Errors
+    /// Those of [`append_as_leader_in`](Self::append_as_leader_in).
+    #[doc(hidden)]
+    pub fn append_if(
+        self: &Arc<Self>,
+        condition: &Condition,
+        batch: &ValidatedBatch,
+        check: TxnCheck,
+        now_ms: i64,
+    ) -> Result<Option<Appended>, PartitionError> {
+        let append = |epoch| {
+            let (log, batches) = (&self.log, std::slice::from_ref(batch));
+            let is_admitted =
+                self.turns
+                    .lock()
+                    .admit(condition, log.log_end_offset(), self.context.now_ms());
+            if !is_admitted {
+                return Ok(Default::default());
+            }
+            log.append_validated(batches, epoch, AppendOrigin::Client, check, now_ms)
+        };
+        let (infos, progress) =
+            self.append_with(Some(condition.leader_epoch), Acks::All, append)?;
+        self.traffic.on_appended(&infos);
+        Ok(infos
+            .into_iter()
+            .next()
+            .map(|info| self.appended(info, Acks::All, progress)))
     }
 
     /// Whether the role lock is held for more than a moment, as during a slow segment roll. An

@@ -16,6 +16,7 @@ use crate::runtime::flush_queues::Flushing;
 use crate::runtime::offset_watch::OffsetWatch;
 use crate::runtime::topic_settings::TopicSettings;
 use crate::runtime::traffic::TopicTraffic;
+use crate::state::conditional::Turns;
 use crate::state::fencing::check_leader_epoch;
 use crate::state::isr::IsrProposal;
 use crate::state::leader::LeaderEffects;
@@ -44,6 +45,8 @@ pub struct Partition {
     /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
     /// held over disk I/O.
     pub(super) role_waiters: tokio::sync::Mutex<()>,
+    /// Locked only under the role lock.
+    pub(super) turns: Mutex<Turns>,
     /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
@@ -128,6 +131,7 @@ impl Partition {
             flushing: Mutex::default(),
             idle_followers: Mutex::default(),
             role_waiters: tokio::sync::Mutex::default(),
+            turns: Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),

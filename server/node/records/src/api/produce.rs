@@ -22,6 +22,8 @@
 mod admission;
 mod appending;
 mod authorization;
+#[doc(hidden)]
+pub mod conditional;
 mod refusal;
 mod retries;
 #[doc(hidden)]

@@ -24,6 +24,7 @@ use kafka_protocol::protocol::StrBytes;
 use smallvec::SmallVec;
 
 use super::admission::admit;
+use super::conditional::{CONFLICT, Condition, condition_of};
 use super::refusal::{Checks, Refusal};
 use super::retries::{self, Sequenced};
 use crate::api::pending::EntryIndex;
@@ -105,6 +106,7 @@ pub(super) struct Appending {
     pub(super) responses: Vec<TopicProduceResponse>,
     pub(super) waits: Vec<(EntryIndex, Wait)>,
     checks: Checks,
+    condition: Option<Condition>,
     /// The entries that have passed their checks and are still to be appended.
     validated: Vec<Validated>,
     /// How many errors of single records `responses` holds.
@@ -115,8 +117,10 @@ impl Appending {
     /// Begins to append `request`, with none of its partitions handled yet. `checks` has the outcomes of authorization
     /// and of the verification of transactions.
     pub(super) fn new(request: &ProduceRequest, checks: Checks) -> Self {
+        let condition = condition_of(request);
         Appending {
-            acks: Acks::from_wire(request.acks),
+            acks: condition.map_or(Acks::from_wire(request.acks), |_| Some(Acks::All)),
+            condition,
             responses: Vec::with_capacity(request.topic_data.len()),
             waits: Vec::new(),
             checks,
@@ -233,6 +237,26 @@ impl Appending {
         ))
     }
 
+    /// Appends the entries of a conditional request. Each is checked against the log end, so they share no write.
+    fn append_conditionally(
+        &mut self,
+        part: &RecordsPart,
+        ctx: &RequestContext,
+        condition: &Condition,
+    ) {
+        for Validated(admitted, batch) in std::mem::take(&mut self.validated) {
+            let partition = &admitted.partition;
+            let outcome = batch
+                .map_err(Into::into)
+                .and_then(|batch| {
+                    partition.append_if(condition, &batch, admitted.check, clock::now_ms())
+                })
+                .map_err(|error| Refusal::of_append(part, partition, error))
+                .and_then(|appended| appended.ok_or(CONFLICT.into()));
+            self.settle(ctx, admitted.entry, outcome);
+        }
+    }
+
     /// Refuses the batch if an earlier batch of its producer was refused on this connection and is still missing from
     /// the log, so that the producer retries both in order. See [`retries`].
     fn check_order(
@@ -331,6 +355,9 @@ pub(super) fn append_together(
 ) {
     let mut entries = Few::new();
     for (position, request) in requests.iter_mut().enumerate() {
+        if let Some(condition) = request.condition {
+            request.append_conditionally(part, ctx, &condition);
+        }
         entries.extend(request.validated.drain(..).map(|entry| (position, entry)));
     }
     // The sort is stable, so each partition's batches keep the order of their requests.

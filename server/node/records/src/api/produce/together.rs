@@ -16,6 +16,7 @@ use kafka_protocol::messages::ProduceRequest;
 
 use super::appending::{Appending, append_together};
 use super::authorization::denials;
+use super::conditional::condition_of;
 use super::{decode_and_handle, finish_later, handle_later, is_known, reply, transactional};
 use crate::part::RecordsPart;
 
@@ -54,7 +55,9 @@ impl Together {
         // response.
         let follows_unanswered = request.acks != 0
             && (self.appendings.last()).is_some_and(|last| last.acks == Some(Acks::None));
-        if !is_known || follows_unanswered || transactional::is_transactional(&request) {
+        let is_apart =
+            transactional::is_transactional(&request) || condition_of(&request).is_some();
+        if !is_known || follows_unanswered || is_apart {
             return Ok(Some(handle_later(part, ctx, request, is_known)));
         }
         let mut appending = Appending::new(&request, denials(part, ctx, &request));

@@ -1,0 +1,40 @@
+//! How one broker asks another for a [conditional append](highwater_replication::state::conditional).
+//!
+//! The condition is a tagged field of a Produce request. A broker of an earlier release would skip that field and
+//! append anyway, so the request also has a value of `acks` that such a broker rejects. It means `acks=all`. The
+//! request needs no permission beyond Write on the topic, since it can do nothing that a plain produce cannot.
+
+use bytes::{Buf as _, BufMut as _};
+pub use highwater_replication::state::conditional::Condition;
+use highwater_storage::{BrokerId, LeaderEpoch};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ProduceRequest;
+
+const ACKS: i16 = -2;
+const CONDITION_TAG: i32 = 0x4857;
+
+/// The error for a batch whose condition does not hold.
+pub const CONFLICT: ResponseError = ResponseError::OffsetOutOfRange;
+
+/// A request with this condition, and no topics yet.
+pub fn request(condition: &Condition) -> ProduceRequest {
+    let mut field = Vec::new();
+    field.put_i64(condition.offset);
+    field.put_i32(condition.leader_epoch.0);
+    field.put_i32(condition.writer.0);
+    field.put_u16(condition.turn_ms);
+    ProduceRequest::default()
+        .with_acks(ACKS)
+        .with_unknown_tagged_field(CONDITION_TAG, field.into())
+}
+
+pub(super) fn condition_of(request: &ProduceRequest) -> Option<Condition> {
+    let field = request.unknown_tagged_fields.get(&CONDITION_TAG);
+    let mut field = &field.filter(|_| request.acks == ACKS)?[..];
+    Some(Condition {
+        offset: field.try_get_i64().ok()?,
+        leader_epoch: LeaderEpoch(field.try_get_i32().ok()?),
+        writer: BrokerId(field.try_get_i32().ok()?),
+        turn_ms: field.try_get_u16().ok()?,
+    })
+}

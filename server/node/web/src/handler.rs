@@ -29,6 +29,12 @@ pub trait Handler: Send + Sync + 'static {
     fn is_open(&self, _path: &str) -> bool {
         false
     }
+
+    /// The response to a request that the server refuses for its host name or its login.
+    #[doc(hidden)]
+    fn refusal(&self, status: StatusCode, reason: &'static str) -> Response<Body> {
+        text(status, reason)
+    }
 }
 
 /// A response of this type that is not to be kept.

@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use hyper::header::{HOST, HeaderMap};
+use hyper::header::{HOST, HeaderMap, HeaderValue, ORIGIN};
 use hyper::http::uri::Authority;
 
 /// The host and port that a request names, if it names valid ones.
@@ -50,6 +50,22 @@ pub fn is_own_host(headers: &HeaderMap, configured: &str) -> bool {
         || !name.contains('.')
         || name.ends_with(".localhost")
         || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+}
+
+/// Whether a request comes from a page of this server, or from no page at all.
+#[doc(hidden)]
+pub fn is_same_origin(headers: &HeaderMap) -> bool {
+    let is_own = |origin: &HeaderValue| {
+        let origin = origin.to_str().ok().and_then(|it| it.split_once("://"));
+        origin
+            .zip(requested_host(headers))
+            .is_some_and(|((_, authority), host)| host == authority)
+    };
+    // The browser's own verdict also holds behind a proxy that rewrites `Host`.
+    match headers.get("sec-fetch-site") {
+        Some(site) => site == "same-origin",
+        None => headers.get_all(ORIGIN).iter().all(is_own),
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! HTTP: the server that the port of a broker and the playground share, and what it is given to answer with.
 //!
 //! It is bounded: a few connections, a small head, no keep-alive, and little time for each request, except for the
-//! streams of events, of which the handler allows some. A slow or broken client holds nothing up.
+//! streams of events, of which the handler allows some. A slow or broken client holds nothing up. The schema registry
+//! runs a second server, which keeps many connections alive and leaves the limits of a request to its handler.
 //!
 //! The server is built on hyper, and the metrics are encoded by prometheus-client. Highwater uses well-maintained
 //! libraries for everything other than the log, the protocol and replication.

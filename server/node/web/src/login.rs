@@ -6,7 +6,7 @@ use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode};
 use ring::hmac;
 
-use crate::handler::{Body, text};
+use crate::handler::{Body, Handler};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -80,12 +80,13 @@ impl Login {
     }
 
     /// The answer that makes a browser ask for the password.
-    pub(crate) fn challenge(&self) -> Response<Body> {
+    pub(crate) fn challenge(&self, handler: &dyn Handler) -> Response<Body> {
         let scheme = match self.basic {
             Some(_) => r#"Basic realm="Highwater", charset="UTF-8""#,
             None => r#"Bearer realm="Highwater""#,
         };
-        let mut response = text(StatusCode::UNAUTHORIZED, "authentication is required\n");
+        let mut response =
+            handler.refusal(StatusCode::UNAUTHORIZED, "authentication is required\n");
         response
             .headers_mut()
             .insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));

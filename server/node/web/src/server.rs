@@ -28,12 +28,15 @@ use crate::security::WebSecurity;
 use crate::write_deadline::WriteDeadline;
 
 /// Connections that may wait to be accepted.
-const BACKLOG: i32 = 128;
+const BACKLOG: i32 = 1024;
 /// Bytes of a request's head.
 const MAX_HEAD_BYTES: usize = 16 * 1024;
 /// Time for the TLS handshake, and again for a request's head to arrive.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for a whole connection, streams of events excepted.
+/// Time until the next request on a kept-alive connection. Clients drop idle connections sooner (Go's after 90 s), so
+/// they do not send a request on one that is just being closed.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Time for a whole connection, unless it is kept alive or has a stream of events.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for a client to take what it is sent.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -89,15 +92,29 @@ impl WebServer {
         handler: Arc<dyn Handler>,
         security: WebSecurity,
     ) -> io::Result<Self> {
-        let mut server = WebServer::new(security);
+        WebServer::new(security, None).listen(sockets, &handler)
+    }
+
+    /// As [`WebServer::start_secured`], but keeps up to `connections` alive and serves all of them at once.
+    #[doc(hidden)]
+    pub fn start_kept_alive(
+        sockets: WebSockets,
+        handler: Arc<dyn Handler>,
+        security: WebSecurity,
+        connections: usize,
+    ) -> io::Result<Self> {
+        WebServer::new(security, Some(connections)).listen(sockets, &handler)
+    }
+
+    fn listen(mut self, sockets: WebSockets, handler: &Arc<dyn Handler>) -> io::Result<Self> {
         for (listener, socket) in sockets.0 {
             let socket = socket
                 .listen(BACKLOG)
                 .map_err(|error| not_bound(&listener, &error))?;
-            server.add(socket, &listener.host, Arc::clone(&handler))?;
+            self.add(socket, &listener.host, Arc::clone(handler))?;
         }
-        server.tasks.extend(server.security.follow_files());
-        Ok(server)
+        self.tasks.extend(self.security.follow_files());
+        Ok(self)
     }
 
     /// Begins to serve on a socket that is bound already. Must run inside a tokio runtime.
@@ -105,16 +122,16 @@ impl WebServer {
     /// # Errors
     /// When the socket does not report its address.
     pub fn on_socket(socket: TcpListener, handler: Arc<dyn Handler>) -> io::Result<Self> {
-        let mut server = WebServer::new(WebSecurity::default());
+        let mut server = WebServer::new(WebSecurity::default(), None);
         server.add(Box::new(socket), "localhost", handler)?;
         Ok(server)
     }
 
-    fn new(security: WebSecurity) -> Self {
+    fn new(security: WebSecurity, kept_alive: Option<usize>) -> Self {
         WebServer {
             addresses: Vec::new(),
             tasks: Vec::new(),
-            admission: Admission::new(),
+            admission: Admission::new(kept_alive),
             security: Arc::new(security),
         }
     }
@@ -156,11 +173,12 @@ impl WebServer {
         &self.addresses
     }
 
-    /// Stops accepting. Connections that are being served end by themselves or with the runtime.
+    /// Stops accepting, and closes kept-alive connections. Others end by themselves or with the runtime.
     pub fn stop(&self) {
         for task in &self.tasks {
             task.abort();
         }
+        self.admission.close();
     }
 }
 
@@ -234,10 +252,13 @@ async fn answer(
     request.extensions_mut().insert(peer);
     let path = request.uri().path();
     if !site.hosts.allows(request.headers()) && !site.handler.serves_any_host(path) {
-        return text(StatusCode::FORBIDDEN, WRONG_HOST);
+        return site.handler.refusal(StatusCode::FORBIDDEN, WRONG_HOST);
     }
-    // A probe's answer is small and comes at once, so it needs no place unless it tries a password.
-    if !site.handler.is_open(path) || request.headers().contains_key(AUTHORIZATION) {
+    let mut place_for_login = None;
+    if ticket.is_kept_alive() {
+        place_for_login = ticket.begin_request().await;
+    } else if !site.handler.is_open(path) || request.headers().contains_key(AUTHORIZATION) {
+        // A probe's answer is small and comes at once, so it needs no place unless it tries a password.
         ticket.take_place().await;
     }
     let login = site.security.login();
@@ -246,6 +267,7 @@ async fn answer(
         tracing::info!(%peer, "authentication failed on the HTTP port");
         sleep(FAILED_LOGIN_DELAY).await;
     }
+    drop(place_for_login);
     match verdict {
         Verdict::Allowed => site.handler.handle(request).await,
         _ if site.handler.is_open(path) => match site.handler.handle(request).await {
@@ -254,7 +276,7 @@ async fn answer(
             }
             response => response,
         },
-        _ => login.challenge(),
+        _ => login.challenge(&*site.handler),
     }
 }
 
@@ -265,6 +287,10 @@ async fn serve(
     site: Arc<Site>,
     ticket: Arc<Ticket>,
 ) -> Option<()> {
+    let is_kept_alive = ticket.is_kept_alive();
+    if is_kept_alive && let Err(error) = stream.enable_nodelay() {
+        tracing::debug!(%error, "cannot set TCP_NODELAY on an http connection");
+    }
     if let Some(tls) = site.security.tls().filter(|_| site.has_tls) {
         match timeout(HEAD_TIMEOUT, tls.accept(stream)).await.ok()? {
             Ok((secured, _)) => stream = secured.into_stream(),
@@ -292,16 +318,20 @@ async fn serve(
     let io = TokioIo::new(WriteDeadline::new(stream, WRITE_TIMEOUT));
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
+        .header_read_timeout(if is_kept_alive {
+            IDLE_TIMEOUT
+        } else {
+            HEAD_TIMEOUT
+        })
         .max_buf_size(MAX_HEAD_BYTES)
-        .keep_alive(false)
+        .keep_alive(is_kept_alive)
         // Otherwise a body is copied, and gives its part of the budget back before it is sent.
         .writev(true)
         .serve_connection(io, service);
     let mut served = std::pin::pin!(served);
     let ended = match timeout(CONNECTION_TIMEOUT, served.as_mut()).await {
         Ok(ended) => ended,
-        Err(_) if may_last.load(Ordering::Relaxed) => served.await,
+        Err(_) if is_kept_alive || may_last.load(Ordering::Relaxed) => served.await,
         Err(_) => return None,
     };
     if let Err(error) = ended {

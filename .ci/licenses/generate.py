@@ -65,13 +65,22 @@ def zig(library: Path) -> Component:
     return Component("Zig's runtime", "MIT AND Apache-2.0 WITH LLVM-exception", notices, remark)
 
 
+def protobuf_files(apache: Notice) -> Component:
+    remark = (
+        "The schema registry has the declarations of google/type/*.proto (Copyright Google LLC) "
+        "and of Confluent's clients' confluent/*.proto (Copyright Confluent Inc.)."
+    )
+    return Component("Built-in Protobuf files", "Apache-2.0", [apache], remark)
+
+
 def components(jar: Path, library: Path) -> list[Component]:
     apache = Notice("the standard text", tidy((ROOT / "LICENSE").read_text("utf-8")))
     ours = packages(ROOT / "Cargo.toml", ["--package=highwater"])
     selection = ["--package=std", "--features=backtrace,panic-unwind"]
     of_rust = packages(library / "Cargo.toml", selection, is_standard_library=True)
     crates = {(it["name"], it["version"]): it for it in ours + of_rust}
-    return [kafka(jar), rust(library), zig(library), *(component(crates[it], apache) for it in sorted(crates))]
+    others = [kafka(jar), rust(library), zig(library), protobuf_files(apache)]
+    return [*others, *(component(crates[it], apache) for it in sorted(crates))]
 
 
 def wrapped(text: str, indent: str = "") -> str:

@@ -6,8 +6,8 @@ use tokio::runtime::{Builder, Runtime};
 
 /// Threads for work that blocks: cold reads, forced writes, loading. They end when they are idle.
 const MAX_BLOCKING_THREADS: usize = 32;
-/// Room for the deepest decoder; only what is touched takes memory.
-const STACK_BYTES: usize = 1024 * 1024;
+/// Room for the deepest decoder and the deepest schema; only what is touched takes memory.
+const STACK_BYTES: usize = 4 * 1024 * 1024;
 
 /// Builds a node's runtime, whose threads inherit the host of the calling thread.
 pub fn build(workers: usize, thread_name: &str) -> io::Result<Runtime> {

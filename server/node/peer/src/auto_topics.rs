@@ -283,7 +283,7 @@ impl AutoTopicCreation {
             return creatable(&entry);
         }
         let topic = CreatableTopic::default().with_name(TopicName(name.to_owned().into()));
-        let Some(internal) = InternalTopic::named(name) else {
+        let Some(internal) = InternalTopic::named(name, &self.config) else {
             let (partitions, factor) = self.default_counts();
             return topic
                 .with_num_partitions(partitions)

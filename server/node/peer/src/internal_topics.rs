@@ -1,4 +1,4 @@
-//! How the topics of the coordinators are made, and the warning when one has too few replicas.
+//! How the topics of the coordinators and of the schema registry are made, and the warning when one has too few replicas.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,19 +18,30 @@ const DEFAULT_REPLICATION_FACTOR: usize = 3;
 /// Brokers that were started together have registered within this time.
 const STARTUP_WINDOW: Duration = Duration::from_secs(5);
 
-/// The topic of a coordinator.
+/// The topic of a coordinator, or of the schema registry.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum InternalTopic {
     Offsets,
     Transactions,
     ShareState,
+    Schemas,
 }
 
 impl InternalTopic {
-    pub(super) const ALL: [Self; 3] = [Self::Offsets, Self::Transactions, Self::ShareState];
+    pub(super) const OF_COORDINATORS: [Self; 3] =
+        [Self::Offsets, Self::Transactions, Self::ShareState];
 
-    pub(super) fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|topic| topic.name() == name)
+    /// Without its own registry, a node treats `_schemas` like any other topic.
+    fn of_node(config: &DynamicConfig) -> impl Iterator<Item = Self> {
+        let registry = config.static_config().schema_registry();
+        let has_registry = registry.is_ok_and(|it| !it.listeners.is_empty());
+        Self::OF_COORDINATORS
+            .into_iter()
+            .chain(has_registry.then_some(Self::Schemas))
+    }
+
+    pub(super) fn named(name: &str, config: &DynamicConfig) -> Option<Self> {
+        Self::of_node(config).find(|topic| topic.name() == name)
     }
 
     pub(super) fn name(self) -> &'static str {
@@ -38,6 +49,7 @@ impl InternalTopic {
             Self::Offsets => GROUP_METADATA_TOPIC,
             Self::Transactions => TRANSACTION_STATE_TOPIC,
             Self::ShareState => SHARE_GROUP_STATE_TOPIC,
+            Self::Schemas => "_schemas",
         }
     }
 
@@ -46,6 +58,7 @@ impl InternalTopic {
             Self::Offsets => config.current().offsets_topic_num_partitions,
             Self::Transactions => config.current().transaction_state_log_num_partitions,
             Self::ShareState => config.share().coordinator.num_partitions,
+            Self::Schemas => 1,
         }
     }
 
@@ -53,7 +66,7 @@ impl InternalTopic {
     pub(super) fn configured_factor(self, config: &DynamicConfig) -> Option<i16> {
         let current = config.current();
         let (key, factor) = match self {
-            Self::Offsets => (
+            Self::Offsets | Self::Schemas => (
                 "offsets.topic.replication.factor",
                 current.offsets_topic_replication_factor,
             ),
@@ -72,6 +85,7 @@ impl InternalTopic {
     /// The keys of a broker that are copied into the topic's configuration when it is created, each with its name there.
     pub(super) fn copied_keys(self) -> &'static [(&'static str, &'static str)] {
         match self {
+            Self::Schemas => &[],
             Self::Offsets => &[("offsets.topic.segment.bytes", "segment.bytes")],
             Self::Transactions => &[
                 ("transaction.state.log.min.isr", "min.insync.replicas"),
@@ -97,9 +111,9 @@ impl InternalTopic {
         factor: i16,
     ) -> Vec<(&'static str, String)> {
         let (current, share) = (config.current(), config.share().coordinator);
+        // Kafka's default of 2, unless one stopped broker would then block writes.
+        let fitting = (i32::from(factor) - 1).clamp(1, 2);
         let min_isr = |key, configured: i32| {
-            // Kafka's default of 2, unless one stopped broker would then block writes.
-            let fitting = (i32::from(factor) - 1).clamp(1, 2);
             let configured = config.is_set_at_start(key).then_some(configured);
             configured.unwrap_or(fitting).to_string()
         };
@@ -126,6 +140,13 @@ impl InternalTopic {
                     "segment.bytes",
                     current.transaction_state_log_segment_bytes.to_string(),
                 ),
+                ("unclean.leader.election.enable", "false".to_owned()),
+            ],
+            // A schema that a power cut loses would leave its records unreadable, and its id to another schema.
+            Self::Schemas => vec![
+                ("cleanup.policy", "compact".to_owned()),
+                ("flush.messages", "1".to_owned()),
+                ("min.insync.replicas", fitting.to_string()),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
             // Only the coordinator deletes records. Kafka leaves the topic open to `log.retention.bytes`.
@@ -197,7 +218,8 @@ pub fn warn_of_too_few_replicas(
     config: &DynamicConfig,
     image: &ClusterImage,
 ) -> MetadataSubscriber {
-    let checks = InternalTopic::ALL.map(|topic| replica_check(topic, config));
+    let checks =
+        Vec::from_iter(InternalTopic::of_node(config).map(|topic| replica_check(topic, config)));
     checks.iter().for_each(|check| check(image));
     Box::new(move |image, delta| {
         if !delta.changed_brokers.is_empty() || !delta.created_topics.is_empty() {
@@ -217,6 +239,7 @@ fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&Clust
         InternalTopic::Offsets => "groups can lose their offsets",
         InternalTopic::Transactions => "transactions can lose their state",
         InternalTopic::ShareState => "share groups can lose their state",
+        InternalTopic::Schemas => "the registry can lose its schemas",
     };
     let warned_for = AtomicUsize::new(0);
     move |image| {

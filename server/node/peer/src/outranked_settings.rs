@@ -22,7 +22,7 @@ pub fn warn_of_outranked_settings(config: &DynamicConfig, image: &ClusterImage) 
 
 fn warnings(config: &DynamicConfig, image: &ClusterImage) -> Vec<String> {
     let mut warnings = of_broker_settings(config, image);
-    for topic in InternalTopic::ALL {
+    for topic in InternalTopic::OF_COORDINATORS {
         warnings.extend(of_internal_topic(topic, config, image));
     }
     let acls = image.acls().iter().map(|(_, acl)| acl);

@@ -201,6 +201,7 @@ pub(super) fn components(
             coordinators,
             decoders: budget(Budget::DECOMPRESSION),
             console: Default::default(),
+            schemas: Default::default(),
         },
     };
     Arc::new(Broker {

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use highwater_config::Budget;
-use highwater_host::memory::{Account, Usage};
+use highwater_host::memory::{Account, Bound, Usage};
 use highwater_storage::record_batch::decoder_memory;
 use highwater_web::ResponseBudget;
 
@@ -16,9 +16,18 @@ pub(crate) struct MemoryPart {
     pub(crate) decoders: usize,
     /// There once the node has a console.
     pub(crate) console: OnceLock<ResponseBudget>,
+    /// There once the node has a schema registry.
+    pub(crate) schemas: OnceLock<Account>,
 }
 
 impl Broker {
+    /// The account of the schema registry in this node's memory. Only the first call's `bound` counts.
+    #[doc(hidden)]
+    pub fn schemas_account(&self, bound: Bound) -> &Account {
+        let open = || Account::new(&self.parts.records.memory, bound);
+        self.parts.memory.schemas.get_or_init(open)
+    }
+
     /// The figure of the process, and the budgets of what stays until it expires or is deleted.
     pub(crate) fn state_usage(&self) -> Vec<Usage> {
         let parts = &self.parts;
@@ -29,7 +38,8 @@ impl Broker {
             self.fetch_sessions.usage(),
             parts.share.usage(),
         ];
-        parts.records.memory.usage().chain(kinds).collect()
+        let schemas = parts.memory.schemas.get().map(Account::usage);
+        parts.records.memory.usage().chain(kinds).chain(schemas).collect()
     }
 
     /// The budgets of requests and responses. Under load they fill and empty all the time.

@@ -1,0 +1,78 @@
+//! The registry as the console sees it: rows for its pages, and a decoder for records.
+
+use std::sync::{Arc, Weak};
+
+use futures_util::future::BoxFuture;
+use highwater_console::{Console, Decode, Schemas};
+use highwater_subjects::{Decoder, Subjects, VersionView};
+use serde_json::{Value, json};
+
+use crate::registry::Registry;
+
+pub(crate) fn attach(registry: &Arc<Registry>, console: &Console) {
+    console.show_schemas(Arc::new(Shown(Arc::downgrade(registry))));
+}
+
+/// Weak, because a console may outlive the registry and must not keep its broker alive.
+struct Shown(Weak<Registry>);
+
+impl Shown {
+    fn cached(&self) -> Subjects {
+        self.0.upgrade().map(|it| it.cached()).unwrap_or_default()
+    }
+}
+
+impl Schemas for Shown {
+    fn catch_up(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async {
+            let registry = self.0.upgrade().ok_or("the registry has stopped.")?;
+            registry.current().await.map(drop).map_err(|it| it.message)
+        })
+    }
+
+    fn names(&self, part: &str) -> Vec<String> {
+        let subjects = self.cached();
+        let names = subjects.names().filter(|name| name.contains(part));
+        names.map(str::to_owned).collect()
+    }
+
+    fn summary(&self, subject: &str) -> Value {
+        let subjects = self.cached();
+        let versions = subjects.versions(subject);
+        json!({
+            "name": subject,
+            "latest": versions.iter().rfind(|it| !it.is_deleted).map(row),
+            "compatibility": subjects.compatibility(subject),
+            "mode": subjects.mode(subject),
+        })
+    }
+
+    fn versions(&self, subject: &str) -> Vec<Value> {
+        Vec::from_iter(self.cached().versions(subject).iter().rev().map(row))
+    }
+
+    fn schema(&self, subject: &str, version: i32) -> Option<Value> {
+        let subjects = self.cached();
+        let versions = subjects.versions(subject);
+        let found = versions.iter().find(|it| it.version == version)?;
+        let mut schema = row(found);
+        (schema["text"], schema["references"]) = (found.text.into(), json!(found.references));
+        Some(schema)
+    }
+
+    fn is_framed(&self, data: &[u8], header: Option<&[u8]>) -> bool {
+        Decoder::is_framed(data, header)
+    }
+
+    fn decoder(&self) -> Decode {
+        let mut decoder = Decoder::new(self.cached());
+        Box::new(move |data, header, max_bytes| {
+            let decoded = decoder.decode(data, header, max_bytes)?;
+            Some(decoded.map(|it| (it.id, it.json)).map_err(|it| it.reason))
+        })
+    }
+}
+
+fn row(view: &VersionView<'_>) -> Value {
+    json!({"version": view.version, "id": view.id, "type": view.schema_type, "is_deleted": view.is_deleted})
+}

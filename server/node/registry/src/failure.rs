@@ -1,0 +1,98 @@
+//! Why the topic could not be read or written, and for how long a request tries again.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use highwater_console::offsets::error_name;
+use highwater_host::clock;
+use highwater_subjects::{ApiError, TOPIC};
+use kafka_protocol::ResponseError;
+use tokio::time::{Instant, timeout_at};
+
+/// Longer than the election after a broker's session has expired, and shorter than the clients' timeouts.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+pub(crate) const TOO_LARGE: u32 = 42209;
+pub(crate) const STORE_FAILED: u32 = 50001;
+const TIMED_OUT: u32 = 50002;
+
+#[derive(Debug, Clone)]
+pub(crate) enum Failure {
+    /// It may pass by itself. If an append has failed this way, its records may still be committed.
+    Retriable(String),
+    Final(ApiError),
+}
+
+impl Failure {
+    pub(crate) fn retriable(cause: impl Display) -> Self {
+        Self::Retriable(cause.to_string())
+    }
+
+    pub(crate) fn unusable(cause: impl Display) -> Self {
+        Self::Final(ApiError::new(
+            STORE_FAILED,
+            format!("The topic {TOPIC} cannot be used: {cause}"),
+        ))
+    }
+
+    /// Fails if the leader has responded with an error code.
+    pub(crate) fn check(code: i16) -> Result<(), Self> {
+        use ResponseError::*;
+        let cause = || format!("its leader responds with {}", error_name(code));
+        Err(match ResponseError::try_from_code(code) {
+            None => return Ok(()),
+            Some(MessageTooLarge | RecordListTooLarge) => Self::Final(ApiError::new(
+                TOO_LARGE,
+                format!("The change is larger than max.message.bytes of the topic {TOPIC} allows"),
+            )),
+            Some(InvalidRequiredAcks) => {
+                Self::unusable("its leader has to be upgraded to a release with a schema registry")
+            }
+            Some(error) if error.is_retriable() => Self::Retriable(cause()),
+            Some(_) => Self::unusable(cause()),
+        })
+    }
+}
+
+/// The time that a request has left, and what has held it up last.
+pub(crate) struct Deadline {
+    at: Instant,
+    pub(crate) cause: String,
+}
+
+impl Deadline {
+    pub(crate) fn begin() -> Self {
+        Self {
+            at: clock::now() + REQUEST_TIMEOUT,
+            cause: "its leader has not answered, or earlier requests take too long".to_owned(),
+        }
+    }
+
+    pub(crate) async fn wait<T>(&self, step: impl Future<Output = T>) -> Result<T, ApiError> {
+        let expired = |_| {
+            ApiError::new(
+                TIMED_OUT,
+                format!("Timed out waiting for the topic {TOPIC}: {}", self.cause),
+            )
+        };
+        timeout_at(self.at, step).await.map_err(expired)
+    }
+
+    /// Runs `step` once. After a retriable failure, it pauses and returns `None`.
+    pub(crate) async fn attempt<T>(
+        &mut self,
+        step: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<Option<T>, ApiError> {
+        match self.wait(step).await? {
+            Ok(done) => Ok(Some(done)),
+            Err(Failure::Final(error)) => Err(error),
+            Err(Failure::Retriable(cause)) => {
+                self.cause = cause;
+                self.wait(tokio::time::sleep(RETRY_BACKOFF))
+                    .await
+                    .map(|()| None)
+            }
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The HTTP side of a call: its media type, the memory of its response, and who may make it. The server has checked the login already.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use highwater_authorizer::Resource;
+use highwater_config::Budget;
+use highwater_host::guarded::Guarded;
+use highwater_network::{ANONYMOUS, Proof, RequestContext, Session};
+use highwater_subjects::{ApiError, Call, TOPIC};
+use highwater_web::host::{is_own_host, is_same_origin};
+use highwater_web::{Body, Handler, ResponseBudget, response};
+use hyper::body::Incoming;
+use hyper::header::{CONTENT_TYPE, ORIGIN};
+use hyper::http::request::Parts;
+use hyper::{Request, Response, StatusCode};
+use kafka_protocol::messages::ApiKey;
+
+use crate::registry::Registry;
+use crate::uploads::Uploads;
+
+const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+const ACCEPTED_TYPES: [&str; 4] = [
+    MEDIA_TYPE,
+    "application/vnd.schemaregistry+json",
+    "application/json",
+    "application/octet-stream",
+];
+
+pub(crate) struct Api(Arc<Shared>);
+
+struct Shared {
+    registry: Arc<Registry>,
+    /// That of `schema.registry.principal`.
+    session: Arc<Session>,
+    uploads: Uploads,
+    responses: ResponseBudget,
+}
+
+impl Api {
+    pub(crate) fn new(registry: Arc<Registry>, principal: Option<&str>) -> Self {
+        let config = registry.topic.broker.config.static_config();
+        let limit = config.budget(Budget::HTTP, registry.replica.account.memory.limit);
+        Self(Arc::new(Shared {
+            registry,
+            session: Arc::new(Session::new(principal.unwrap_or(ANONYMOUS), Proof::None)),
+            uploads: Uploads::new(limit),
+            responses: ResponseBudget::new(limit),
+        }))
+    }
+}
+
+impl Handler for Api {
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        let shared = Arc::clone(&self.0);
+        Box::pin(async move {
+            let body = shared.answer(request).await;
+            body.map_or_else(failed, |body| response(StatusCode::OK, MEDIA_TYPE, body))
+        })
+    }
+
+    fn refusal(&self, status: StatusCode, reason: &'static str) -> Response<Body> {
+        failed(ApiError::new(status.as_u16().into(), reason.trim_end()))
+    }
+}
+
+fn failed(error: ApiError) -> Response<Body> {
+    let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    response(status, MEDIA_TYPE, error.body())
+}
+
+impl Shared {
+    async fn answer(&self, request: Request<Incoming>) -> Result<Bytes, ApiError> {
+        let (head, body) = request.into_parts();
+        let (body, upload) = self.uploads.read(body).await?;
+        if !body.is_empty() {
+            check_media_type(&head)?;
+        }
+        let query = head.uri.query().unwrap_or_default();
+        let call = Arc::new(Call::parse(
+            head.method.as_str(),
+            head.uri.path(),
+            query,
+            &body,
+        )?);
+        drop(body);
+        self.permit(&head, call.is_change())?;
+        let answer = self.registry.answer(&call).await?;
+        let bytes = answer.capacity();
+        match self.responses.reserve(bytes).now_or_never() {
+            Some(room) => Ok(room.hold(answer.into())),
+            // The answer to a change is about as large as its request.
+            None if call.is_change() => Ok(Bytes::from_owner(Guarded(answer, upload))),
+            // Many requests may wait for room, so each builds its answer again instead of keeping it.
+            None => {
+                drop(answer);
+                let room = self.responses.reserve(bytes).await;
+                Ok(room.hold(self.registry.answer(&call).await?.into()))
+            }
+        }
+    }
+
+    fn permit(&self, head: &Parts, is_change: bool) -> Result<(), ApiError> {
+        let (topic, headers) = (&self.registry.topic, &head.headers);
+        // By DNS rebinding, a web site can have the same origin as this port. It then still lacks the login.
+        let may_be_rebound = || {
+            headers.contains_key(ORIGIN)
+                && !is_own_host(headers, "localhost")
+                && !topic.broker.config.current().http_security.needs_login()
+        };
+        if is_change && (!is_same_origin(headers) || may_be_rebound()) {
+            return Err(ApiError::new(
+                403,
+                "Changes from a web page of another origin are not allowed",
+            ));
+        }
+        let (api, operation) = if is_change {
+            (ApiKey::Produce, "Write")
+        } else {
+            (ApiKey::Fetch, "Read")
+        };
+        let peer = head.extensions.get::<SocketAddr>();
+        let ctx = RequestContext {
+            api_key: api as i16,
+            peer: *peer.ok_or_else(|| ApiError::new(403, "The client's address is not known"))?,
+            session: Arc::clone(&self.session),
+            ..topic.ctx.clone()
+        };
+        topic
+            .broker
+            .authorizer
+            .check(&ctx, Resource::Topic(TOPIC))
+            .map_err(|_| {
+                let principal = self.session.principal();
+                ApiError::new(
+                    40301,
+                    format!("The ACLs do not allow {principal} to {operation} the topic {TOPIC}"),
+                )
+            })
+    }
+}
+
+fn check_media_type(head: &Parts) -> Result<(), ApiError> {
+    let given = head
+        .headers
+        .get(CONTENT_TYPE)
+        .map_or(Ok(MEDIA_TYPE), |it| it.to_str());
+    let given = given
+        .unwrap_or_default()
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .trim();
+    if ACCEPTED_TYPES
+        .iter()
+        .any(|it| it.eq_ignore_ascii_case(given))
+    {
+        return Ok(());
+    }
+    Err(ApiError::new(
+        415,
+        format!("Unsupported media type: send the header Content-Type: {MEDIA_TYPE}"),
+    ))
+}

@@ -1,0 +1,133 @@
+//! The schema registry of a running broker: Confluent's HTTP API over the topic `_schemas`.
+//!
+//! The rules are in `highwater_subjects`, and this crate does their I/O. There is no primary registry. Every broker
+//! replays the topic (`replica`), decides a request on the state at some offset, and has the partition's leader append
+//! the resulting records at exactly that offset, or not at all (`registry`).
+//!
+//! # Invariants
+//! - Only replay changes the state, and only committed records are replayed.
+//! - The topic holds only accepted changes, so a copy of it, or another registry, gives the same schemas.
+//! - A request sees every change that any broker has acknowledged before. The exception is a look-up of a known id,
+//!   which needs no leader, and so may still find a schema that has just been deleted permanently.
+//!
+//! # Example
+//! Brokers 1 and 2 have replayed the topic up to offset 7, where the highest id is 4. Each receives a new schema, and
+//! gives it id 5. The leader appends the record of broker 1 at offset 7, and refuses that of broker 2, because the log
+//! now ends at 8. Broker 2 replays offset 7, checks compatibility again, and appends its schema with id 6 at offset 8.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod console;
+mod failure;
+mod http;
+mod registry;
+mod replica;
+mod topic;
+mod uploads;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use highwater_broker::broker::Broker;
+use highwater_config::{DynamicConfig, SchemaRegistryConfig};
+use highwater_console::Console;
+use highwater_host::memory::Bound;
+use highwater_host::{system, task};
+use highwater_web::{WebSecurity, WebServer, WebSockets};
+use tokio::task::JoinHandle;
+
+use self::http::Api;
+use self::registry::Registry;
+
+/// The node's memory for each HTTP connection that it keeps. One takes up to a quarter of that outside of any budget.
+const MEMORY_PER_CONNECTION: usize = 400 << 10;
+
+/// A registry that has taken its ports, and refuses connections until it is started.
+pub struct BoundRegistry {
+    config: SchemaRegistryConfig,
+    sockets: WebSockets,
+}
+
+/// A registry that serves until it is dropped.
+#[derive(Debug)]
+pub struct SchemaRegistry {
+    server: WebServer,
+    replaying: JoinHandle<()>,
+}
+
+impl BoundRegistry {
+    /// `None` if `schema.registry.listeners` is empty.
+    ///
+    /// # Errors
+    /// When a setting is invalid, or an address cannot be bound.
+    pub fn bind(config: &DynamicConfig) -> io::Result<Option<Self>> {
+        let config = config
+            .static_config()
+            .schema_registry()
+            .map_err(io::Error::other)?;
+        let sockets = WebSockets::bind(&config.listeners).map_err(with_own_setting)?;
+        Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
+    }
+
+    /// Begins to serve, and has `console` show the schemas. Must run inside the broker's runtime.
+    ///
+    /// # Errors
+    /// When the key store or the token file cannot be used, or another process listens on an address by now.
+    pub fn start(
+        self,
+        broker: &Arc<Broker>,
+        console: Option<&Console>,
+    ) -> io::Result<SchemaRegistry> {
+        let current = broker.config.current();
+        let mut security = current.http_security.clone();
+        security.https = self.config.https;
+        // Beside a password, the token is only for monitoring, as it is in the console.
+        security.token_file.take_if(|_| security.basic.is_some());
+        let security = WebSecurity::load(&security, current.security.reload_interval)
+            .map_err(with_own_setting)?;
+        let account = broker.schemas_account(Bound {
+            key: "schema.registry.max.bytes",
+            limit: self.config.max_bytes,
+            is_set: self.config.max_bytes.is_some(),
+            eighths: |_| 8,
+        });
+        let registry = Arc::new(Registry::new(broker, account));
+        let api = Api::new(Arc::clone(&registry), self.config.principal.as_deref());
+        let connections =
+            (account.memory.limit / MEMORY_PER_CONNECTION).min(system::descriptor_limit() / 8);
+        let server =
+            WebServer::start_kept_alive(self.sockets, Arc::new(api), security, connections)
+                .map_err(with_own_setting)?;
+        if let Some(console) = console {
+            console::attach(&registry, console);
+        }
+        let replaying = task::spawn(async move { registry.replica.run().await });
+        Ok(SchemaRegistry { server, replaying })
+    }
+}
+
+/// The HTTP server's errors name the setting of the node's first HTTP port.
+fn with_own_setting(error: io::Error) -> io::Error {
+    let text = error
+        .to_string()
+        .replace("http.listeners", "schema.registry.listeners");
+    io::Error::new(error.kind(), text)
+}
+
+impl SchemaRegistry {
+    /// The bound addresses, each with `http://` or `https://` before it.
+    pub fn urls(&self) -> Vec<String> {
+        self.server.urls()
+    }
+
+    pub fn addresses(&self) -> &[SocketAddr] {
+        self.server.addresses()
+    }
+}
+
+impl Drop for SchemaRegistry {
+    fn drop(&mut self) {
+        self.replaying.abort();
+    }
+}

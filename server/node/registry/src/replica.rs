@@ -1,0 +1,237 @@
+//! This broker's copy of the registry's state, which one task keeps up to date with the topic.
+//!
+//! The task works in rounds: it asks the leader where the topic ends, and replays up to there. A request waits for a
+//! round that begins after its arrival, so any number of requests share one question to the leader.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use highwater_broker::broker::Broker;
+use highwater_host::memory::{Account, Count, NodeMemory, Tally};
+use highwater_host::task;
+use highwater_storage::record_batch::{Batches, RecordReader, verify_crc};
+use highwater_subjects::{Subjects, TOPIC};
+use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
+
+use crate::failure::{Failure, RETRY_BACKOFF};
+use crate::topic::{EARLIEST, LATEST, Leader, Position, Topic};
+
+/// How long the fetch waits that watches for other brokers' writes.
+const WATCH_TIME: Duration = Duration::from_secs(10);
+/// A key or value is cut off here, and is then unreadable.
+const MAX_FIELD_BYTES: usize = 16 << 20;
+
+/// The state at one position. There is no position while there is no topic.
+#[derive(Default)]
+pub(crate) struct Snapshot {
+    pub(crate) subjects: Subjects,
+    pub(crate) position: Option<Position>,
+}
+
+pub(crate) struct Replica {
+    pub(crate) latest: ArcSwap<Snapshot>,
+    pub(crate) account: Account,
+    reader: Topic,
+    watcher: Topic,
+    wanted: Notify,
+    rounds_begun: AtomicU64,
+    /// The number and the outcome of the round that has ended last.
+    last_round: watch::Sender<(u64, Result<(), Failure>)>,
+}
+
+impl Replica {
+    pub(crate) fn new(broker: &Arc<Broker>, account: &Account) -> Self {
+        Self {
+            latest: ArcSwap::default(),
+            account: account.clone(),
+            reader: Topic::new(broker),
+            watcher: Topic::new(broker),
+            wanted: Notify::new(),
+            rounds_begun: AtomicU64::new(0),
+            last_round: watch::Sender::new((0, Ok(()))),
+        }
+    }
+
+    /// A state that has everything that was committed before this call.
+    pub(crate) async fn catch_up(&self) -> Result<Arc<Snapshot>, Failure> {
+        let begun = self.rounds_begun.load(Ordering::SeqCst);
+        self.wanted.notify_one();
+        let mut rounds = self.last_round.subscribe();
+        let round = rounds.wait_for(|(number, _)| *number > begun).await;
+        let (_, outcome) = round.map_err(Failure::unusable)?.clone();
+        outcome.map(|()| self.latest.load_full())
+    }
+
+    /// Never completes.
+    pub(crate) async fn run(&self) {
+        tokio::join!(self.run_rounds(), self.watch());
+    }
+
+    async fn run_rounds(&self) {
+        let mut tally = Tally::new(&self.account);
+        loop {
+            self.wanted.notified().await;
+            let number = self.rounds_begun.fetch_add(1, Ordering::SeqCst) + 1;
+            let outcome = self.read().await.map(|snapshot| {
+                tally.set(Count::new(snapshot.subjects.bytes(), 0));
+                self.latest.store(Arc::new(snapshot));
+            });
+            let (_, before) = self.last_round.send_replace((number, outcome.clone()));
+            if let Err(Failure::Final(error)) = outcome
+                && !matches!(before, Err(Failure::Final(_)))
+            {
+                tracing::error!("the schema registry is unavailable. {}", error.message);
+            }
+        }
+    }
+
+    /// Asks for a round whenever the topic changes, so that this broker knows the ids if the leader is lost later.
+    async fn watch(&self) {
+        let mut backoff = RETRY_BACKOFF;
+        loop {
+            let changed = async {
+                match self.catch_up().await?.position {
+                    Some(position) => _ = self.watcher.fetch(position, WATCH_TIME).await?,
+                    None => self.watcher.until_replaced(None).await,
+                }
+                Ok::<_, Failure>(())
+            };
+            if let Err(failure) = changed.await {
+                tracing::debug!(?failure, "cannot follow {TOPIC}");
+                sleep(backoff).await;
+                backoff = (2 * backoff).min(WATCH_TIME);
+            } else {
+                backoff = RETRY_BACKOFF;
+            }
+        }
+    }
+
+    /// Reads on from the latest state, or else from the start of the topic.
+    async fn read(&self) -> Result<Snapshot, Failure> {
+        let Some(leader) = self.reader.leader().await? else {
+            return Ok(Snapshot::default());
+        };
+        let end = self.reader.offset(leader, LATEST).await?;
+        let latest = self.latest.load_full();
+        if let Some(position) = latest
+            .position
+            .filter(|it| it.leader.topic_id == leader.topic_id)
+        {
+            let replay = Replay {
+                subjects: latest.subjects.clone(),
+                position,
+                is_from_start: false,
+            };
+            if let Some(snapshot) = self.read_on(replay, leader, end).await? {
+                return Ok(snapshot);
+            }
+            tracing::warn!(
+                offset = position.offset,
+                "{TOPIC} was truncated or compacted past the registry's offset: reading it again"
+            );
+        }
+        let offset = self.reader.offset(leader, EARLIEST).await?;
+        let position = Position {
+            leader,
+            offset,
+            last_epoch: -1,
+        };
+        let replay = Replay {
+            subjects: Subjects::default(),
+            position,
+            is_from_start: true,
+        };
+        let snapshot = self.read_on(replay, leader, end).await?;
+        snapshot.ok_or_else(|| Failure::retriable("it was truncated while it was read"))
+    }
+
+    /// Replays up to `end`. Returns `None` if the log does not continue the state. A new leader is asked at least once,
+    /// since it may have other records up to the same offset.
+    async fn read_on(
+        &self,
+        mut replay: Replay,
+        leader: Leader,
+        end: i64,
+    ) -> Result<Option<Snapshot>, Failure> {
+        while replay.position.offset < end || replay.position.leader != leader {
+            replay.position.leader = leader;
+            let (from, memory) = (replay.position, Arc::clone(&self.account.memory));
+            let Some(batches) = self.reader.fetch(from, Duration::ZERO).await? else {
+                return Ok(None);
+            };
+            let applied = task::spawn_blocking(move || replay.apply(&batches, &memory)).await;
+            replay = match applied.map_err(Failure::unusable)?? {
+                Some(next) if next.position == from && from.offset < end => {
+                    return Err(Failure::Retriable(format!(
+                        "its leader returns no records at offset {}",
+                        from.offset
+                    )));
+                }
+                Some(next) => next,
+                None => return Ok(None),
+            };
+        }
+        Ok(Some(Snapshot {
+            subjects: replay.subjects,
+            position: Some(replay.position),
+        }))
+    }
+}
+
+/// A state that is being built.
+struct Replay {
+    subjects: Subjects,
+    position: Position,
+    is_from_start: bool,
+}
+
+impl Replay {
+    /// Returns `None` if compaction has removed records that follow an earlier state, since one may have been a
+    /// tombstone. A damaged batch is an error: skipping it could give its ids to other schemas.
+    fn apply(mut self, batches: &Bytes, memory: &NodeMemory) -> Result<Option<Self>, Failure> {
+        let max_bytes = self.subjects.bytes() + memory.measure_free() / 2;
+        // The last batch of a fetch may be incomplete.
+        for (header, batch) in Batches::new(batches).map_while(Result::ok) {
+            let next_offset = header.last_offset() + 1;
+            if !self.is_from_start
+                && next_offset - self.position.offset != i64::from(header.records_count)
+            {
+                return Ok(None);
+            }
+            if !header.is_control() {
+                self.apply_batch(&batches.slice_ref(batch), max_bytes)?;
+            }
+            self.position.offset = next_offset;
+            self.position.last_epoch = header.partition_leader_epoch;
+        }
+        Ok(Some(self))
+    }
+
+    fn apply_batch(&mut self, batch: &Bytes, max_bytes: usize) -> Result<(), Failure> {
+        let from = self.position.offset;
+        let damaged =
+            |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
+        verify_crc(batch).map_err(damaged)?;
+        let mut reader = RecordReader::new(batch).map_err(damaged)?;
+        while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
+            let key = record.key.unwrap_or_default();
+            if let Err(reason) = self.subjects.replay(&key, record.value.as_deref()) {
+                tracing::warn!(
+                    offset = record.offset,
+                    reason,
+                    "skipping a record of {TOPIC}"
+                );
+            }
+            if self.subjects.bytes() > max_bytes {
+                return Err(Failure::unusable(
+                    "its schemas do not fit into this node's memory",
+                ));
+            }
+        }
+        Ok(())
+    }
+}

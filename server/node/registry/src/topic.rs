@@ -1,0 +1,272 @@
+//! The requests that the registry sends to the leader of `_schemas`, as the broker itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use highwater_broker::broker::Broker;
+use highwater_client::ClientConfig;
+use highwater_cluster::{ClusterImage, ConfigResource};
+use highwater_console::Peers;
+use highwater_network::{Listener, ListenerKind, RequestContext};
+use highwater_peer::auto_topics::AutoTopicError;
+use highwater_peer::controller_channel::LocalController;
+use highwater_records::api::produce::conditional::{self, CONFLICT, Condition};
+use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
+use highwater_subjects::TOPIC;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest, ListOffsetsRequest, TopicName};
+use kafka_protocol::protocol::Request;
+
+use crate::failure::Failure;
+
+pub(crate) const LATEST: i64 = -1;
+pub(crate) const EARLIEST: i64 = -2;
+
+/// The first version in which Produce and Fetch name a topic by its id, which tells a recreated topic from the old one.
+const BY_TOPIC_ID: i16 = 13;
+const LIST_OFFSETS_VERSION: i16 = 7;
+const FETCH_BYTES: i32 = 1 << 20;
+const COMMIT_TIMEOUT_MS: i32 = 20_000;
+
+/// One leadership of the topic. While it lasts, no committed record is replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Leader {
+    pub(crate) topic_id: TopicId,
+    broker: Option<BrokerId>,
+    epoch: LeaderEpoch,
+}
+
+impl Leader {
+    fn of(image: &ClusterImage) -> Option<Self> {
+        let topic = image.topic(TOPIC)?;
+        let partition = topic.partition(0)?;
+        Some(Self {
+            topic_id: topic.id,
+            broker: partition.leader,
+            epoch: partition.leader_epoch,
+        })
+    }
+}
+
+/// How far the topic has been read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Position {
+    pub(crate) leader: Leader,
+    pub(crate) offset: i64,
+    /// The leader epoch of the last batch that was read, or -1. The leader recognises a diverging log by it.
+    pub(crate) last_epoch: i32,
+}
+
+/// A client of the topic. Responses on a connection come in order, so each user that may wait has a client of its own.
+pub(crate) struct Topic {
+    pub(crate) broker: Arc<Broker>,
+    /// Describes a request of this node to itself.
+    pub(crate) ctx: RequestContext,
+    local: LocalController,
+    peers: Peers,
+}
+
+impl Topic {
+    pub(crate) fn new(broker: &Arc<Broker>) -> Self {
+        let config = broker.config.current();
+        let listener_name = &config.inter_broker_listener_name;
+        let client = ClientConfig {
+            client_id: format!("broker-{}-schema-registry", config.node_id).into(),
+            ..config.console_client()
+        };
+        let local = LocalController::new(Arc::clone(&broker.network_metrics));
+        local.open(broker);
+        let mut ctx = local.context();
+        ctx.client_id = Some(client.client_id.clone());
+        ctx.listener = Arc::new(Listener {
+            name: listener_name.clone(),
+            kind: ListenerKind::Broker,
+            advertised_host: ctx.listener.advertised_host.clone(),
+            ..*ctx.listener
+        });
+        let peers = Peers::new(listener_name.clone(), client);
+        Self {
+            broker: Arc::clone(broker),
+            ctx,
+            local,
+            peers,
+        }
+    }
+
+    /// The current leader, or `None` if there is no such topic. Refuses a topic that would lose or reorder schemas.
+    pub(crate) async fn leader(&self) -> Result<Option<Leader>, Failure> {
+        let image = self.broker.image();
+        let Some(topic) = image.topic(TOPIC) else {
+            return self.confirm_absence().await.map(|()| None);
+        };
+        if let partitions @ 2.. = topic.partitions.len() {
+            return Err(Failure::unusable(format!(
+                "it has {partitions} partitions, and must have one"
+            )));
+        }
+        let config = self.broker.config.current();
+        let own = image.configs(&ConfigResource::topic(TOPIC));
+        let policy = own.and_then(|own| own.get("cleanup.policy"));
+        let policy = policy
+            .or(config.topic_defaults.get("cleanup.policy"))
+            .map_or("delete", |it| it.trim());
+        if policy != "compact" {
+            return Err(Failure::unusable(format!(
+                "it has cleanup.policy={policy}. Set cleanup.policy=compact, so that retention deletes no schemas"
+            )));
+        }
+        Ok(Leader::of(&image))
+    }
+
+    /// Asks the controller, because another broker may have written the first schema before this one hears of the topic.
+    async fn confirm_absence(&self) -> Result<(), Failure> {
+        let topic = CreatableTopic::default()
+            .with_name(TopicName(TOPIC.into()))
+            .with_num_partitions(1)
+            .with_replication_factor(1);
+        let request = CreateTopicsRequest::default()
+            .with_topics(vec![topic])
+            .with_validate_only(true);
+        let response = self
+            .broker
+            .forwarding
+            .call(&request)
+            .await
+            .map_err(Failure::retriable)?;
+        match ResponseError::try_from_code(first(response.topics)?.error_code) {
+            Some(error) if error == ResponseError::TopicAlreadyExists || error.is_retriable() => {
+                Err(Failure::retriable(
+                    "this broker's metadata is not up to date",
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) async fn create(&self) -> Result<(), Failure> {
+        let failed =
+            |error: AutoTopicError| Failure::Retriable(format!("it cannot be created: {error}"));
+        self.broker.auto_topics.ensure(TOPIC).await.map_err(failed)
+    }
+
+    /// Completes when the metadata shows something other than `leader`.
+    pub(crate) async fn until_replaced(&self, leader: Option<Leader>) {
+        let metadata = self.broker.controller.publisher();
+        metadata.wait_for(|image| Leader::of(image) != leader).await;
+    }
+
+    /// The offset for [`EARLIEST`] or [`LATEST`]. Unlike the high watermark in a fetch response, the latest offset is
+    /// never stale: a leader refuses it just after its election, and when it may have been replaced.
+    pub(crate) async fn offset(&self, leader: Leader, timestamp: i64) -> Result<i64, Failure> {
+        let partition = ListOffsetsPartition::default()
+            .with_current_leader_epoch(leader.epoch.0)
+            .with_timestamp(timestamp);
+        let topic = ListOffsetsTopic::default()
+            .with_name(TopicName(TOPIC.into()))
+            .with_partitions(vec![partition]);
+        let request = ListOffsetsRequest::default()
+            .with_replica_id((-1).into())
+            .with_topics(vec![topic]);
+        let response = self.call(leader, LIST_OFFSETS_VERSION, request).await?;
+        let partition = first(first(response.topics)?.partitions)?;
+        Failure::check(partition.error_code).map(|()| partition.offset)
+    }
+
+    /// Some committed batches from a position on, or `None` if the leader's log does not continue what was read.
+    pub(crate) async fn fetch(
+        &self,
+        from: Position,
+        max_wait: Duration,
+    ) -> Result<Option<Bytes>, Failure> {
+        let partition = FetchPartition::default()
+            .with_current_leader_epoch(from.leader.epoch.0)
+            .with_fetch_offset(from.offset)
+            .with_last_fetched_epoch(from.last_epoch)
+            .with_partition_max_bytes(FETCH_BYTES);
+        let topic = FetchTopic::default()
+            .with_topic_id(from.leader.topic_id.0)
+            .with_partitions(vec![partition]);
+        let request = FetchRequest::default()
+            .with_max_wait_ms(max_wait.as_millis() as i32)
+            .with_min_bytes(1)
+            .with_topics(vec![topic]);
+        let response = self.call(from.leader, BY_TOPIC_ID, request).await?;
+        Failure::check(response.error_code)?;
+        let partition = first(first(response.responses)?.partitions)?;
+        if partition.diverging_epoch.end_offset >= 0
+            || partition.error_code == ResponseError::OffsetOutOfRange.code()
+        {
+            return Ok(None);
+        }
+        Failure::check(partition.error_code).map(|()| Some(partition.records.unwrap_or_default()))
+    }
+
+    /// Appends `batch` at a position and waits for its commit. Returns `false` if another writer came first.
+    pub(crate) async fn append(
+        &self,
+        at: Position,
+        batch: Bytes,
+        turn: Duration,
+    ) -> Result<bool, Failure> {
+        let condition = Condition {
+            offset: at.offset,
+            leader_epoch: at.leader.epoch,
+            writer: self.broker.controller.broker_id(),
+            turn_ms: turn.as_millis().try_into().unwrap_or(u16::MAX),
+        };
+        let partition = PartitionProduceData::default().with_records(Some(batch));
+        let topic = TopicProduceData::default()
+            .with_topic_id(at.leader.topic_id.0)
+            .with_partition_data(vec![partition]);
+        let request = conditional::request(&condition)
+            .with_timeout_ms(COMMIT_TIMEOUT_MS)
+            .with_topic_data(vec![topic]);
+        let response = self.call(at.leader, BY_TOPIC_ID, request).await?;
+        match first(first(response.responses)?.partition_responses)?.error_code {
+            code if code == CONFLICT.code() => Ok(false),
+            code => Failure::check(code).map(|()| true),
+        }
+    }
+
+    /// Sends a request once. It stops waiting for a leader that has been replaced, which may never answer.
+    async fn call<R: Request>(
+        &self,
+        leader: Leader,
+        version: i16,
+        request: R,
+    ) -> Result<R::Response, Failure> {
+        let broker = leader
+            .broker
+            .ok_or_else(|| Failure::retriable("it has no leader"))?;
+        let exchange = async {
+            if broker == self.broker.controller.broker_id() {
+                let answer = self
+                    .local
+                    .call_as(self.ctx.clone(), version, &request)
+                    .await;
+                return answer.map_err(|error| error.to_string());
+            }
+            let client = self.peers.client(&self.broker.image(), broker);
+            let client = client.ok_or("it has no inter-broker listener")?;
+            let answer = client.call_within(version..=version, |_| request).await;
+            answer
+                .map(|(_, response)| response)
+                .map_err(|error| error.to_string())
+        };
+        tokio::select! {
+            biased;
+            answer = Box::pin(exchange) => answer.map_err(|error| Failure::Retriable(format!("broker {broker}, its leader: {error}"))),
+            () = self.until_replaced(Some(leader)) => Err(Failure::retriable("its leader has changed")),
+        }
+    }
+}
+
+fn first<T>(entries: Vec<T>) -> Result<T, Failure> {
+    let entry = entries.into_iter().next();
+    entry.ok_or_else(|| Failure::retriable("a response was empty"))
+}

@@ -60,14 +60,18 @@ impl Reader {
         Ok(fields)
     }
 
-    /// An `Any` of a type that the schema lacks is shown by its own fields.
+    /// What has no special form is shown by its own fields: an `Any` of a type that the schema
+    /// lacks, or a `Timestamp` beyond the year 9999.
     pub(super) fn message(&mut self, message: &Dynamic, depth: usize) -> Result<Json> {
         let kind = message.descriptor();
         if self.is_json && is_well_known(&kind) {
             if kind.name() != "Any" {
                 let options = SerializeOptions::new().stringify_64_bit_integers(false);
                 let json = message.serialize_with_options(serde_json::value::Serializer, &options);
-                return Ok(Json::Number(json.map_err(|it| it.to_string())?.to_string()));
+                return Ok(match json {
+                    Ok(json) => Json::Number(json.to_string()),
+                    Err(_) => Json::Object(self.fields(message, depth + 1)?.into()),
+                });
             }
             let any: types::Any = message.transcode_to().map_err(|it| it.to_string())?;
             let name = any.type_url.rsplit('/').next().unwrap_or_default();
@@ -120,7 +124,9 @@ impl Reader {
             Value::F32(it) => float(format!("{it:?}")),
             Value::F64(it) => float(format!("{it:?}")),
         };
-        self.spend(40 + 2 * text.len()).map(|()| Json::Number(text))
+        let indentation = if is_json { 0 } else { 12 * depth };
+        self.spend(40 + indentation + 2 * text.len())?;
+        Ok(Json::Number(text))
     }
 }
 

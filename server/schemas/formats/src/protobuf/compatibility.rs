@@ -72,7 +72,7 @@ fn fields<'a>((file, message): (&File, &'a Message), types: &link::Messages<'_>)
 
 fn compare(new: &Shapes<'_>, old: &Shapes<'_>, report: &mut dyn FnMut(&Field, &str)) {
     for (number, it) in new.iter().chain(old).filter(|it| it.1.label == "required ") {
-        if new.contains_key(number) != old.contains_key(number) {
+        if !new.contains_key(number) || old.get(number).is_none_or(|it| it.oneof.is_some()) {
             report(it.field, "is required, so it cannot be added or removed");
         }
     }

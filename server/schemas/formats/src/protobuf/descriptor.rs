@@ -7,7 +7,7 @@ const UNINTERPRETED: u32 = 999;
 
 pub(super) fn to_text(data: &[u8], pool: &DescriptorPool) -> Result<String> {
     let kind = pool.get_message_by_name("google.protobuf.FileDescriptorProto");
-    let mut reader = Reader::new(MAX_MEMORY, Notation::Options);
+    let mut reader = Reader::new(allowance(data.len() / 3 * 4), Notation::Options);
     let file = reader.read(&kind.expect("it is built in"), data, 0);
     let mut file = file.map_err(|it| format!("neither Protobuf text nor a descriptor: {it}"))?;
     for options in all_options(&mut file) {

@@ -31,8 +31,13 @@ use {binary::Notation, binary::Reader, link::BUILT_IN, print::Style};
 
 /// The key for the bytes of a record's fields, or a descriptor's options, that are not declared.
 const UNDECLARED: &str = "[unknown_fields]";
-/// How much memory the libraries may need to parse one file or record.
+/// How much memory the libraries may need to parse one file. A record gets half as much.
 const MAX_MEMORY: usize = 80 << 20;
+
+/// The memory for a file of `length` bytes. The registry judges by the length whether it has room.
+fn allowance(length: usize) -> usize {
+    MAX_MEMORY.min((24 << 20) + 60 * length)
+}
 
 pub(crate) struct Schema {
     text: String,

@@ -27,7 +27,10 @@ pub(super) fn value(option: &WrittenOption) -> Option<Json> {
         option.string_value.as_deref().map(quote),
     ];
     let scalar = forms.into_iter().flatten().next().map(Json::Number);
-    let value = scalar.or_else(|| parse(&mut &*format!("{{{} }}", option.aggregate_value()), 0));
+    let value = scalar.or_else(|| match option.aggregate_value().strip_prefix('=') {
+        Some(mut list) => parse(&mut list, 0),
+        None => parse(&mut &*format!("{{{} }}", option.aggregate_value()), 0),
+    });
     value.filter(|_| option.name.len() <= MAX_DEPTH)
 }
 
@@ -44,7 +47,7 @@ fn parse(text: &mut &str, depth: usize) -> Option<Json> {
         let mut fields = Object::new();
         while !skip(text, &['}', '>']) {
             let end = text.find(if text.starts_with('[') { ']' } else { ' ' })?;
-            let key = text[..=end].replace(' ', "");
+            let key = Some(text[..=end].replace(' ', "")).filter(|it| it != ".")?;
             *text = &text[end + 1..];
             skip(text, &[':']);
             let value = parse(text, depth + 1)?;

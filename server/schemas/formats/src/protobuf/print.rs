@@ -1,6 +1,11 @@
 //! Prints a file as Confluent's registry does, down to the white space, which the guid covers.
 
+use std::cell::Cell;
+
 use super::{types::EnumDescriptorProto as Enum, *};
+
+/// Limits the sum of the texts of all messages, since each level of nesting indents them again.
+const MAX_PRINTED: usize = 16 << 20;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Style {
@@ -25,6 +30,7 @@ struct Printer<'a> {
     file: &'a File,
     /// For the source path of each item, the position of the statement that it is part of.
     statements: HashMap<&'a [i32], usize>,
+    printed: Cell<usize>,
     error: OnceLock<String>,
 }
 
@@ -53,6 +59,7 @@ pub(super) fn file(file: &File, style: Style) -> Result<String> {
         style,
         file,
         statements,
+        printed: Cell::new(0),
         error: OnceLock::new(),
     };
     let text = printer.file(file);
@@ -148,7 +155,13 @@ impl Printer<'_> {
         let extends = self.extends(&message.extension, scope);
         let types = self.types(scope, &message.enum_type, &path(4));
         let rules = self.options(options!(message));
-        block(&[head, rules, fields, oneofs, groups, ranges, extends, types])
+        let mut text = block(&[head, rules, fields, oneofs, groups, ranges, extends, types]);
+        self.printed.set(self.printed.get() + text.len());
+        if self.printed.get() > MAX_PRINTED && self.style != Style::Normalized {
+            _ = self.error.set("the schema is too large to print".into());
+            text.clear();
+        }
+        text
     }
 
     /// `paths` are those of the two lists. Items share a statement if they did in the source.

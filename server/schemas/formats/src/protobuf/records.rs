@@ -6,7 +6,7 @@ impl Schema {
     pub(crate) fn decode(&self, mut data: &[u8], max_bytes: usize) -> Result<String> {
         let name = self.take_path(&mut data);
         let kind = self.kind(&name.ok_or("the schema has no message at the record's path")?)?;
-        let mut reader = Reader::new(MAX_MEMORY.max(max_bytes), Notation::Json);
+        let mut reader = Reader::new(max_bytes.max(MAX_MEMORY / 2), Notation::Json);
         let message = reader.read(&kind, data, 0)?;
         let unknown: usize = message.unknown_fields().map(|it| it.encoded_len()).sum();
         if unknown > 0 && unknown == data.len() {

@@ -81,7 +81,8 @@ message M {
     optional E e = 1 [default = B];
   }
 
-  extensions 100 to max;
+  extensions 99 [(x) = 1];
+  extensions 100 to max [(x) = 2];
 
   extend M {
     optional int32 more = 100;
@@ -215,6 +216,11 @@ fn a_refusal_names_the_cause() {
         (&"message M {".repeat(99_999), "nested"),
         (&format!("package {}a;", "a.".repeat(999)), "too long"),
         (&ranges, "too large"),
+        (&"M a=1;".repeat(30_000), "too large"),
+        (&BASE64_STANDARD.encode([0x22, 0].repeat(50_000)), "memory"),
+        ("option (a) = { b: c.D };", "option (a)"),
+        ("option (a) = [ }; message M {}", "invalid token"),
+        ("option (a) = { = [1] };", "invalid token"),
         (&BASE64_STANDARD.encode([0x22, 0].repeat(150_000)), "memory"),
     ] {
         let refusal = refusal(text);
@@ -290,6 +296,7 @@ fn compatibility_rules() {
         "optional M a = 1; | repeated M a = 1; | BF",
         "optional int32 a = 1; | required int32 a = 1; | ",
         " | required int32 a = 1; | ",
+        "oneof o { int32 a = 1; } | required int32 a = 1; | F",
         " | message In {} | B",
         "M a = 1; | bytes a = 1; | ",
         "M a = 1; | google.type.Date a = 1; | ",
@@ -379,7 +386,7 @@ fn records_are_bounded() {
     }
     assert!(decode(&schema, &[10, 0].repeat(20_000)).is_ok());
     assert!(
-        decode(&schema, &[10, 0].repeat(110_000))
+        decode(&schema, &[10, 0].repeat(55_000))
             .unwrap_err()
             .contains("memory")
     );
@@ -401,6 +408,46 @@ fn a_malformed_map_entry_is_a_message() {
         decode(&schema, &[10, 0]).unwrap(),
         r#"{"m":[{"key":0.0,"value":false}]}"#
     );
+}
+
+#[test]
+fn a_list_can_be_the_value_of_an_option() {
+    let schema = |option: &str| {
+        proto3(&format!(
+            "option (a) = [{{b: [1]}}, -2]; message M {{ bool a = 1 [{option}]; }}"
+        ))
+    };
+    let list = schema("(confluent.field_meta).tags = ['A', 'B']");
+    let braces = schema("(confluent.field_meta) = {tags: ['A', 'B']}");
+    assert_eq!(parse(&list.text(false)).text(false), list.text(false));
+    assert_eq!(parse(&list.serialized()).text(false), braces.text(false));
+}
+
+#[test]
+fn indentation_cannot_inflate_a_descriptor() {
+    let lines = delimited(1, &[b'\n'; 5000]);
+    let nested = (0..95).fold(lines, |it, _| delimited(3, &it));
+    assert!(refusal(&BASE64_STANDARD.encode(delimited(4, &nested))).contains("too large"));
+
+    let declarations = parse(
+        "message M { optional M m = 1; repeated bool b = 2; }
+        extend google.protobuf.FileOptions { optional M m = 5000; }",
+    );
+    let nested = (0..90).fold(delimited(2, &[1; 30_000]), |it, _| delimited(1, &it));
+    let mut data = descriptor(&declarations).encode_to_vec();
+    data.extend(delimited(8, &delimited(5000, &nested)));
+    assert!(refusal(&BASE64_STANDARD.encode(data)).contains("memory"));
+}
+
+#[test]
+fn a_well_known_type_without_a_json_form_shows_its_fields() {
+    let schema = proto3("message M { google.protobuf.Timestamp at = 1; }");
+    let at = types::Timestamp {
+        seconds: 1_700_000_000_000,
+        nanos: 0,
+    };
+    let json = decode(&schema, &delimited(1, &at.encode_to_vec())).unwrap();
+    assert_eq!(json, r#"{"at":{"seconds":1700000000000,"nanos":0}}"#);
 }
 
 const GROUPS: [&str; 7] = [

@@ -30,9 +30,9 @@ fn simplified(mut text: &str) -> Result<(String, Vec<String>)> {
     // `options` has the brackets that will close the options which are being read.
     let (mut out, mut names, mut options) = (String::new(), Vec::new(), Vec::new());
     // The first word of the statement, and where in `out` the statement begins.
-    let (mut keyword, mut start, mut previous) = ("", 0, "");
-    let (mut memory, mut depth, mut ranges) = (0, 0, 1);
-    while let Some(token) = next_token(&mut text) {
+    let (mut keyword, mut start, mut previous, mut before_previous) = ("", 0, "", "");
+    let (mut memory, mut depth, mut ranges, max_memory) = (0, 0, 1, allowance(text.len()));
+    while let Some(mut token) = next_token(&mut text) {
         let is_block_comment = token.starts_with("/*") && token.ends_with("*/");
         if token.trim().is_empty() || token.starts_with("//") || is_block_comment {
             out.extend(token.matches('\n').chain([" "]));
@@ -41,9 +41,22 @@ fn simplified(mut text: &str) -> Result<(String, Vec<String>)> {
         if options.is_empty() && matches!(previous, "" | ";" | "{" | "}") {
             (keyword, start, ranges) = (token, out.len(), 1);
         }
+        // The parser takes options after `extensions 1 to 1`, but not after `extensions 1`.
+        if (keyword, token) == ("extensions", "[") && options.is_empty() && before_previous != "to"
+        {
+            out += &format!(" to {previous}");
+        }
         match token {
             "edition" if memory == 0 => return Err("Protobuf editions are not supported".into()),
             "{" if previous == "=" || !options.is_empty() => options.push("}"),
+            // The parser takes a list only within braces, so `[1]` becomes `{= [1]}`.
+            "[" if previous == "=" => {
+                options.push("]}");
+                token = "{= [";
+            }
+            "]" if options.pop_if(|it| *it == "]}").is_some() => token = "]}",
+            "}" if options.last() == Some(&"]}") => token = "?",
+            "=" if options.last().is_some_and(|it| *it != "]") => token = "?",
             "[" if options.is_empty() => options.push("]"),
             _ if !options.is_empty() => _ = options.pop_if(|it| *it == token),
             "{" => depth += 1,
@@ -59,7 +72,7 @@ fn simplified(mut text: &str) -> Result<(String, Vec<String>)> {
         );
         let bytes = 250 + 8 * depth + 4 * if is_power { 600 } else { token.len() };
         memory += bytes * if options.is_empty() { 1 } else { ranges };
-        if memory > MAX_MEMORY || (keyword == "extend" && out.len() - start > link::MAX_NAME) {
+        if memory > max_memory || (keyword == "extend" && out.len() - start > link::MAX_NAME) {
             return Err("the schema is too large or nested too deeply to be parsed".to_owned());
         }
         match unquote(token) {
@@ -73,7 +86,7 @@ fn simplified(mut text: &str) -> Result<(String, Vec<String>)> {
             None if (previous, token) == ("-", "inf") => out += "1e999",
             None => out += token,
         }
-        previous = token;
+        (before_previous, previous) = (previous, token);
     }
     Ok((out, names))
 }

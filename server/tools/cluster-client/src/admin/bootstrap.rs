@@ -15,10 +15,13 @@ pub(super) fn parse_bootstrap(list: &str) -> Result<Vec<(String, u16)>, KafkaErr
     let nodes = entries.map(|entry| {
         parse_entry(entry).ok_or_else(|| {
             // The part of a URL before an @ holds credentials, which must not be printed.
-            let text = match entry.rsplit_once('@') {
+            let mut text = match entry.rsplit_once('@') {
                 Some((_, host)) => format!("Invalid url in bootstrap.servers: [hidden]@{host}"),
                 None => format!("Invalid url in bootstrap.servers: {entry}"),
             };
+            if parse_entry(&format!("{entry}:9092")).is_some() {
+                text.push_str(" (the port is missing: use HOST:PORT, such as localhost:9092)");
+            }
             KafkaError::config(text)
         })
     });
@@ -83,6 +86,18 @@ mod tests {
                 node("d", 4)
             ])
         );
+    }
+
+    #[test]
+    fn a_missing_port_is_named() {
+        let is_named = |list| {
+            parse_bootstrap(list)
+                .expect_err(list)
+                .message
+                .contains("the port is missing")
+        };
+        assert_eq!(["a", "[::1]", "SSL://a", "a:1,b"].map(is_named), [true; 4]);
+        assert_eq!(["a:x", "a:70000", ":1"].map(is_named), [false; 3]);
     }
 
     #[test]

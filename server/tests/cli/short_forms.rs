@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 
 use super::process::{Running, highwater, printed, stderr};
 
-struct Broker {
-    running: Running,
+pub(super) struct Broker {
+    pub(super) running: Running,
     dir: tempfile::TempDir,
 }
 
 impl Broker {
-    fn start(options: &str) -> Self {
+    pub(super) fn start(options: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let line = format!("--port 0 --data-dir data {options}");
         let mut command = highwater(&Vec::from_iter(line.split_whitespace()));
@@ -25,7 +25,7 @@ impl Broker {
     }
 
     /// `~` stands for a blank inside an argument.
-    fn try_with(&self, line: &str, input: &[u8]) -> Output {
+    pub(super) fn try_with(&self, line: &str, input: &[u8]) -> Output {
         let words = Vec::from_iter(line.split(' ').map(|word| word.replace('~', " ")));
         let mut command = highwater(&Vec::from_iter(words.iter().map(String::as_str)));
         std::fs::write(self.dir.path().join("input"), input).unwrap();
@@ -35,19 +35,19 @@ impl Broker {
     }
 
     #[track_caller]
-    fn run_with(&self, line: &str, input: &[u8]) -> String {
+    pub(super) fn run_with(&self, line: &str, input: &[u8]) -> String {
         let output = self.try_with(line, input);
         assert!(output.status.success(), "{line}: {}", stderr(&output));
         String::from_utf8(output.stdout).unwrap()
     }
 
     #[track_caller]
-    fn run(&self, line: &str) -> String {
+    pub(super) fn run(&self, line: &str) -> String {
         self.run_with(line, b"")
     }
 
     #[track_caller]
-    fn assert_fails(&self, line: &str, cause: &str) {
+    pub(super) fn assert_fails(&self, line: &str, cause: &str) {
         let output = self.try_with(line, b"x\n");
         assert_eq!(output.status.code(), Some(1), "{line}: {output:?}");
         // Some of Kafka's tools report errors on stdout.
@@ -56,7 +56,7 @@ impl Broker {
     }
 
     /// What `consume --json` prints, without the timestamps.
-    fn records(&self, options: &str) -> Vec<Value> {
+    pub(super) fn records(&self, options: &str) -> Vec<Value> {
         let record = |line: &str| {
             let mut record: Value = serde_json::from_str(line).unwrap();
             assert!(
@@ -174,6 +174,15 @@ fn the_end_is_found_behind_the_marker_of_a_transaction() {
         );
     }
     assert_eq!(broker.records("t -e -g g").len(), 0);
+    let offset_and_lag = |group: &str| {
+        let table = broker.run(&format!("groups describe {group}"));
+        let row = table.lines().find(|it| it.starts_with(group)).unwrap();
+        let cells = Vec::from_iter(row.split_whitespace());
+        [cells[3], cells[5]].map(|it| it.parse::<i64>().unwrap())
+    };
+    assert_eq!(offset_and_lag("g")[1], 0);
+    broker.run("consume t -n 1 -g first");
+    assert_eq!(offset_and_lag("first")[0], 1);
 }
 
 #[test]
@@ -272,13 +281,19 @@ fn consume_around(options: &[&str], meanwhile: impl FnOnce(&Broker)) -> (Broker,
 
 #[test]
 fn consume_stops_at_the_end_that_it_found() {
-    let (_, output) = consume_around(&[], |broker| {
-        drop(broker.run_with("produce t -p 1", b"late\n"))
-    });
-    assert_eq!(
-        (output.status.code(), output.stdout.len()),
-        (Some(0), 1_999_999)
-    );
+    for options in [&[][..], &["-g", "g"]] {
+        let (broker, output) = consume_around(options, |broker| {
+            broker.run_with("produce t -p 0", b"late\n");
+            broker.run_with("produce t -p 1", b"late\n");
+        });
+        assert_eq!(
+            (output.status.code(), output.stdout.len()),
+            (Some(0), 1_999_999)
+        );
+        if !options.is_empty() {
+            assert_eq!(broker.run("consume t -e -g g"), "late\nlate\n");
+        }
+    }
 }
 
 #[test]
@@ -462,16 +477,46 @@ fn a_member_warns_if_it_reads_only_some_partitions() {
 #[test]
 fn consume_fails_if_the_topic_is_recreated() {
     // The new topic ends before the consumer's position, or beyond its end offset.
-    for records in [1, 3000] {
-        let (_, output) = consume_around(&["--timeout-ms", "60000"], |broker| {
+    for (records, limit) in [(1, "-1"), (3000, "-1"), (3000, "1900")] {
+        let (_, output) = consume_around(&["--timeout-ms", "60000", "-n", limit], |broker| {
             broker.run("topics delete t");
             broker.run("topics create t --partitions 2");
             broker.run_with("produce t -p 0", &b"new\n".repeat(records));
         });
         let said = stderr(&output);
         assert!(said.contains("deleted and recreated"), "{said}");
+        assert!(!output.stdout.contains(&b'n'));
         assert_eq!(output.status.code(), Some(1));
     }
+}
+
+#[test]
+fn consume_needs_no_broker_after_its_last_fetch() {
+    let cluster = cluster_with_records(1);
+    printed(&format!("consume t -e -b {}", cluster.bootstrap_servers())).unwrap();
+    assert_eq!(cluster.requests().last().unwrap().api, "Fetch");
+}
+
+#[test]
+fn a_member_that_times_out_behind_a_killed_owner_names_the_group_and_leaves() {
+    let broker = Broker::start("--topic t");
+    broker.run_with("produce t", b"a\n");
+    let server = broker.running.address("://");
+    let mut owner = highwater(&["consume", "t", "-g", "g", "-b", &server]);
+    owner.args(["-X", "session.timeout.ms=300000"]);
+    let mut owner = owner.stdout(Stdio::piped()).spawn().unwrap();
+    owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    owner.kill().unwrap();
+    owner.wait().unwrap();
+    broker.assert_fails(
+        "consume t -g g -e --timeout-ms 2000 -X client.id=late",
+        "before the group assigned",
+    );
+    let members = broker.run("groups describe g --members");
+    assert!(
+        members.contains("console-consumer") && !members.contains("late"),
+        "{members}"
+    );
 }
 
 #[test]

@@ -5,14 +5,15 @@ use std::ops::Range;
 
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
-use tokio::time::{Instant, sleep, timeout_at};
-use uuid::Uuid;
+use tokio::time::{Instant, sleep};
 
 use super::client::Consumer;
+use super::fetch::{TopicIds, Wanted};
+use super::protocol::Protocol;
 use super::subscription::Subscription;
 use crate::admin::{
-    EARLIEST, KafkaError, LATEST, TopicPartition, UNKNOWN_TOPIC_TIMEOUT, by_topic, offsets_of,
-    partitions_of,
+    Cluster, EARLIEST, KafkaError, LATEST, TopicPartition, UNKNOWN_TOPIC_TIMEOUT, by_topic,
+    offsets_of, partitions_of,
 };
 use crate::warnings::warn;
 
@@ -30,7 +31,7 @@ pub struct Bounds {
 #[derive(Default)]
 pub(super) struct BoundedRead {
     /// The first id that the brokers reported for each topic.
-    topic_ids: BTreeMap<String, Uuid>,
+    topic_ids: TopicIds,
     /// The error for an unknown topic or partition, while the Metadata request is being retried.
     unknown: Option<KafkaError>,
     /// The partitions whose start offset equals their end offset.
@@ -62,6 +63,10 @@ impl BoundedRead {
 
 #[doc(hidden)]
 impl Consumer {
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
     /// Looks up the end offset of each subscribed partition, at this consumer's isolation level, and its offset at the
     /// timestamp `since`. Without `since`, or if all records are older, the start equals the end. For a group member,
     /// `since` defaults to the start of the log. No topic is created.
@@ -213,7 +218,9 @@ impl Consumer {
     /// The error to report when the caller's timeout expires, if the consumer was waiting for something other than a
     /// broker's response.
     pub fn timeout_cause(&self) -> Option<KafkaError> {
-        let is_waiting = self.bounded.has_announced_wait && self.positions.is_empty();
+        let is_joining = matches!(&self.membership, Some(Protocol::Classic(it)) if it.is_joining());
+        let is_waiting =
+            is_joining || (self.bounded.has_announced_wait && self.positions.is_empty());
         let message = "Timed out before the group assigned a partition to this consumer.";
         let unassigned = is_waiting.then(|| KafkaError::of_client("TimeoutException", message));
         self.bounded.unknown.clone().or(unassigned)
@@ -249,34 +256,25 @@ impl Consumer {
         self.received.is_empty() && self.has_fetched_all()
     }
 
-    /// After the last fetch, fails if a topic was recreated meanwhile, which a fetch by topic name cannot notice. Also
-    /// warns if the group has assigned only some of the partitions to this member.
-    pub(super) async fn check_complete_read(
-        &mut self,
-        deadline: Option<Instant>,
-    ) -> Result<(), KafkaError> {
-        if !self.has_fetched_all() || self.positions.is_empty() {
-            return Ok(());
-        }
-        let read = Vec::from_iter(self.positions.keys().cloned());
-        let all = self.bounded_partitions().count();
-        if self.membership.is_some() && read.len() < all {
+    /// The ids of the `wanted` topics, if all are known. A consumer without end offsets gets `None`, because it follows
+    /// a topic that is recreated.
+    pub(super) fn topic_ids(&self, wanted: &Wanted) -> Option<TopicIds> {
+        self.ends.as_ref()?;
+        let ids = &self.bounded.topic_ids;
+        let topics = wanted.iter().map(|(partition, _)| &partition.topic);
+        topics
+            .map(|topic| Some((topic.clone(), *ids.get(topic)?)))
+            .collect()
+    }
+
+    /// After the last fetch, warns if the group has assigned only some of the partitions to this member.
+    pub(super) fn warn_of_partial_read(&self) {
+        let (read, all) = (self.positions.len(), self.bounded_partitions().count());
+        if self.membership.is_some() && (1..all).contains(&read) && self.has_fetched_all() {
             warn(&format!(
-                "The group has assigned {} of {all} partitions to this consumer; it does not read the others.",
-                read.len()
+                "The group has assigned {read} of {all} partitions to this consumer; it does not read the others."
             ));
         }
-        let Some(deadline) = deadline else {
-            return self.require(&read).await;
-        };
-        // The fetch may have used up the caller's time, so this request gets some of its own.
-        let deadline = deadline.max(Instant::now() + UNKNOWN_TOPIC_TIMEOUT);
-        let checked = timeout_at(deadline, self.require(&read)).await;
-        checked.map_err(|_elapsed| {
-            let message = "Timed out while checking that the topics still exist.";
-            self.timeout_cause()
-                .unwrap_or_else(|| KafkaError::of_client("TimeoutException", message))
-        })?
     }
 
     /// Compares fetch positions with the end offsets, because the last offsets may be transaction markers, which are

@@ -10,7 +10,7 @@ use highwater_client::requests;
 use kafka_protocol::ResponseError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::bounds::BoundedRead;
+use super::bounds::{BoundedRead, Offsets};
 use super::config::{ConsumerConfig, Reset};
 use super::fetch;
 use super::fetch::Wanted;
@@ -150,7 +150,7 @@ impl Consumer {
             }
             let stepped = self.step(deadline).await;
             stepped.map_err(|error| error.about_group(self.group()))?;
-            self.check_complete_read(deadline).await?;
+            self.warn_of_partial_read();
         }
     }
 
@@ -258,17 +258,32 @@ impl Consumer {
         Ok(())
     }
 
+    /// The offset at which the next owner of each partition continues. It lies past the transaction markers and aborted
+    /// records that follow the last returned record, or the group's lag would never reach zero.
+    fn offsets_to_commit(&self) -> Offsets {
+        let mut first_buffered = BTreeMap::new();
+        for received in &self.received {
+            let offset = received.fetched.record.offset;
+            first_buffered.entry(&received.partition).or_insert(offset);
+        }
+        let offsets = self.positions.iter().filter_map(|(partition, position)| {
+            let mut next = first_buffered.get(partition).copied().or(position.fetch);
+            if let Some(ends) = &self.ends {
+                // Records beyond the end offset were fetched, but dropped.
+                next = next.min(ends.get(partition).copied());
+            }
+            Some((partition.clone(), next.max(position.consumed)?))
+        });
+        offsets.collect()
+    }
+
     /// Commits the offsets of the returned records. Ignores the errors of a rebalance or of this member's eviction,
     /// because the next heartbeat handles both.
     pub(super) async fn commit(&mut self) -> Result<(), KafkaError> {
         let Some(membership) = self.membership.as_ref().filter(|_| self.has_joined) else {
             return Ok(());
         };
-        let offsets: BTreeMap<_, _> = self
-            .positions
-            .iter()
-            .filter_map(|(partition, position)| Some((partition.clone(), position.consumed?)))
-            .collect();
+        let offsets = self.offsets_to_commit();
         if offsets.is_empty() {
             return Ok(());
         }
@@ -302,9 +317,9 @@ impl Consumer {
             wanted.sort_by_key(|(partition, _)| self.positions[partition].rank);
             self.busy.push(leader);
             let client = self.cluster.connection(leader);
-            let config = self.config.clone();
+            let (ids, config) = (self.topic_ids(&wanted), self.config.clone());
             self.in_flight.push(Box::pin(async move {
-                Answer::Fetch(fetch::fetch(client, leader, wanted, config).await)
+                Answer::Fetch(fetch::fetch(client, leader, wanted, ids, config).await)
             }));
         }
     }

@@ -1,21 +1,26 @@
 //! A fetch from one leader.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_client::{Client, requests};
+use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
+use uuid::Uuid;
 
 use super::config::ConsumerConfig;
 use super::records;
 use super::records::Fetched;
 use crate::admin::{KafkaError, TopicPartition};
 
-/// The Fetch versions that identify topics by name. Later versions use topic ids.
-const VERSIONS: RangeInclusive<i16> = 4..=requests::FETCH_BY_NAME;
+const OLDEST_VERSION: i16 = 4;
+/// The first Fetch version that identifies topics by id (KIP-516).
+const FETCH_BY_ID: i16 = requests::FETCH_BY_NAME + 1;
+
+/// The id of each topic, by name.
+pub(super) type TopicIds = BTreeMap<String, Uuid>;
 
 /// The offsets from which partitions are fetched, in the order of the request.
 pub(super) type Wanted = Vec<(TopicPartition, i64)>;
@@ -35,19 +40,17 @@ pub(super) struct Found {
 }
 
 /// Fetches the `wanted` partitions from `leader`. A failed request becomes an error for each partition.
+///
+/// With the `ids` of all wanted topics, a broker that supports them never answers with records of a recreated topic.
 pub(super) async fn fetch(
     client: Option<Arc<Client>>,
     leader: i32,
     wanted: Wanted,
+    ids: Option<TopicIds>,
     config: ConsumerConfig,
 ) -> Answer {
     let response = match client {
-        Some(client) => client
-            .call_within(VERSIONS, |_| request(&wanted, &config))
-            .await
-            .map(|(_, response)| response)
-            .inspect(|response| client.on_throttle(response.throttle_time_ms))
-            .map_err(KafkaError::from),
+        Some(client) => call(&client, request(&wanted, &config), ids).await,
         // This error makes the consumer look up the leader again.
         None => Err(ResponseError::NotLeaderOrFollower.into()),
     };
@@ -67,6 +70,34 @@ pub(super) async fn fetch(
         }
     };
     Answer { leader, partitions }
+}
+
+/// Sends `request`, by topic id if possible. Either way, the topics of the response have their names.
+async fn call(
+    client: &Client,
+    mut request: FetchRequest,
+    ids: Option<TopicIds>,
+) -> Result<FetchResponse, KafkaError> {
+    let newest = if ids.is_some() {
+        FETCH_BY_ID
+    } else {
+        requests::FETCH_BY_NAME
+    };
+    let ids = ids.unwrap_or_default();
+    for topic in &mut request.topics {
+        topic.topic_id = ids.get(topic.topic.as_str()).copied().unwrap_or_default();
+    }
+    let (_, mut response) = client
+        .call_within(OLDEST_VERSION..=newest, |_| request)
+        .await?;
+    client.on_throttle(response.throttle_time_ms);
+    let names = BTreeMap::from_iter(ids.iter().map(|(name, id)| (id, name)));
+    for topic in &mut response.responses {
+        if let Some(name) = names.get(&topic.topic_id) {
+            topic.topic = topic_name(name);
+        }
+    }
+    Ok(response)
 }
 
 fn request(wanted: &Wanted, config: &ConsumerConfig) -> FetchRequest {
@@ -112,8 +143,6 @@ fn found(response: FetchResponse, wanted: Wanted, is_read_committed: bool) -> Ve
 
 #[cfg(test)]
 mod tests {
-    use highwater_wire::strings::topic_name;
-
     use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 
     use super::*;

@@ -44,6 +44,8 @@ pub(super) struct Membership {
     member_id: StrBytes,
     generation: i32,
     next_heartbeat: Instant,
+    /// The coordinator that has not answered a join yet. It stays set if the caller's deadline interrupts the join.
+    joining_at: Option<i32>,
 }
 
 /// What a heartbeat has reported.
@@ -69,6 +71,7 @@ impl Membership {
             member_id: StrBytes::default(),
             generation: -1,
             next_heartbeat: Instant::now(),
+            joining_at: None,
         }
     }
 
@@ -95,7 +98,9 @@ impl Membership {
         known: &[TopicPartition],
     ) -> Result<Vec<TopicPartition>, KafkaError> {
         loop {
-            match self.join_once(topics, known).await {
+            let joined = self.join_once(topics, known).await;
+            self.joining_at = None;
+            match joined {
                 Ok(partitions) => {
                     self.next_heartbeat = Instant::now() + self.heartbeat_interval;
                     return Ok(partitions);
@@ -112,6 +117,11 @@ impl Membership {
         }
     }
 
+    /// Whether this member waits for the group's rebalance to complete.
+    pub(super) fn is_joining(&self) -> bool {
+        self.joining_at.is_some()
+    }
+
     async fn join_once(
         &mut self,
         topics: &[String],
@@ -123,6 +133,7 @@ impl Membership {
             cluster.try_coordinator(group).await
         });
         let coordinator = coordinator.await?;
+        self.joining_at = Some(coordinator);
         let protocol = JoinGroupRequestProtocol::default()
             .with_name(StrBytes::from_static_str(ASSIGNOR))
             .with_metadata(encode_subscription(topics)?);
@@ -243,6 +254,10 @@ impl Membership {
     pub(super) async fn leave(&self) -> Result<(), KafkaError> {
         if self.member_id.is_empty() {
             return Ok(());
+        }
+        if let Some(client) = self.joining_at.and_then(|id| self.cluster.connection(id)) {
+            // A broker answers in order, so any request on this connection would wait for the rebalance too.
+            client.disconnect("the consumer is closing");
         }
         let coordinator = self.cluster.try_coordinator(&self.group).await?;
         let client = self.cluster.client(coordinator).await?;

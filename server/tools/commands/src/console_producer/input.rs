@@ -3,7 +3,11 @@
 use std::io::{self, BufRead, BufReader, Read as _};
 use std::iter::from_fn;
 
+use highwater_host::text::decode_text;
+
 use crate::error::warn;
+
+pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The characters of Windows-1252's bytes 0x80 to 0x9f. For the others it agrees with Unicode.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
@@ -41,20 +45,20 @@ pub(super) fn cut(input: impl BufRead + 'static, format: Format) -> Pieces {
 fn text(mut input: impl BufRead + 'static) -> io::Result<Pieces> {
     let mut start = Vec::new();
     (&mut input).take(4).read_until(b'\n', &mut start)?;
-    let utf16_unit: Option<fn(_) -> _> = match start[..] {
-        [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => return Err(no_text("UTF-32")),
-        [b'P', b'K', 3, 4] | [0xd0, 0xcf, 0x11, 0xe0] => {
-            return Err(no_text("an office document or an archive"));
-        }
-        [0xff, 0xfe, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    };
+    let utf16_unit = [u16::from_le_bytes, u16::from_be_bytes]
+        .into_iter()
+        .find(|unit| start.first_chunk().map(|bytes| unit(*bytes)) == Some(BYTE_ORDER_MARK as u16));
+    // The decoder of whole files knows the other signatures. Only UTF-32 has a byte-order mark of four bytes.
+    match decode_text(&start) {
+        Ok(text) if text.is_empty() && start.len() == 4 => return Err(no_text("UTF-32")),
+        Err(_) if utf16_unit.is_none() => return Err(no_text("an office document or an archive")),
+        _ => {}
+    }
     // A terminal reports the end of its input only once.
     let has_ended = start.len() < 4 && !start.ends_with(b"\n");
     let input = input.take(if has_ended { 0 } else { u64::MAX });
     let mut bytes = BufReader::new(io::Cursor::new(start).chain(input)).bytes();
-    let without_mark = |line: String| line.trim_start_matches('\u{feff}').into();
+    let without_mark = |line: String| line.trim_start_matches(BYTE_ORDER_MARK).into();
     let Some(unit) = utf16_unit else {
         let mut decoder = Utf8Decoder::default();
         return Ok(Box::new(
@@ -166,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_file_as_people_save_it_gives_the_lines_of_the_clean_one() {
-        for lines in [&["Zoë: 5 €", "", "Bo"][..], &["a", "b"], &["only"]] {
+        for lines in [&["Zoë: 5 €", "", "Bo"][..], &["a", "b"], &["only"], &["😀"]] {
             let clean = Vec::from_iter(lines.iter().map(|it| it.as_bytes().to_vec()));
             for (end, last) in [
                 ("\n", "\n"),
@@ -200,6 +204,8 @@ mod tests {
         for (bytes, cause) in [
             (&b"PK\x03\x04\r\n"[..], "office document"),
             (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
+            (b"\0\0\xfe\xff", "UTF-32"),
+            (b"\xd0\xcf\x11\xe0", "office document"),
             (b"\xff\xfea\0b", "damaged UTF-16"),
             (b"\xff\xfe\0\xd8a\0", "damaged UTF-16"),
         ] {

@@ -34,6 +34,8 @@ mod quiet;
 mod reconfiguring;
 #[path = "cli/recovery.rs"]
 mod recovery;
+#[path = "cli/registry_switches.rs"]
+mod registry_switches;
 #[path = "cli/release.rs"]
 mod release;
 #[path = "cli/running.rs"]
@@ -46,6 +48,8 @@ mod security_flags;
 mod share_groups;
 #[path = "cli/short_forms.rs"]
 mod short_forms;
+#[path = "cli/short_forms_schemas.rs"]
+mod short_forms_schemas;
 #[path = "cli/starting.rs"]
 mod starting;
 #[path = "cli/stored_data.rs"]

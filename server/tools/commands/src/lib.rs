@@ -42,6 +42,7 @@ mod properties;
 mod reassign;
 mod rebalance;
 pub mod releases;
+mod schemas;
 mod secrets;
 mod share_groups;
 mod short_forms;

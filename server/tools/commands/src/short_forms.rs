@@ -64,11 +64,12 @@ pub const SHORT_FORMS: &[ShortForm] = &[
         about: "Write each line of standard input or of a file to a topic",
         tool: "console-producer",
         operand: Some(("topic", true)),
-        shown: "key key_separator header partition file raw whole command_property",
+        shown: "key key_separator header partition file raw whole schema schema_version schema_message key_schema command_property",
         examples: &[
             "echo hello | highwater produce orders",
             "echo 'alice:42' | highwater produce orders -K : -H source=shop",
             "highwater produce images --key logo --whole --file logo.png",
+            "highwater produce orders --schema orders-value --file orders.jsonl",
         ],
     },
     ShortForm {
@@ -76,7 +77,7 @@ pub const SHORT_FORMS: &[ShortForm] = &[
         about: "Print the records of a topic, from its beginning",
         tool: "console-consumer",
         operand: Some(("topic", true)),
-        shown: "max_messages exit last since json filter group partition offset isolation_level command_property",
+        shown: "max_messages exit last since json filter decode no_decode group partition offset isolation_level command_property",
         examples: &[
             "highwater consume orders -e",
             "highwater consume orders --last 10 --json",

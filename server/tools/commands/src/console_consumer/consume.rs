@@ -14,7 +14,8 @@ use highwater_record_formats::search::{Place, Search, Searcher};
 use highwater_storage::record_batch::FieldKind;
 use tokio::time::{Instant, timeout};
 
-use super::formatter::Formatter;
+use super::decoding::Decoding;
+use super::formatter::{Formatter, SchemaIds};
 use super::printing::{Printer, Source};
 use super::{ConsoleConsumerArguments, connect, since};
 use crate::error::warn;
@@ -57,6 +58,14 @@ pub(crate) struct ConsumeArguments {
     /// Print only records that contain this text, or whose JSON meets this condition: 'status = FAILED and total > 100'
     #[arg(long, value_name = "FILTER")]
     filter: Option<String>,
+
+    /// Print keys and values that have a schema as JSON [default: on a terminal, or with the built-in schema registry]
+    #[arg(long, overrides_with = "no_decode")]
+    decode: bool,
+
+    /// Print keys and values that have a schema as their bytes
+    #[arg(long)]
+    no_decode: bool,
 }
 
 pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Result<()> {
@@ -78,7 +87,11 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
     write!(out, "{}", console.deprecations())?;
     let search = arguments.filter.as_ref().filter(|text| !text.is_empty());
     let search = search.map(|text| Search::new(text.as_bytes(), true, Place::Anywhere));
+    let login = (&*console.common.bootstrap_server, &plan.properties);
+    let fields = plan.formatter.takes_json(search.is_some());
+    let choice = (arguments.decode || arguments.no_decode).then_some(arguments.decode);
     let mut selection = Selection {
+        decoding: Decoding::new(login, fields, choice),
         consumer: connect(console, &plan)?,
         searcher: search.as_ref().map(Searcher::new),
         timeout: console.common.timeout(),
@@ -110,6 +123,7 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
 /// The records that the options ask for.
 struct Selection<'a> {
     consumer: Consumer,
+    decoding: Decoding<'a>,
     searcher: Option<Searcher<'a>>,
     /// `--timeout-ms`, which also limits each wait before the first record is printed.
     timeout: Option<Duration>,
@@ -188,7 +202,7 @@ impl Selection<'_> {
                 .next(self.timeout.map(|it| Instant::now() + it))
                 .await?
             {
-                if self.matches(&received) {
+                if self.searcher.is_none() || self.select(&mut received.clone()).await.is_some() {
                     let records = earlier.entry(received.partition.clone()).or_default();
                     records.push_back(detached(received));
                     records.drain(..records.len().saturating_sub(count));
@@ -252,6 +266,8 @@ impl Source for Selection<'_> {
         _wanted: u64,
         deadline: Option<Instant>,
     ) -> Result<Option<(Received, Option<i16>)>, KafkaError> {
+        // With end offsets, all records are older than the first reading of the schemas.
+        self.decoding.is_stale |= !self.consumer.has_received() && !self.consumer.has_ends();
         let received = match &mut self.last {
             Some(last) => last.pop_front(),
             None => self.consumer.next(deadline).await?,
@@ -265,8 +281,9 @@ impl Source for Selection<'_> {
         Ok(received.map(|received| (received, None)))
     }
 
-    fn is_wanted(&mut self, received: &Received) -> bool {
-        self.last.is_some() || self.matches(received)
+    async fn select(&mut self, received: &mut Received) -> Option<SchemaIds> {
+        let ids = self.decoding.decode(received).await;
+        (self.last.is_some() || self.matches(received)).then_some(ids)
     }
 
     fn is_at_its_end(&self) -> bool {

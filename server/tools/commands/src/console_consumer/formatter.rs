@@ -13,6 +13,9 @@ use highwater_record_formats::{CoordinatorKind, Json, UnknownType};
 
 const PACKAGE: &str = "org.apache.kafka.tools.consumer.";
 
+/// The schema ids of a record's key and value, where those were replaced with JSON.
+pub(super) type SchemaIds = [Option<i32>; 2];
+
 #[derive(Debug, Clone)]
 pub(super) enum Formatter {
     Default(Box<DefaultFormatter>),
@@ -70,11 +73,23 @@ impl Formatter {
         })
     }
 
+    /// Whether the key and the value are worth decoding: they are printed or searched, and have no other deserializer.
+    pub(super) fn takes_json(&self, is_searched: bool) -> [bool; 2] {
+        match self {
+            Formatter::Default(it) => [(it.key, "print.key"), (it.value, "print.value")]
+                .map(|(own, name)| own.is_none() && (is_searched || it.columns.contains(&name))),
+            Formatter::Logging(it) => [it.key.is_none(), it.value.is_none()],
+            Formatter::NoOp | Formatter::Json => [true; 2],
+            Formatter::Coordinator(..) => [false; 2],
+        }
+    }
+
     /// Prints a record. Only records of a share group have a delivery count.
     pub(super) fn write(
         &self,
         received: &Received,
         deliveries: Option<i16>,
+        ids: SchemaIds,
         out: &mut dyn Write,
     ) -> Result<()> {
         match self {
@@ -85,18 +100,29 @@ impl Formatter {
                 Ok(())
             }
             Formatter::NoOp => Ok(()),
-            Formatter::Json => json_line(received, out),
+            Formatter::Json => json_line(received, ids, out),
             Formatter::Coordinator(kind, types) => coordinator(*kind, types, received, out),
         }
     }
 }
 
 /// Bytes that are not UTF-8 go into a field whose name ends in `_base64`.
-fn json_line(received: &Received, out: &mut dyn Write) -> Result<()> {
+fn json_line(
+    received: &Received,
+    [key_id, value_id]: SchemaIds,
+    out: &mut dyn Write,
+) -> Result<()> {
     let field = |name: &str, bytes: Option<&[u8]>| match bytes.map(|it| (it, str::from_utf8(it))) {
         None => format!(r#""{name}":null"#),
         Some((_, Ok(text))) => format!(r#""{name}":{}"#, serde_json::Value::from(text)),
         Some((bytes, Err(_))) => format!(r#""{name}_base64":"{}""#, BASE64_STANDARD.encode(bytes)),
+    };
+    let data = |name: &str, bytes: Option<&[u8]>, id: Option<i32>| match (bytes, id) {
+        (Some(json), Some(id)) => {
+            let json = String::from_utf8_lossy(json);
+            format!(r#""{name}_schema_id":{id},"{name}":{json}"#)
+        }
+        _ => field(name, bytes),
     };
     let record = &received.fetched.record;
     let headers = record.headers.iter().map(|it| {
@@ -113,9 +139,9 @@ fn json_line(received: &Received, out: &mut dyn Write) -> Result<()> {
         received.partition.partition,
         record.offset,
         record.timestamp,
-        field("key", record.key.as_deref()),
+        data("key", record.key.as_deref(), key_id),
         Vec::from_iter(headers).join(","),
-        field("value", record.value.as_deref()),
+        data("value", record.value.as_deref(), value_id),
     )?;
     Ok(())
 }
@@ -318,7 +344,9 @@ mod tests {
     fn print(class: &str, properties: &[(&str, &str)], received: &Received) -> String {
         let formatter = Formatter::new(class, &Properties::from(properties)).expect("known");
         let mut out = Vec::new();
-        formatter.write(received, None, &mut out).expect("written");
+        formatter
+            .write(received, None, [None; 2], &mut out)
+            .expect("written");
         String::from_utf8(out).expect("text")
     }
 

@@ -3,6 +3,7 @@
 
 mod arguments;
 pub(crate) mod consume;
+mod decoding;
 mod deserializer;
 mod formatter;
 mod options;

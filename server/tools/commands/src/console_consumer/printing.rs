@@ -7,7 +7,7 @@ use highwater_cluster_client::admin::KafkaError;
 use highwater_cluster_client::consumer::Received;
 use tokio::time::Instant;
 
-use super::formatter::Formatter;
+use super::formatter::{Formatter, SchemaIds};
 use super::options::ConsoleOptions;
 use crate::error::{Exit, warn};
 use crate::signals::Signals;
@@ -27,9 +27,10 @@ pub(super) trait Source {
         deadline: Option<Instant>,
     ) -> Result<Option<(Received, Option<i16>)>, KafkaError>;
 
-    /// Whether a record is to be printed and counted.
-    fn is_wanted(&mut self, _received: &Received) -> bool {
-        true
+    /// Decodes a record for printing, or returns `None` if it is not to be printed and counted. No signal interrupts
+    /// this, because the record already counts as consumed.
+    async fn select(&mut self, _received: &mut Received) -> Option<SchemaIds> {
+        Some(SchemaIds::default())
     }
 
     /// Whether `next` returned `None` because all records were read, rather than because of a timeout.
@@ -97,16 +98,18 @@ impl Printer<'_> {
                 code = signals.next() => return End::Failed(Exit(code).into()),
                 next = source.next(wanted, deadline) => next,
             };
-            let (received, deliveries) = match next {
-                Ok(Some((received, _))) if !source.is_wanted(&received) => continue,
+            let (mut received, deliveries) = match next {
                 Ok(Some(next)) => next,
                 Ok(None) if source.is_at_its_end() => break,
                 Err(error) if S::FAILS_ON_ERRORS => return End::Failed(error.into()),
                 Ok(None) => return terminate("no message in time"),
                 Err(error) => return terminate(&error.in_full()),
             };
+            let Some(ids) = source.select(&mut received).await else {
+                continue;
+            };
             *count += 1;
-            let written = self.formatter.write(&received, deliveries, out);
+            let written = self.formatter.write(&received, deliveries, ids, out);
             match (written, self.on_error) {
                 (Ok(()), _) => source.on_handled(true),
                 (Err(error), _) if error.is::<io::Error>() => return End::OutputGone,

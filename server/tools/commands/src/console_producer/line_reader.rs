@@ -29,7 +29,7 @@ pub(super) struct LineReader {
     headers_key_separator: String,
     ignores_errors: bool,
     null_marker: Option<String>,
-    line_number: u64,
+    pub(super) line_number: u64,
 }
 
 impl LineReader {

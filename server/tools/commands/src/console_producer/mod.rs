@@ -1,6 +1,7 @@
 //! `console-producer`: the lines of standard input become records. [`produce`] is its short form.
 
 mod arguments;
+mod encoding;
 mod input;
 mod line_reader;
 pub(crate) mod produce;
@@ -28,7 +29,7 @@ pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write
     let lines = Lines::read("standard input".to_owned(), is_typed, || {
         cut(io::stdin().lock(), Format::RawLines)
     });
-    let to_record = |line: Vec<u8>| reader.record(strip_end(&line)).map_err(Error::msg);
+    let to_record = |line: Vec<u8>| Ok(Some(reader.record(strip_end(&line)).map_err(Error::msg)?));
     work.run(lines, to_record, out).await
 }
 
@@ -83,11 +84,11 @@ impl Work {
         }
     }
 
-    /// Sends a record for each line, until the input ends or a signal comes.
+    /// Sends the record of each line that has one, until the input ends or a signal comes.
     async fn run(
         &mut self,
         lines: Lines,
-        mut to_record: impl FnMut(Vec<u8>) -> Result<Record>,
+        mut to_record: impl FnMut(Vec<u8>) -> Result<Option<Record>>,
         out: &mut dyn Write,
     ) -> Result<()> {
         let mut signals = Signals::listen()?;
@@ -117,7 +118,7 @@ impl Work {
     async fn produce(
         &mut self,
         mut lines: Lines,
-        to_record: &mut dyn FnMut(Vec<u8>) -> Result<Record>,
+        to_record: &mut dyn FnMut(Vec<u8>) -> Result<Option<Record>>,
         out: &mut dyn Write,
     ) -> Result<()> {
         let is_prompting = lines.is_typed && io::stdout().is_terminal();
@@ -130,7 +131,8 @@ impl Work {
                 return self.finish().await;
             };
             let record = match line.and_then(&mut *to_record) {
-                Ok(record) => Record {
+                Ok(None) => continue,
+                Ok(Some(record)) => Record {
                     timestamp: now_ms(),
                     ..record
                 },

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use highwater_cluster_client::producer::Record;
+use serde::de::IgnoredAny;
 
+use super::encoding::{SchemaOptions, encode, encoders};
 use super::input::{Format, cut};
 use super::{ConsoleProducerArguments, LineReader, Lines, Work};
 
@@ -48,12 +50,22 @@ pub(crate) struct ProduceArguments {
     /// Send all the input as one record, byte for byte
     #[arg(long, conflicts_with_all = READER, conflicts_with = "raw")]
     whole: bool,
+
+    #[command(flatten)]
+    schemas: SchemaOptions,
 }
 
 pub(crate) async fn run(arguments: ProduceArguments, out: &mut dyn Write) -> Result<()> {
     let ProduceArguments { console, file, .. } = arguments;
-    let mut reader = LineReader::new(&console.reader_properties()?).map_err(Error::msg)?;
+    let properties = console.reader_properties()?;
+    let mut reader = LineReader::new(&properties).map_err(Error::msg)?;
+    let has_json_key = arguments.schemas.key_schema.is_some();
+    let has_key = arguments.key.is_some() || arguments.key_separator.is_some();
+    if has_json_key && !has_key && !properties.flag("parse.key", false) {
+        bail!("--key-schema needs keys: add -K SEPARATOR or -k KEY.");
+    }
     let parts = Parts {
+        has_json_key,
         key: arguments.key.map(Bytes::from),
         key_separator: arguments.key_separator.map(|it| it.replace("\\t", "\t")),
         headers: arguments.header.iter().map(|it| header(it)).collect(),
@@ -75,11 +87,17 @@ pub(crate) async fn run(arguments: ProduceArguments, out: &mut dyn Write) -> Res
         None => Box::new(io::stdin()),
     };
     work.check_connection().await?;
+    let has_null_marker = properties.get("null.marker").is_some();
+    let encoders = encoders(arguments.schemas, &work).await?;
 
     let lines = Lines::read(name, is_typed, move || cut(BufReader::new(input), format));
     let mut number = 0;
     let to_record = |line: Vec<u8>| {
         number += 1;
+        if encoders[1].is_some() && !arguments.whole && line.trim_ascii().is_empty() {
+            reader.line_number += 1;
+            return Ok(None);
+        }
         let record = match format {
             Format::Text => reader.record(&line).map_err(Error::msg)?,
             _ => Record {
@@ -87,7 +105,10 @@ pub(crate) async fn run(arguments: ProduceArguments, out: &mut dyn Write) -> Res
                 ..Record::default()
             },
         };
-        parts.add_to(record, number)
+        let mut record = parts.add_to(record, number)?;
+        encode(&mut record, &encoders, has_null_marker)
+            .map_err(|cause| anyhow!("Line {number}: {cause}. The lines before it were sent."))?;
+        Ok(Some(record))
     };
     work.run(lines, to_record, out).await?;
     ensure!(
@@ -100,6 +121,7 @@ pub(crate) async fn run(arguments: ProduceArguments, out: &mut dyn Write) -> Res
 
 /// What the options add to each record.
 struct Parts {
+    has_json_key: bool,
     key: Option<Bytes>,
     key_separator: Option<String>,
     headers: Vec<(Bytes, Option<Bytes>)>,
@@ -108,8 +130,11 @@ struct Parts {
 impl Parts {
     fn add_to(&self, mut record: Record, line_number: u64) -> Result<Record> {
         if let (Some(separator), Some(line)) = (&self.key_separator, &record.value) {
-            let mut windows = line.windows(separator.len());
-            let Some(at) = windows.position(|it| it == separator.as_bytes()) else {
+            // A key in JSON may itself contain the separator.
+            let mut json = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
+            let is_json = self.has_json_key && matches!(json.next(), Some(Ok(_)));
+            let mut places = if is_json { json.byte_offset() } else { 0 }..line.len();
+            let Some(at) = places.find(|at| line[*at..].starts_with(separator.as_bytes())) else {
                 bail!(
                     "Line {line_number} has no key separator {separator:?}. The lines before it were sent."
                 );

@@ -1,0 +1,240 @@
+//! `produce --schema`, and how `consume` prints records that have a schema.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
+
+use highwater_test_cluster::EmbeddedCluster;
+use serde_json::{Value, json};
+
+use super::process::{highwater, printed, run, stderr};
+use super::short_forms::Broker;
+
+const BUILT_IN: &str = "--override schema.registry.listeners=127.0.0.1:0";
+const ORDER: &str =
+    r#"{"type":"record","name":"Order","fields":[{"name":"total","type":"int","default":0}]}"#;
+/// `{"total":7}` by the schema with id 1.
+const SEVEN: &str = "\0\0\0\0\x01\x0e\n";
+
+/// A broker with the topics `t` and `copy`, and with [`ORDER`] under the subject `order`.
+fn broker(options: &str) -> Broker {
+    let broker = Broker::start(&format!("--topic t --topic copy {options}"));
+    broker.run("topics create _schemas --config cleanup.policy=compact");
+    register(&broker, "order", 1, "AVRO", ORDER);
+    broker
+}
+
+/// Writes a schema to the topic, as any registry does. Its version is its id.
+fn register(broker: &Broker, subject: &str, id: i32, format: &str, schema: &str) {
+    let key = json!({"keytype": "SCHEMA", "subject": subject, "version": id, "magic": 1});
+    let value = json!({"subject": subject, "version": id, "id": id, "schemaType": format, "schema": schema});
+    broker.run_with(
+        "produce _schemas -K \\t",
+        format!("{key}\t{value}").as_bytes(),
+    );
+}
+
+#[test]
+fn each_format_is_written_printed_and_filtered() {
+    let broker = broker(BUILT_IN);
+    let proto = "syntax = \"proto3\"; message A { string a = 1; } message B { int32 total = 1; }";
+    register(&broker, "order", 2, "PROTOBUF", proto);
+    register(&broker, "json", 3, "JSON", r#"{"type":"object"}"#);
+    for (options, input) in [
+        ("order --schema-version 1", "\u{feff}{\"total\":7}\r\n\r\n"),
+        ("order --schema-message B --raw", "{\"total\":8}\n"),
+        ("json --whole", "\u{feff}{\n\"total\": 9\n}\n"),
+    ] {
+        broker.run_with(&format!("produce t --schema {options}"), input.as_bytes());
+    }
+    for (options, expected) in [
+        ("-e", "{\"total\":7}\n{\"total\":8}\n{\"total\":9}\n"),
+        ("-e --filter total~=~8", "{\"total\":8}\n"),
+        ("-n 1 -g g --filter total", "{\"total\":7}\n"),
+        ("--last 1", "{\"total\":9}\n"),
+        ("--last 1 --filter total~<~8", "{\"total\":7}\n"),
+        ("-n 1 --decode --no-decode", SEVEN),
+        (
+            "-n 1 --value-deserializer org.apache.kafka.common.serialization.StringDeserializer",
+            SEVEN,
+        ),
+    ] {
+        assert_eq!(
+            broker.run(&format!("consume t {options}")),
+            expected,
+            "{options}"
+        );
+    }
+    let record = &broker.records("t -e")[1];
+    assert_eq!(record["value"], json!({"total": 8}));
+    assert_eq!(record["value_schema_id"], 2);
+    let server = broker.running.address("://");
+    let kafkas = format!(
+        "console-consumer --bootstrap-server {server} --topic t --from-beginning --max-messages 1"
+    );
+    assert_eq!(broker.run(&kafkas), SEVEN);
+}
+
+#[test]
+fn what_is_printed_is_produced_again_with_the_same_bytes() {
+    let broker = broker(BUILT_IN);
+    let schemas = "--schema order --key-schema order -H a=b";
+    let input = b"{\"total\":1}:{\"total\":7}\n{\"total\":1}:null\nnull:{}\n";
+    broker.run_with(&format!("produce t {schemas} -K :"), input);
+    let dump = broker.run("consume t -e --formatter-property print.key=true");
+    broker.run_with(&format!("produce copy {schemas} -K \\t"), dump.as_bytes());
+    for topic in ["t", "copy"] {
+        let records = broker.records(&format!("{topic} -e --no-decode"));
+        assert_eq!(records[0]["headers"], json!([{"key": "a", "value": "b"}]));
+        let pairs = Value::from_iter(records.iter().map(|it| json!([it["key"], it["value"]])));
+        let [zero, one, seven] = ['\0', '\x02', '\x0e'].map(|it| format!("\0\0\0\0\x01{it}"));
+        assert_eq!(pairs, json!([[one, seven], [one, null], [null, zero]]));
+    }
+    // Although every field has a default, the wrapping object of `--json` is no order.
+    let dump = broker.run("consume t -e --json");
+    let output = broker.try_with("produce copy --schema order", dump.as_bytes());
+    assert!(stderr(&output).starts_with("Line 1: "), "{output:?}");
+
+    register(&broker, "optional", 2, "AVRO", r#"["null","int"]"#);
+    broker.run_with(
+        "produce t --schema optional --reader-property null.marker=NONE",
+        b"null\nNONE\n",
+    );
+    assert_eq!(
+        broker.run("consume t --last 2 --formatter-property null.literal=NONE"),
+        "null\nNONE\n"
+    );
+}
+
+#[test]
+fn produce_stops_at_a_line_that_does_not_fit() {
+    let broker = broker("");
+    let output = broker.try_with(
+        "produce t --schema order",
+        b"{\"total\":7}\n\n{\"total\":\"x\"}\n{}\n",
+    );
+    let said = stderr(&output);
+    assert!(
+        said.starts_with("Line 3: the value") && said.contains("total"),
+        "{said}"
+    );
+    assert_eq!(output.status.code(), Some(1));
+    for (options, cause) in [
+        ("--schema absent", "absent"),
+        ("--schema order --schema-version 9", "9"),
+        ("--schema order --schema-message B", "Protobuf"),
+        ("--schema order -H __value_schema_id=x", "would override"),
+        ("--schema-version 1", "schema"),
+        ("--key-schema order", "needs keys"),
+        ("--key-schema order -k x", "Line 1: the key"),
+    ] {
+        broker.assert_fails(&format!("produce t {options}"), cause);
+    }
+    assert_eq!(broker.run("consume t -e"), SEVEN);
+}
+
+#[test]
+fn a_header_names_the_schema() {
+    let broker = broker(BUILT_IN);
+    // The guid of this schema is all ASCII, so it can be an argument.
+    register(&broker, "json", 2, "JSON", r#"{"title":"234577"}"#);
+    let guid = "\x7b\x41\x60\x28\x12\x10\x7a\x4c\x3c\x77\x72\x23\x76\x28\x7d\x21";
+    broker.run_with(
+        &format!("produce t -H __value_schema_id=\x01{guid} -H a=b"),
+        b"[1]",
+    );
+    let record = &broker.records("t -e")[0];
+    assert_eq!(record["value"], json!([1]));
+    assert_eq!(record["value_schema_id"], 2);
+    assert_eq!(record["headers"], json!([{"key": "a", "value": "b"}]));
+}
+
+#[test]
+fn with_an_external_registry_a_pipe_gets_bytes_unless_it_asks() {
+    let broker = broker("");
+    broker.run_with("produce t --raw", SEVEN.as_bytes());
+    let output = broker.try_with("consume t -e", b"");
+    assert_eq!(output.stdout, SEVEN.as_bytes());
+    assert_eq!(stderr(&output), "Processed a total of 1 messages\n");
+    assert_eq!(broker.run("consume t -e --decode"), "{\"total\":7}\n");
+}
+
+#[test]
+fn a_missing_permission_is_reported_once() {
+    let broker = broker(&format!(
+        "{BUILT_IN} --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+         --override allow.everyone.if.no.acl.found=true --override schema.registry.principal=User:registry"
+    ));
+    broker.run_with("produce t --raw", SEVEN.repeat(3).as_bytes());
+    let server = broker.running.address("://");
+    // An ACL for Alter alone leaves no other permission on the resource, except Describe.
+    for (resource, line, cause) in [
+        ("--cluster", "consume t -e", "--decode"),
+        (
+            "--topic _schemas",
+            "consume t -e --decode",
+            "Not authorized",
+        ),
+    ] {
+        assert_eq!(broker.run(line), "{\"total\":7}\n".repeat(3));
+        broker.run(&format!(
+            "acls --bootstrap-server {server} --add --allow-principal User:ANONYMOUS --operation Alter {resource}"
+        ));
+        let output = broker.try_with(line, b"");
+        assert_eq!(output.stdout, SEVEN.repeat(3).as_bytes());
+        assert_eq!(stderr(&output).matches(cause).count(), 1, "{output:?}");
+    }
+}
+
+#[test]
+fn a_schema_that_is_registered_meanwhile_decodes() {
+    let broker = broker(BUILT_IN);
+    let server = broker.running.address("://");
+    let mut command = highwater(&["consume", "t", "-n3", "--timeout-ms=60000", "-b", &server]);
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let mut shown = |value: &str| {
+        broker.run_with("produce t --whole", value.as_bytes());
+        lines.next().unwrap().unwrap()
+    };
+    let (text, truncated) = ("\0\0\0\0\x02\x06a\u{9b}", "\0\0\0\0\x02\x06a");
+    assert_eq!(shown(text), text);
+    register(&broker, "text", 2, "AVRO", r#""string""#);
+    assert_eq!(shown(text), r#""a\u009b""#);
+    assert_eq!(shown(truncated), truncated);
+    let output = child.wait_with_output().unwrap();
+    let is_reported = |offset| stderr(&output).contains(&format!("offset {offset} of t-0"));
+    assert_eq!([0, 1, 2].map(is_reported), [true, false, true]);
+    assert!(output.status.success());
+}
+
+#[test]
+fn plain_numbers_cost_few_requests_and_messages_and_text_costs_none() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    let server = cluster.bootstrap_servers();
+    let numbers = (0..5000u64).map(|it| (it << 24).to_be_bytes());
+    let numbers = Vec::from_iter(numbers.filter(|it| !it.contains(&b'\n'))).join(&b'\n');
+    let input = [b"text\n", &numbers[..], b"\n"].concat();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), &input).unwrap();
+    printed(&format!(
+        "produce t --raw -b {server} -f {}",
+        file.path().display()
+    ))
+    .unwrap();
+    let consume = |count: &str| {
+        cluster.clear_requests();
+        let output = run(&["consume", "t", "--decode", "-n", count, "-b", &server]);
+        assert!(output.status.success() && input.starts_with(&output.stdout));
+        let requests = cluster.requests().into_iter();
+        let requests = requests.filter(|it| it.client_id.as_deref() == Some("schema-reader"));
+        (requests.count(), stderr(&output).lines().count())
+    };
+    assert_eq!(consume("1"), (0, 1));
+    assert!(matches!(consume("4000"), (1..20, 2..=11)));
+    // This would fail if reading had created the topic.
+    cluster
+        .create_topic("_schemas", Some(1), None, &[])
+        .unwrap();
+    assert!(matches!(consume("4000"), (1..20, 2..=11)));
+}

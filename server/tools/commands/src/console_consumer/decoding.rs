@@ -1,0 +1,104 @@
+//! Replaces keys and values that have a schema with JSON, before `consume` filters and prints them.
+//!
+//! A schema is registered before its records are written, so one reading of the schemas after a fetch serves all
+//! records of that fetch. This matters because a plain big-endian number looks like a record with an unknown schema.
+
+use std::collections::BTreeSet;
+use std::io::{IsTerminal as _, stdout};
+
+use highwater_cluster_client::{admin::ClientProperties, consumer::Received};
+use highwater_subjects::{Decoded, Decoder};
+
+use super::formatter::SchemaIds;
+use crate::schemas::{FIELDS, Schemas};
+use crate::{error::warn, printable};
+
+const MAX_JSON_BYTES: usize = 256 << 20;
+/// How many different reasons are reported for keys, and how many for values.
+const MAX_REASONS: usize = 10;
+const HINT: &str = "add --decode for JSON. Cannot tell if the cluster runs the schema registry";
+
+/// The bootstrap servers and the client's properties.
+type Login<'a> = (&'a str, &'a ClientProperties);
+
+pub(super) struct Decoding<'a> {
+    login: Login<'a>,
+    schemas: Option<Schemas>,
+    decoder: Decoder,
+    /// Whether keys, and whether values, may be decoded.
+    fields: [bool; 2],
+    /// `None` until the brokers have been asked whether they run the registry.
+    is_on: Option<bool>,
+    /// Whether the current record may be newer than the last reading of the schemas.
+    pub(super) is_stale: bool,
+    reported: [BTreeSet<String>; 2],
+}
+
+impl<'a> Decoding<'a> {
+    pub(super) fn new(login: Login<'a>, fields: [bool; 2], is_on: Option<bool>) -> Self {
+        Decoding {
+            login,
+            schemas: None,
+            decoder: Decoder::default(),
+            fields,
+            is_on: is_on.or(stdout().is_terminal().then_some(true)),
+            is_stale: true,
+            reported: Default::default(),
+        }
+    }
+
+    pub(super) async fn decode(&mut self, received: &mut Received) -> SchemaIds {
+        let (partition, record) = (&received.partition, &mut received.fetched.record);
+        let mut ids = SchemaIds::default();
+        for (index, field) in [&mut record.key, &mut record.value].into_iter().enumerate() {
+            let Some(data) = field.as_mut().filter(|_| self.fields[index]) else {
+                continue;
+            };
+            let (name, header_key) = FIELDS[index];
+            let header = record.headers.iter().rfind(|it| it.key == header_key);
+            let header = header.and_then(|it| it.value.as_deref());
+            match self.json(data, header).await {
+                Ok(None) => {}
+                Ok(Some(decoded)) => {
+                    *data = printable::lines(&decoded.json).into_owned().into();
+                    ids[index] = Some(decoded.id);
+                    // Like the prefix, the header describes bytes that are no longer there.
+                    record.headers.retain(|it| it.key != header_key);
+                }
+                Err(reason) => {
+                    let (reported, offset) = (&mut self.reported[index], record.offset);
+                    if reported.len() < MAX_REASONS && reported.insert(reason.clone()) {
+                        warn(&format!(
+                            "The {name} at offset {offset} of {partition}, and any like it, is not decoded: {reason}"
+                        ));
+                    }
+                }
+            }
+        }
+        ids
+    }
+
+    async fn json(&mut self, data: &[u8], id: Option<&[u8]>) -> Result<Option<Decoded>, String> {
+        if self.is_on == Some(false) || !Decoder::is_framed(data, id) {
+            return Ok(None);
+        }
+        let schemas = match &mut self.schemas {
+            Some(schemas) => schemas,
+            none => none.insert(Schemas::new(self.login.0, self.login.1).map_err(|it| it.message)?),
+        };
+        if self.is_on.is_none() {
+            let answer = Box::pin(schemas.is_built_in()).await;
+            self.is_on = Some(matches!(answer, Ok(true)));
+            if !answer.map_err(|error| format!("{HINT}: {error}"))? {
+                return Ok(None);
+            }
+        }
+        let mut decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
+        let is_unknown = matches!(&decoded, Some(Err(it)) if it.is_unknown_schema);
+        if is_unknown && std::mem::take(&mut self.is_stale) && schemas.catch_up().await? {
+            self.decoder = Decoder::new(schemas.subjects.clone());
+            decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
+        }
+        decoded.transpose().map_err(|it| it.reason)
+    }
+}

@@ -9,6 +9,8 @@ use crate::{Import, Origin, Result, json::Json, json::Object};
 
 /// A namespace is written once, but hashed for each name in it.
 const MAX_NAME_BYTES: usize = 1000;
+/// A name that awaits its definition takes a few bytes of text, but a whole node of memory.
+const MAX_UNDEFINED: usize = 10_000;
 
 impl Schema {
     pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
@@ -99,6 +101,9 @@ impl<'a> Parser<'a> {
         }
         let (name, global) = (qualify(written, space)?, qualify(written, &Arc::default())?);
         let known = self.ids.get(&name).or(self.ids.get(&global)).copied();
+        if self.ids.len() > self.definitions.len() + MAX_UNDEFINED {
+            return Err(format!("over {MAX_UNDEFINED} types are not defined yet"));
+        }
         self.has_forward_reference |= known.is_none();
         Ok(known.unwrap_or_else(|| self.declare(&name)))
     }

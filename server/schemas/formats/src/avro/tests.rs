@@ -510,3 +510,15 @@ proptest! {
         assert_eq!(round_trip(&parse(&MONEY.replace('5', "38")), &text), text);
     }
 }
+
+#[test]
+fn names_that_await_their_definition_are_limited() {
+    for (count, words) in [
+        (10_000, "`T0` is not defined"),
+        (10_010, "over 10000 types"),
+    ] {
+        let names = Vec::from_iter((0..count).map(|it| format!("T{it}")));
+        let parsed = super::Schema::parse(&format!("{names:?}"), &[], crate::Origin::New);
+        assert!(parsed.err().unwrap().contains(words));
+    }
+}

@@ -7,6 +7,8 @@ use super::{patterns::check_syntax, values};
 use crate::{Import, Origin, Result, Work, json::Json};
 
 const MAX_SUBSCHEMAS: usize = 100_000;
+/// Each subschema has its own copy of its path, so only the end of a long one is kept.
+const MAX_PATH_CHARS: usize = 200;
 const TYPES: [Kind; 7] = [
     "array", "boolean", "integer", "null", "number", "object", "string",
 ];
@@ -86,11 +88,13 @@ impl<'a> Loader<'a> {
         if self.found.len() == MAX_SUBSCHEMAS {
             return Err(format!("exceeds the limit of {MAX_SUBSCHEMAS} subschemas"));
         }
-        let path = match keyword {
+        let mut path = match keyword {
             "$ref" => step.escape_debug().to_string(),
             _ => format!("{}/{keyword}{step}", self.node.path),
         };
-        self.work.spend(path.len())?;
+        if let Some((start, _)) = path.char_indices().nth_back(MAX_PATH_CHARS) {
+            path = format!("…{}", &path[start..]);
+        }
         Ok(self.found.insert_full(source.0, (source, path, keyword)).0)
     }
 

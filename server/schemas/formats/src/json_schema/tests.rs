@@ -362,3 +362,10 @@ proptest! {
         prop_assert_eq!(values::is_within(&left, "maximum", &format!("-{right}")), a <= -b);
     }
 }
+
+#[test]
+fn a_long_name_is_not_copied_into_each_subschema() {
+    let long = parse(json!({"properties": {"ä".repeat(9000): {"properties": {"b": {}}}}})).unwrap();
+    assert!(long.nodes.iter().all(|it| it.path.len() < 500));
+    assert!(long.nodes[2].path.ends_with("ää/properties/b"));
+}

@@ -58,6 +58,16 @@ impl Request<'_> {
             .extend(keys.map(|(_, key)| (key.clone(), None)));
     }
 
+    /// Removes the earlier soft-deleted versions that have the id of `new`, unless they are referenced.
+    pub(crate) fn remove_superseded(&mut self, new: &Version) {
+        let subjects = self.subjects;
+        for (number, old) in subjects.get(&new.subject).versions.range(..new.number) {
+            if old.is_deleted && old.id == new.id && subjects.referrers(old).is_empty() {
+                self.remove(&new.subject, &|it| it == Entry::Version(*number));
+            }
+        }
+    }
+
     /// Removes the soft-deleted versions in the call's scope, which must have no live ones.
     pub(crate) fn purge_for_import(&mut self) -> Result<()> {
         let scope = &*self.call.subject;

@@ -4,7 +4,13 @@ use serde_json::Value;
 
 use crate::error::*;
 
+/// Bounds the memory of a parsed record. It leaves room for a request's body and what that inherits.
+const MAX_VALUES: usize = 50_000;
+
 pub(crate) fn parse(bytes: &[u8]) -> Result<Value> {
+    if bytes.len() > MAX_VALUES && count_values(bytes) > MAX_VALUES {
+        refuse!(BAD_REQUEST, "The JSON has over {MAX_VALUES} values");
+    }
     match serde_json::from_slice(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)) {
         Ok(object @ Value::Object(_)) => Ok(without_nulls(object)),
         Ok(_) => refuse!(BAD_REQUEST, "Expected a JSON object"),
@@ -13,11 +19,13 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Value> {
 }
 
 fn without_nulls(mut value: Value) -> Value {
-    if let Value::Object(members) = &mut value {
-        members.retain(|_, member| {
+    match &mut value {
+        Value::Object(members) => members.retain(|_, member| {
             *member = without_nulls(member.take());
             !member.is_null()
-        });
+        }),
+        Value::Array(items) => *items = items.drain(..).map(without_nulls).collect(),
+        _ => {}
     }
     value
 }

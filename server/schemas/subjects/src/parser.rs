@@ -9,8 +9,10 @@ use crate::json::print;
 use crate::routes::without_context;
 use crate::state::{Subjects, Version};
 
-/// How many times larger than its text a parsed schema can be.
+/// How many times larger than its text an ordinary parsed schema can be.
 const EXPANSION: usize = 60;
+/// The memory of one value in a schema, with the copies that parsing and printing make.
+const VALUE_BYTES: usize = 400;
 const BYTES_PER_STEP: usize = 8;
 
 pub(crate) struct Parser<'a> {
@@ -42,12 +44,13 @@ impl<'a> Parser<'a> {
             refuse!(BAD_SCHEMA, "Invalid schema type {}", content.schema_type);
         };
         let imports = imports(self.subjects, content, &mut self.work)?;
-        let imported: usize = imports.iter().map(|(_, text)| text.len()).sum();
-        let length = content.schema.len() + imported;
-        self.check_memory(length * EXPANSION)?;
+        let texts = imports.iter().map(|it| it.1).chain([&*content.schema]);
+        let length: usize = texts.clone().map(str::len).sum();
         self.work.spend(length / BYTES_PER_STEP).map_err(invalid)?;
+        let bytes = texts.map(parsed_bytes).sum();
+        self.check_memory(bytes)?;
         let schema = Schema::parse(format, &content.schema, &imports, origin).map_err(invalid)?;
-        Ok((schema, length * EXPANSION))
+        Ok((schema, bytes))
     }
 
     pub(crate) fn stored(&mut self, version: &Version) -> Result<(Schema, usize)> {
@@ -98,6 +101,16 @@ impl<'a> Parser<'a> {
         }
         Ok(None)
     }
+}
+
+/// An estimate of the memory that parsing takes. For a text of tiny values, their number decides.
+fn parsed_bytes(text: &str) -> usize {
+    let values = text.bytes().map(|byte| match byte {
+        b'{' => 2 * VALUE_BYTES,
+        b'[' | b',' => VALUE_BYTES,
+        _ => 0,
+    });
+    usize::max(values.sum(), text.len() * EXPANSION)
 }
 
 pub(crate) fn invalid(cause: String) -> ApiError {

@@ -66,6 +66,12 @@ pub(crate) fn versions_of_id(request: &mut Request<'_>) -> Result<String> {
     request.list(&mut versions, |it| format!("{{{}}}", place(it)))
 }
 
+/// One id for each context, and there is only the default one.
+pub(crate) fn ids_of_guid(request: &mut Request<'_>) -> Result<String> {
+    let id = request.target()?.id;
+    Ok(format!(r#"[{{"context":".","id":{id}}}]"#))
+}
+
 pub(crate) fn referrers(request: &mut Request<'_>) -> Result<String> {
     let Request { call, subjects, .. } = *request;
     let mut referrers = subjects.referrers(subjects.find(&call.subject, call.version, true)?);

@@ -9,6 +9,7 @@ use crate::identity::VERSION_KEY;
 use crate::json::{field, refuse_keys, text};
 use crate::settings::{IMPORT, READWRITE, Setting};
 use crate::state::Version;
+use crate::topic::Record;
 
 /// Kafka's default limit on a batch, less room for the records that may accompany this one.
 const MAX_RECORD_BYTES: usize = (1 << 20) - 256;
@@ -57,11 +58,12 @@ pub(crate) fn register(request: &mut Request<'_>) -> Result<String> {
     }
     let (id, content) = request.identify(content, id)?;
     let version = Version::new(&call.subject, next, id, content);
-    let (key, value) = version.record(false);
-    if key.len() + value.as_ref().map_or(0, Vec::len) > MAX_RECORD_BYTES {
+    request.records.push(version.record(false));
+    request.remove_superseded(&version);
+    let length = |(key, value): &Record| key.len() + value.as_ref().map_or(0, Vec::len);
+    if request.records.iter().map(length).sum::<usize>() > MAX_RECORD_BYTES {
         refuse!(TOO_LARGE, "The schema is too large for a record of 1 MiB");
     }
-    request.records.push((key, value));
     request.answer(&version)
 }
 
@@ -81,6 +83,12 @@ impl Request<'_> {
         let mut body = self.call.body.clone();
         if let Some(serde_json::Value::Object(all)) = body.pointer_mut("/metadata/properties") {
             all.values_mut().for_each(|it| *it = text(it).into());
+        }
+        let references = body.get_mut("references").and_then(|it| it.as_array_mut());
+        for reference in references.into_iter().flatten() {
+            if let Some(number) = field::<i32>(reference, "version")? {
+                reference["version"] = number.into();
+            }
         }
         let mut content = Content::read(&body)?;
         // A registration without a text changes only the metadata.

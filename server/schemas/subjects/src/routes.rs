@@ -32,6 +32,7 @@ fn route(method: &str, path: &[&str]) -> Option<Route> {
         ("GET", ["schemas", "ids", _, "schema"]) => ById(reads::text),
         ("GET", ["schemas", "ids", _, "subjects"]) => Read(reads::subjects_of_id),
         ("GET", ["schemas", "ids", _, "versions"]) => Read(reads::versions_of_id),
+        ("GET", ["schemas", "guids", _, "ids"]) => Read(reads::ids_of_guid),
         ("GET", ["subjects"]) => Read(reads::subjects),
         ("GET", ["subjects", _, "metadata"]) => Read(reads::by_metadata),
         ("GET", ["subjects", _, "versions"]) => Read(reads::versions),
@@ -112,7 +113,7 @@ fn version(text: &str) -> Result<Option<i32>> {
 fn link(path: &[&str]) -> Result<Option<Link>> {
     let (link, code) = match path {
         ["schemas", "ids", id, ..] => (id.parse().ok().map(Link::Id), NO_ROUTE),
-        ["schemas", "guids", guid] => (guid.parse().ok().map(Link::Guid), NO_SCHEMA),
+        ["schemas", "guids", guid, ..] => (guid.parse().ok().map(Link::Guid), NO_SCHEMA),
         _ => return Ok(None),
     };
     link.map_or_else(|| refuse!(code, "Malformed id or guid"), |it| Ok(Some(it)))

@@ -280,3 +280,47 @@ fn records_round_trip_with_a_prefix_or_a_header() {
     }
     assert!(!Decoder::is_framed(&[0; 4], Some(&[1])));
 }
+
+#[test]
+fn registering_again_removes_the_soft_deleted_version_unless_it_is_referenced() {
+    let mut it = Registry::default();
+    (1..=3).for_each(|number| it.store("a", number, number, plain(number)));
+    it.add("b", &referring(avro(json!("int")), &[("a", 2)]))
+        .unwrap();
+    assert_eq!(it.ask("DELETE /subjects/b"), json!([1]));
+    assert_eq!(it.ask("DELETE /subjects/a"), json!([1, 2, 3]));
+    assert_eq!(it.add("a", &plain(1)), Ok((4, 1)));
+    assert_eq!(it.add("a", &plain(2)), Ok((5, 2)));
+    assert_eq!(
+        it.ask("GET /subjects/a/versions?deleted=true"),
+        json!([2, 3, 4, 5])
+    );
+}
+
+#[test]
+fn a_references_version_may_be_quoted_but_not_missing() {
+    let mut it = Registry::default();
+    it.add("a", &plain(1)).unwrap();
+    for (version, wanted) in [
+        (json!("1"), Ok((1, 2))),
+        (json!(null), Err(42201)),
+        (json!("x"), Err(400)),
+    ] {
+        let references = json!([{"name": "R", "subject": "a", "version": version}]);
+        assert_eq!(
+            it.add("b", &and(avro(json!(["R"])), "references", references)),
+            wanted
+        );
+    }
+}
+
+#[test]
+fn a_guid_leads_to_its_id() {
+    let mut it = Registry::default();
+    it.store("a", 1, 7, plain(1));
+    let line = format!(
+        "GET /schemas/guids/{}/ids",
+        it.subjects.owner(7).unwrap().guid
+    );
+    assert_eq!(it.ask(&line), json!([{"context": ".", "id": 7}]));
+}

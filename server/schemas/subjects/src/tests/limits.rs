@@ -71,3 +71,35 @@ fn ids_and_versions_do_not_wrap() {
     assert_eq!(it.add("b", &plain(3)), Err(50001));
     assert_eq!(it.ask("DELETE /subjects/a"), json!([max - 1, max]));
 }
+
+#[test]
+fn a_text_of_tiny_values_needs_more_memory_than_an_ordinary_one() {
+    let field = |at| json!({"name": format!("f{at}"), "type": ["null", "int"], "default": null});
+    let fields = Vec::from_iter((0..100).map(field));
+    for (schema, code) in [
+        (
+            json!({"type": "record", "name": "R", "fields": fields}),
+            None,
+        ),
+        (
+            json!({"type": "int", "x": vec![json!({}); 100]}),
+            Some(50001),
+        ),
+    ] {
+        let free = 60 * schema.to_string().len();
+        let call = call("POST /subjects/a/versions", &avro(schema)).unwrap();
+        let error = call.decide(&Subjects::default(), free).err();
+        assert_eq!(error.map(|it| it.code), code);
+    }
+}
+
+#[test]
+fn a_record_of_too_many_values_is_skipped() {
+    for (count, is_read) in [(45_000, true), (55_000, false)] {
+        let (key, value) = pair(json!({"keytype": "CONFIG"}), json!({"x": vec![0; count]}));
+        assert_eq!(
+            Subjects::default().replay(&key, value.as_deref()).is_ok(),
+            is_read
+        );
+    }
+}

@@ -67,7 +67,7 @@ fn another_spelling_is_found_and_keeps_its_id() {
     assert_eq!(it.add("b", &theirs), Ok((1, 5)));
     it.ask("DELETE /subjects/a");
     assert_eq!(it.add("a", &ours), Ok((3, 5)));
-    assert_eq!(it.subjects.versions("a")[2].text, theirs["schema"]);
+    assert_eq!(it.subjects.versions("a")[1].text, theirs["schema"]);
 }
 
 #[test]

@@ -5,8 +5,13 @@ use prost_reflect::{bytes::Buf, prost::encoding::decode_varint};
 use super::{Id, Kind, Node, Schema, check_depth, within};
 use crate::{Result, json::quoted};
 
+/// A null takes no bytes, so a tiny record can hold billions. Its JSON is limited by its own size.
+const BASE_JSON_BYTES: usize = 2 << 20;
+const JSON_BYTES_PER_BYTE: usize = 1000;
+
 impl Schema {
     pub(crate) fn decode(&self, data: &[u8], max_bytes: usize) -> Result<String> {
+        let max_bytes = max_bytes.min(BASE_JSON_BYTES + JSON_BYTES_PER_BYTE * data.len());
         let (mut decoder, mut json) = (Decoder { data, max_bytes }, String::new());
         decoder.any(self, self.root, 0, &mut json)?;
         match decoder.data.len() {

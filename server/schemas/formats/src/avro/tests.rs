@@ -522,3 +522,12 @@ fn names_that_await_their_definition_are_limited() {
         assert!(parsed.err().unwrap().contains(words));
     }
 }
+
+#[test]
+fn a_tiny_record_cannot_become_huge_json() {
+    let text = r#"{"type":"array","items":"null"}"#;
+    let nulls = super::Schema::parse(text, &[], crate::Origin::New).unwrap();
+    assert!(nulls.decode(&[0xfe, 0x7f, 0], 1 << 30).is_ok());
+    let huge = nulls.decode(&[0xfe, 0xff, 0xff, 0x7f, 0], 1 << 30);
+    assert!(huge.unwrap_err().contains("longer than 2102152 bytes"));
+}

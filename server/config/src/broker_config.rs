@@ -9,7 +9,7 @@ use highwater_types::log_config::{ConfigError as TopicConfigError, LogConfig, TO
 use crate::authorizer::{AuthorizerConfig, authorizer_config};
 use crate::consumer_groups::consumer_group_config;
 use crate::error::ConfigError;
-use crate::http::{HttpAddress, HttpSecurityConfig, http_listeners};
+use crate::http::{HttpAddress, HttpSecurityConfig, http_addresses};
 use crate::keys;
 use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
@@ -95,7 +95,7 @@ macro_rules! broker_config {
                 let is_alone = quorum.is_quorum_of_one();
                 let config = BrokerConfig {
                     max_connections_per_ip_overrides: connection_overrides(layers, &mut objections)?,
-                    http_listeners: http_listeners(layers)?,
+                    http_listeners: http_addresses(layers, "http.listeners")?,
                     topic_defaults: topic_defaults(layers, &mut objections)?,
                     $($($field: layers.get($key)?,)?)*
                     security: SecurityConfig::from_layers(layers, &listeners, is_alone)?,
@@ -184,6 +184,7 @@ impl BrokerConfig {
                 "a value no greater than replica.lag.time.max.ms is expected",
             ));
         }
+        crate::SchemaRegistryConfig::from_layers(layers)?;
         ShareConfig::from_layers(layers)?;
         StreamsConfig::from_layers(layers).map(drop)
     }

@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 33] = [
+    const READ_BY_HAND: [&str; 36] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -74,6 +74,9 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "sasl.mechanism.controller.protocol",
         "sasl.mechanism.inter.broker.protocol",
         "sasl.server.max.receive.size",
+        "schema.registry.listeners",
+        "schema.registry.max.bytes",
+        "schema.registry.principal",
         "security.inter.broker.protocol",
     ];
     const BUDGETS: [crate::Budget; 9] = {

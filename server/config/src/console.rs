@@ -54,25 +54,35 @@ impl StaticConfig {
             let warning = format!("{ACCESS} has no effect without http.listeners");
             return findings.warnings.push(warning);
         }
-        let is_principal = |text: &str| {
-            let (kind, name) = text.split_once(':').unwrap_or_default();
-            !kind.is_empty() && !name.is_empty()
-        };
-        let refusal = match (self.console_principal(), &config.authorizer) {
-            (None, Some(_)) => format!(
-                "with an authorizer, {ACCESS}={} needs {PRINCIPAL}: set it to the principal whose ACLs apply to \
-                 the console, such as User:console",
-                access.name()
-            ),
-            (Some(_), None) => format!(
-                "{PRINCIPAL} restricts nothing without authorizer.class.name: configure an authorizer, or \
-                 remove the console's principal"
-            ),
-            (Some(text), _) if !is_principal(text) => {
-                format!("{PRINCIPAL}: User:NAME is expected")
-            }
-            _ => return,
-        };
-        findings.refusals.push(refusal);
+        let switch = format!("{ACCESS}={}", access.name());
+        let given = self.console_principal();
+        let refusal = principal_refusal(config, "console", &switch, PRINCIPAL, given);
+        findings.refusals.extend(refusal);
     }
+}
+
+/// What is wrong with the principal in `key` for a `service` that the setting `switch` has turned on.
+pub(crate) fn principal_refusal(
+    config: &BrokerConfig,
+    service: &str,
+    switch: &str,
+    key: &str,
+    given: Option<&str>,
+) -> Option<String> {
+    let is_principal = |text: &str| {
+        let (kind, name) = text.split_once(':').unwrap_or_default();
+        !kind.is_empty() && !name.is_empty()
+    };
+    Some(match (given, &config.authorizer) {
+        (None, Some(_)) => format!(
+            "with an authorizer, {switch} needs {key}: set it to the principal whose ACLs apply to \
+             the {service}, such as User:{service}"
+        ),
+        (Some(_), None) => format!(
+            "{key} restricts nothing without authorizer.class.name: configure an authorizer, or \
+             remove the {service}'s principal"
+        ),
+        (Some(text), _) if !is_principal(text) => format!("{key}: User:NAME is expected"),
+        _ => return None,
+    })
 }

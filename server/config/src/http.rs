@@ -96,11 +96,8 @@ impl HttpSecurityConfig {
                 "{PASSWORD} is empty or missing: set it, or remove both it and {USERNAME}"
             )));
         }
-        let listeners = layers.get::<Vec<String>>(LISTENERS)?;
         Ok(Self {
-            https: (0..listeners.len())
-                .filter(|&at| listeners[at].starts_with(HTTPS))
-                .collect(),
+            https: https_places(layers, LISTENERS)?,
             tls: SecuritySettings(tls),
             has_own_key_store,
             basic: given(PASSWORD).map(|password| format!("{user}:{password}")),
@@ -111,8 +108,17 @@ impl HttpSecurityConfig {
     }
 }
 
-pub(crate) fn http_listeners(layers: &Layers<'_>) -> Result<Vec<HttpAddress>, ConfigError> {
-    let texts = layers.get::<Vec<String>>(LISTENERS)?;
+pub(crate) fn https_places(layers: &Layers<'_>, key: &str) -> Result<Vec<usize>, ConfigError> {
+    let texts = layers.get::<Vec<String>>(key)?;
+    let places = (0..texts.len()).filter(|&at| texts[at].starts_with(HTTPS));
+    Ok(places.collect())
+}
+
+pub(crate) fn http_addresses(
+    layers: &Layers<'_>,
+    key: &str,
+) -> Result<Vec<HttpAddress>, ConfigError> {
+    let texts = layers.get::<Vec<String>>(key)?;
     let parse = |text: &String| {
         let address = text
             .strip_prefix("http://")
@@ -139,7 +145,7 @@ pub(crate) fn http_listeners(layers: &Layers<'_>) -> Result<Vec<HttpAddress>, Co
         .map(|text| {
             parse(text).ok_or_else(|| {
                 ConfigError::invalid(
-                    LISTENERS,
+                    key,
                     &texts.join(","),
                     format!("host:port is expected in place of '{text}'"),
                 )

@@ -46,6 +46,7 @@ mod providers;
 mod reconfiguration;
 mod redact;
 mod roles;
+mod schema_registry;
 mod secret;
 mod security;
 pub mod settings;
@@ -102,6 +103,8 @@ pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};
 pub use reconfiguration::LISTENER_KEYS;
 pub use roles::{MAX_VOTERS, ProcessRoles, QuorumConfig, QuorumVoter, parse_voters};
+#[doc(hidden)]
+pub use schema_registry::{REGISTRY_LISTENERS, SchemaRegistryConfig};
 pub use secret::Secret;
 pub use security::{
     ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,

@@ -239,7 +239,9 @@ impl Protection<'_> {
             return self.config.authorizer.is_some();
         }
         if key.starts_with("http.") {
-            return self.config.http_listeners.is_empty()
+            let registry = self.entries.get(crate::REGISTRY_LISTENERS);
+            let has_registry = registry.is_some_and(|text| !text.trim().is_empty());
+            return (self.config.http_listeners.is_empty() && !has_registry)
                 || self.config.http_security.needs_login();
         }
         if scope == ["http"] {

@@ -26,6 +26,7 @@ impl StaticConfig {
         };
         protection.judge(&mut findings);
         self.judge_console(config, &mut findings);
+        self.schema_registry()?.judge(config, &mut findings);
         self.judge_memory(config, &mut findings);
         findings.refusals.extend(self.given.unresolved_secrets());
         findings

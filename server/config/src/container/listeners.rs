@@ -126,6 +126,7 @@ pub(super) fn has_tls(given: &Entries) -> bool {
         .iter()
         .any(|(_, protocol)| protocol.has_tls())
         || list(given, "http.listeners").any(|http| http.starts_with("https://"))
+        || list(given, crate::REGISTRY_LISTENERS).any(|http| http.starts_with("https://"))
 }
 
 fn voter_port(given: &Entries) -> Option<u16> {

@@ -356,13 +356,16 @@ settings! {
     active {
         "http.listeners": List = "" => "Addresses of the HTTP port as host:port or https://host:port. The port serves the console, /metrics (Prometheus), /health, /ready and /caught-up. An empty value disables the HTTP port. Highwater's own key.";
         "http.username": Text = "admin" => "User name for HTTP Basic authentication, used with `http.password`. Highwater's own key.";
-        "http.password": Password => "Password for HTTP Basic authentication on the console and /metrics. Highwater's own key.";
+        "http.password": Password => "Password for HTTP Basic authentication on the console, /metrics and the schema registry. Highwater's own key.";
         "http.bearer.token.file": Text => "File with a bearer token that grants access to the console and /metrics. Highwater's own key.";
         "http.console.access": Text = "overview", one_of(&["overview", "read", "write"]) => "What the console may do. overview: show names, states and offsets. read: also records, members, settings, ACLs, users and quotas. write: also produce, create and delete topics, and reset offsets. Highwater's own key.";
         "http.console.principal": Text => "With an authorizer, the principal whose ACLs limit what `http.console.access` allows, such as User:console. Highwater's own key.";
         "http.ssl.keystore.location": Text => "Keystore of the HTTP port: JKS, PKCS#12 or PEM. Defaults to the keystore configured by `ssl.keystore.*`. Highwater's own key.";
         "http.ssl.keystore.password": Password => "Password of the HTTP port's keystore. Highwater's own key.";
         "http.ssl.key.password": Password => "Password of the private key in the HTTP port's keystore. Highwater's own key.";
+        "schema.registry.listeners": List = "" => "Addresses of the schema registry as host:port or https://host:port, conventionally on port 8081. The registry uses the keystore and the login of the HTTP port. An empty value disables the registry. Highwater's own key.";
+        "schema.registry.principal": Text => "With an authorizer, the principal whose ACLs on the topic `_schemas` apply to the schema registry, such as User:registry. Highwater's own key.";
+        "schema.registry.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory limit for the schemas of the schema registry. With -1, only the node's memory limits them. Highwater's own key.";
         "metrics.num.samples": Int = "2", at_least(1).no_counterpart("Prometheus does the sampling") => "Number of samples kept for a metric.";
         "metrics.sample.window.ms": Long = "30000", at_least(1).no_counterpart("Prometheus does the sampling") => "Length of one sample of a metric.";
         "metrics.recording.level": Text = "INFO", no_counterpart("all metrics are always recorded") => "Recording level that decides which metrics are recorded.";

@@ -1,0 +1,57 @@
+use super::*;
+
+const ON: &str = "schema.registry.listeners=:1";
+const AUTHORIZER: &str =
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// The registry's values and the warnings of a startup with these entries.
+fn start(given: &str) -> Result<(SchemaRegistryConfig, Vec<String>), ConfigError> {
+    let entries = given.split_whitespace();
+    let given = StaticConfig::from_entries(entries.map(|it| it.split_once('=').unwrap()))?;
+    let warnings = given.check_protection(&BrokerConfig::from_static(&given)?)?;
+    Ok((given.schema_registry()?, warnings))
+}
+
+#[test]
+fn it_is_off_by_default_and_with_empty_values() {
+    for given in ["", "schema.registry.listeners= schema.registry.principal="] {
+        let (registry, warnings) = start(&format!("{AUTHORIZER} {given}")).unwrap();
+        assert_eq!((registry.listeners, warnings), (vec![], vec![]));
+        assert_eq!((registry.principal, registry.max_bytes), (None, None));
+    }
+    let (_, warnings) = start("schema.registry.principal=User:r").unwrap();
+    assert!(warnings[0].contains("no effect without schema.registry.listeners"));
+}
+
+#[test]
+fn it_takes_the_login_and_the_keystore_of_an_http_port_that_is_off() {
+    let (registry, warnings) = start(&format!(
+        "{ON},https://[::1]:2 {AUTHORIZER} schema.registry.principal=User:r \
+         schema.registry.max.bytes=7 http.password=p http.ssl.keystore.location=k"
+    ))
+    .unwrap();
+    let addresses = registry.listeners.iter().map(|it| (&*it.host, it.port));
+    assert!(addresses.eq([("", 1), ("::1", 2)]));
+    assert_eq!((registry.https, registry.max_bytes), (vec![1], Some(7)));
+    assert_eq!(registry.principal.unwrap(), "User:r");
+    assert!(warnings.is_empty(), "{warnings:?}");
+}
+
+#[test]
+fn a_registry_that_would_not_work_as_configured_is_refused() {
+    let nameless = format!("{AUTHORIZER} schema.registry.principal=r");
+    let controller = "process.roles=controller listeners=C://h:2 controller.listener.names=C \
+                      controller.quorum.voters=1@h:2";
+    for (given, reason) in [
+        (AUTHORIZER, "needs schema.registry.principal"),
+        (&nameless, "User:NAME is expected"),
+        (controller, "schema.registry.listeners only on brokers"),
+        ("schema.registry.principal=User:r", "restricts nothing"),
+        ("schema.registry.listeners=8081", "host:port is expected"),
+        ("schema.registry.max.bytes=0", "schema.registry.max.bytes"),
+        ("http.pasword=p", "write http.password instead"),
+    ] {
+        let error = start(&format!("{ON} {given}")).unwrap_err().to_string();
+        assert!(error.contains(reason), "{given}: {error}");
+    }
+}

@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use futures_util::future::{join_all, try_join_all};
 use highwater_broker::broker::{NotCreated, create_topics};
 use highwater_broker::log_dirs;
-use highwater_config::{ConfigNotice, InitialTopic};
+use highwater_config::{ConfigNotice, InitialTopic, REGISTRY_LISTENERS};
 use highwater_controller::Decision;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::records::ProducerIdsRecord;
@@ -43,10 +43,13 @@ pub struct Cluster {
     pub cluster_id: String,
     /// A warning about unknown settings, which do not prevent startup outside strict mode.
     pub warning: Option<String>,
+    /// The URL of each broker's schema registry. Empty if the registry is off.
+    pub schema_registry_urls: Vec<String>,
     pub(crate) options: Options,
     pub(crate) faults: Arc<Faults>,
     /// The listener ports in the order described at [`Plan::first_port`], followed by the console ports, if any.
     ports: Vec<Arc<Port>>,
+    registry_ports: Vec<Arc<Port>>,
     topics: Vec<InitialTopic>,
     nodes: Mutex<Nodes>,
     observer: OnceLock<Arc<Observer>>,
@@ -88,8 +91,8 @@ impl Cluster {
         );
         highwater_broker::runtime::raise_open_file_limit();
         let brokers = 1..=plan.brokers;
-        let mut ports = Vec::new();
-        let mut reserve = |callers, first: u16, owners: Vec<i32>| {
+        let reserve = |callers, first: u16, owners: Vec<i32>| {
+            let mut ports = Vec::new();
             for (index, node) in (0..).zip(owners) {
                 let number = if first == 0 { 0 } else { first + index };
                 let port = Port::reserve((callers, node), number);
@@ -97,12 +100,18 @@ impl Cluster {
                     format!("port {number} of {} cannot be used", node_name(node))
                 })?));
             }
-            anyhow::Ok(())
+            anyhow::Ok(ports)
         };
         let listeners = brokers.clone().chain(brokers.clone()).chain([CONTROLLER]);
-        reserve(CLIENTS, plan.first_port.unwrap_or(0), listeners.collect())?;
+        let mut ports = reserve(CLIENTS, plan.first_port.unwrap_or(0), listeners.collect())?;
         if let Some(first) = options.first_console_port {
-            reserve(BROWSERS, first, brokers.collect())?;
+            ports.extend(reserve(BROWSERS, first, brokers.clone().collect())?);
+        }
+        let (mut registry_ports, mut schema_registry_urls) = (Vec::new(), Vec::new());
+        if let Some((scheme, first)) = plan.registry()? {
+            registry_ports = reserve(CLIENTS, first, brokers.collect())?;
+            let url = |port: &Arc<Port>| format!("{scheme}://{}", port.address);
+            schema_registry_urls = registry_ports.iter().map(url).collect();
         }
         let config = plan.config(1, &numbers(&ports), &Settings::new())?;
         let mut unknown = plan.keys_of_unknown_listeners();
@@ -126,9 +135,11 @@ impl Cluster {
             network: Network::new(Handle::current()),
             cluster_id: log_dirs::new_cluster_id(),
             warning,
+            schema_registry_urls,
             options,
             faults: Arc::default(),
             ports,
+            registry_ports,
             topics: config.static_config().initial_topics().to_vec(),
             nodes: Mutex::default(),
             observer: OnceLock::new(),
@@ -313,12 +324,15 @@ impl Cluster {
                 "broker {id} has not been stopped or killed"
             )));
         }
-        let own = nodes.own_settings.entry(id).or_default();
+        let mut own = nodes.own_settings.get(&id).cloned().unwrap_or_default();
+        let registry = self.schema_registry_urls.get(id as usize - 1);
+        own.extend(registry.map(|url| (REGISTRY_LISTENERS.to_owned(), url.clone())));
         let config = self
             .plan
-            .config(id, &numbers(&self.ports), own)
+            .config(id, &numbers(&self.ports), &own)
             .map_err(CallError::conflict)?;
-        let machine = Machine::new(id, self.network.clone(), self.ports.clone());
+        let ports = [&self.ports[..], &self.registry_ports].concat();
+        let machine = Machine::new(id, self.network.clone(), ports);
         let node = Node::start(
             machine,
             config,
@@ -492,6 +506,7 @@ impl Cluster {
             brokers: self.brokers().collect(),
             partitions: self.partitions(&*self.image()?),
             request_faults: self.faults.remaining(),
+            schema_registry_urls: self.schema_registry_urls.clone(),
         })
     }
 }

@@ -137,6 +137,11 @@ impl EmbeddedCluster {
         self.cluster.bootstrap_servers()
     }
 
+    /// The URL of each broker's schema registry, which the setting `schema.registry.listeners=127.0.0.1:0` turns on.
+    pub fn schema_registry_urls(&self) -> &[String] {
+        &self.cluster.schema_registry_urls
+    }
+
     /// The temporary folder, with a folder for each node: `broker-1` and so on, and `controller`.
     pub fn data_dir(&self) -> &Path {
         &self.cluster.plan.data_dir

@@ -27,6 +27,8 @@ mod payload;
 #[doc(hidden)]
 pub mod plan;
 mod port;
+#[doc(hidden)]
+pub mod registry;
 mod requests;
 mod state;
 

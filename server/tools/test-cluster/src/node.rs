@@ -197,6 +197,7 @@ impl Run {
         let listeners = BoundListeners::bind(&current)?
             .through(move |broker| Interceptor::new(broker, Arc::clone(&faults)));
         let web = WebSockets::bind(&current.http_listeners)?;
+        let registry = crate::registry::bind(&self.config)?;
         let security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
         let dirs = log_dirs::open(
             current.log_manager(),
@@ -221,6 +222,8 @@ impl Run {
                 ]
                 .concat()
             }));
+            let registry = registry.map(|start| start(running.broker(), Some(&console)));
+            let _registry = registry.transpose()?;
             let web = WebServer::start_secured(web, BrokerSite::new(Arc::new(pages)), security)?;
             self.tell.send_replace(Phase::Serving(
                 Arc::downgrade(running.broker()),

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use highwater_config::{DynamicConfig, StaticConfig};
+use highwater_config::{DynamicConfig, REGISTRY_LISTENERS, StaticConfig};
 
 /// The controller's node id. The controller is a separate node, so that it stays available whatever happens to the
 /// brokers.
@@ -132,6 +132,18 @@ impl Plan {
         )?)?)
     }
 
+    /// The URL scheme and the first port of the brokers' schema registries, if the settings ask for them.
+    pub(crate) fn registry(&self) -> anyhow::Result<Option<(&'static str, u16)>> {
+        let registry = self.sample_config()?.schema_registry()?;
+        let has_tls = !registry.https.is_empty();
+        let scheme = if has_tls { "https" } else { "http" };
+        match &registry.listeners[..] {
+            [] => Ok(None),
+            [one] if one.host == "127.0.0.1" && one.port <= 65_400 => Ok(Some((scheme, one.port))),
+            _ => anyhow::bail!("{REGISTRY_LISTENERS} must be 127.0.0.1 with a port up to 65400"),
+        }
+    }
+
     /// The folder of a node's data.
     pub fn log_dir(&self, node: i32) -> PathBuf {
         self.data_dir.join(node_name(node))
@@ -211,6 +223,9 @@ impl Plan {
         if !given("authorizer.class.name").is_empty() {
             entries
                 .extend(console.map(|_| ("http.console.principal".into(), NODE_PRINCIPAL.into())));
+            if !given(REGISTRY_LISTENERS).is_empty() {
+                entries.push(("schema.registry.principal".into(), NODE_PRINCIPAL.into()));
+            }
             fixed.push((
                 "super.users",
                 format!("{NODE_PRINCIPAL};{}", given("super.users")),
@@ -223,7 +238,7 @@ impl Plan {
                 .map(|(key, value)| (key.to_owned(), value)),
         );
         if node == CONTROLLER {
-            entries.retain(|(key, _)| !key.starts_with("http."));
+            entries.retain(|(key, _)| !key.starts_with("http.") && !key.starts_with("schema."));
         }
         Ok(entries)
     }

@@ -14,6 +14,9 @@ pub struct ClusterState {
     pub partitions: Vec<PartitionInfo>,
     /// The pending request faults, in the order in which they are matched against requests.
     pub request_faults: Vec<RequestFaultInfo>,
+    /// The URL of each broker's schema registry. Empty if the registry is off.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub schema_registry_urls: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

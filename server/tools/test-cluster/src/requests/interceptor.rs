@@ -199,10 +199,13 @@ impl Interceptor {
             return self.broker.handle(ctx, frame);
         };
         request.leave_header_in(ctx);
-        let sender = ctx
-            .client_id
-            .as_deref()
-            .and_then(|id| id.strip_prefix("broker-")?.split('-').next()?.parse().ok());
+        let sender = ctx.client_id.as_deref().and_then(|id| {
+            id.strip_prefix("broker-")?
+                .split_once("-fetcher")?
+                .0
+                .parse()
+                .ok()
+        });
         let mut all: Option<Failure> = None;
         for (topic, partition, _) in holds.iter().filter(|hold| Some(hold.2) == sender) {
             let target = Target {

@@ -40,6 +40,7 @@ pub struct EmbeddedBroker {
 struct Started {
     broker: Arc<Broker>,
     listeners: Vec<Arc<Listener>>,
+    registry_urls: Vec<String>,
 }
 
 impl EmbeddedBroker {
@@ -88,6 +89,11 @@ impl EmbeddedBroker {
         first.map_or_else(String::new, |listener| listener.local_address.to_string())
     }
 
+    /// The URL of the schema registry, which the setting `schema.registry.listeners=127.0.0.1:0` turns on.
+    pub fn schema_registry_url(&self) -> Option<&str> {
+        self.started.registry_urls.first().map(String::as_str)
+    }
+
     /// The bound listeners: those for clients, then those of the controller.
     pub fn listeners(&self) -> &[Arc<Listener>] {
         &self.started.listeners
@@ -133,20 +139,31 @@ async fn run(
 ) -> Result<()> {
     let current = config.current();
     let listeners = BoundListeners::bind(&current)?;
+    let registry = highwater_test_cluster::registry::bind(&config)?;
     let dirs = log_dirs::open(current.log_manager(), current.node_id, None)?;
     if current.quorum.is_quorum_of_one() {
         dirs.refuse_lost_metadata()?;
     }
     highwater_broker::release::set_commit(crate::COMMIT);
     let running = RunningBroker::start(listeners, dirs, config).await?;
+    let registry = registry.map(|start| start(running.broker(), None));
+    let (registry_urls, registry) = match registry.transpose() {
+        Ok(started) => started.unzip(),
+        Err(error) => {
+            running.stop().await?;
+            return Err(error.into());
+        }
+    };
     let started = Started {
         broker: Arc::clone(running.broker()),
         listeners: running.listeners().to_vec(),
+        registry_urls: registry_urls.unwrap_or_default(),
     };
     if on_started.send(started).is_ok() {
         // Nothing is ever sent: the sender is dropped.
         let _ = stopped.await;
     }
+    drop(registry);
     Ok(running.stop().await?)
 }
 

@@ -9,6 +9,7 @@
 //! | append to and read a partition's files without a broker | [`highwater_storage::Log`] |
 //!
 //! With `default-features = false`, neither the command line nor the binary's allocator is compiled.
+//! The schema registry then needs the feature `schema-registry`.
 //!
 //! The modules re-export the layers of which a broker is built. `ARCHITECTURE.md` in the repository is their map.
 

@@ -25,8 +25,12 @@ pub(super) fn enter(
     let is_security = |argument: &OsString| {
         argument == "--tls" || argument.as_encoded_bytes().starts_with(b"--sasl")
     };
-    if arguments.get(1).is_some_and(is_security) && !arguments.iter().any(|it| it == "--container")
-    {
+    let is_registry = |it: &OsString| it.as_encoded_bytes().starts_with(b"--schema-registry");
+    let has_registry = arguments.iter().any(is_registry);
+    let is_start = |first: &OsString| {
+        is_security(first) || (has_registry && first.as_encoded_bytes().starts_with(b"-"))
+    };
+    if arguments.get(1).is_some_and(is_start) && !arguments.iter().any(|it| it == "--container") {
         arguments.insert(1, "--container".into());
     }
     if let [_, program, rest @ ..] = arguments.as_slice()
@@ -65,6 +69,13 @@ mod tests {
         };
         assert_eq!(entered("--sasl=a:b --tls"), "--container --sasl=a:b --tls");
         assert_eq!(entered("--tls --container"), "--tls --container");
+        for line in ["--schema-registry", "--topic t --schema-registry=1"] {
+            assert_eq!(entered(line), *format!("--container {line}"));
+        }
+        assert_eq!(
+            entered("cluster --schema-registry"),
+            "cluster --schema-registry"
+        );
         assert_eq!(entered("cluster --tls"), "cluster --tls");
     }
 }

@@ -71,6 +71,18 @@ pub(super) fn of_console(
     })
 }
 
+/// A warning if strangers can use the schema registry at this address, or overhear its password.
+pub(super) fn of_registry(config: &BrokerConfig, url: &str, at: &SocketAddr) -> Option<String> {
+    let fault = if !config.http_security.needs_login() {
+        "lets everybody who reaches it read, change and delete schemas; set http.password"
+    } else if !url.starts_with("https://") {
+        "receives its password without TLS; use https:// in schema.registry.listeners"
+    } else {
+        return None;
+    };
+    (!is_local(at)).then(|| format!("the schema registry {url} {fault}, or bind it to 127.0.0.1"))
+}
+
 #[cfg(test)]
 mod tests {
     use highwater_config::StaticConfig;
@@ -118,6 +130,18 @@ mod tests {
             );
             assert_eq!(warning.is_some(), is_open, "{given} {address}");
         }
+    }
+
+    #[test]
+    fn a_registry_for_other_machines_needs_a_login_and_tls() {
+        let warning = |given, url: &str| {
+            let (_, address) = url.split_once("://").unwrap();
+            of_registry(&config(given), url, &address.parse().unwrap()).unwrap_or_default()
+        };
+        assert_eq!(warning("", "http://127.0.0.1:1"), "");
+        assert!(warning("", "https://0.0.0.0:1").contains("set http.password"));
+        assert!(warning("http.password=p", "http://0.0.0.0:1").contains("without TLS"));
+        assert_eq!(warning("http.password=p", "https://0.0.0.0:1"), "");
     }
 
     #[test]

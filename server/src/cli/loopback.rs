@@ -6,7 +6,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
-use highwater_config::BrokerConfig;
+use highwater_config::{BrokerConfig, HttpAddress};
 use highwater_host::{net, task};
 use highwater_network::{Listener, ListenerKind};
 
@@ -21,14 +21,7 @@ pub(super) fn warn(
     listeners: Vec<Arc<Listener>>,
     http: &[SocketAddr],
 ) -> std::io::Result<()> {
-    for (given, bound) in config.http_listeners.iter().zip(http) {
-        if let Some(cause) = mapped_name(&given.host, bound) {
-            tracing::warn!(
-                "other machines cannot reach the HTTP port: {cause}. Remove the host name from http.listeners \
-                 to listen on all interfaces"
-            );
-        }
-    }
+    warn_of_http("http.listeners", &config.http_listeners, http);
     let needs_lookups = other_controllers(&config).next().is_some();
     let check = move || {
         let remote = || other_controllers(&config).find(|host| is_elsewhere(host));
@@ -47,6 +40,17 @@ pub(super) fn warn(
     } else {
         check();
         Ok(())
+    }
+}
+
+pub(super) fn warn_of_http(key: &str, given: &[HttpAddress], bound: &[SocketAddr]) {
+    for (given, bound) in given.iter().zip(bound) {
+        if let Some(cause) = mapped_name(&given.host, bound) {
+            tracing::warn!(
+                "other machines cannot reach the HTTP port: {cause}. Remove the host name from {key} \
+                 to listen on all interfaces"
+            );
+        }
     }
 }
 

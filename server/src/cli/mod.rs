@@ -320,13 +320,15 @@ fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, cla
     let arguments = with_default_command(arguments);
     let refuse = |text: String| definition().error(ErrorKind::InvalidSubcommand, text);
     // The parser would take the port for the name of a file.
-    let port = arguments
-        .windows(2)
-        .find(|pair| pair[0] == "--console" && !Path::new(&pair[1]).exists());
-    if let Some(port) = port.and_then(|pair| pair[1].to_str()?.parse::<u16>().ok()) {
-        return Err(refuse(format!(
-            "--console expects its port after an equals sign: --console={port}"
-        )));
+    for flag in ["--console", "--schema-registry"] {
+        let port = arguments
+            .windows(2)
+            .find(|pair| pair[0] == flag && !Path::new(&pair[1]).exists());
+        if let Some(port) = port.and_then(|pair| pair[1].to_str()?.parse::<u16>().ok()) {
+            return Err(refuse(format!(
+                "{flag} expects its port after an equals sign: {flag}={port}"
+            )));
+        }
     }
     let parsed = definition()
         .try_get_matches_from(&arguments)

@@ -14,6 +14,7 @@ pub(super) struct Ready<'a> {
     pub(super) listeners: &'a [std::sync::Arc<Listener>],
     /// The addresses of the HTTP port, with their schemes.
     pub(super) http: &'a [String],
+    pub(super) registry: &'a [String],
     pub(super) security: &'a SecurityConfig,
     /// What `--tls` and `--sasl` have made.
     pub(super) secured: Option<&'a Secured>,
@@ -44,6 +45,9 @@ impl Ready<'_> {
         );
         for http in self.http {
             let _ = writeln!(text, "Console on {http}/, metrics on {http}/metrics");
+        }
+        for url in self.registry {
+            let _ = writeln!(text, "Schema registry on {url}");
         }
         let for_clients = self
             .listeners
@@ -173,6 +177,7 @@ mod tests {
                 listener("INSIDE", "::1", 9093),
             ],
             http: &["http://127.0.0.1:9644".to_owned()],
+            registry: &[],
             security: &SecurityConfig::default(),
             secured: None,
             node_id: 1,

@@ -236,6 +236,25 @@ mod tests {
     }
 
     #[test]
+    fn the_registrys_flag_gives_a_listener_unless_there_is_one() {
+        for (flags, expected) in [
+            ("", "127.0.0.1:8081"),
+            ("=9", "127.0.0.1:9"),
+            (" --container", "0.0.0.0:8081"),
+            (" --override schema.registry.listeners=", "127.0.0.1:8081"),
+            (" --override schema.registry.listeners=h:1", "h:1"),
+        ] {
+            let command = SettingsArguments::augment_args(clap::Command::new("start"));
+            let matches =
+                command.get_matches_from(format!("start --schema-registry{flags}").split(' '));
+            let arguments = SettingsArguments::from_arg_matches(&matches).expect("parsed");
+            let config = arguments.load([].into_iter()).expect("read");
+            let entries = config.static_config().entries();
+            assert_eq!(entries["schema.registry.listeners"], expected);
+        }
+    }
+
+    #[test]
     fn only_variables_that_give_keys_must_be_text() {
         let arguments = SettingsArguments::default();
         let error = load(&arguments, &[("KAFKA_BROKER_RACK", b"\xff")]).expect_err("no text");

@@ -1,11 +1,11 @@
-//! `--port`, `--data-dir`, `--topic` and `--console`, which stand for the settings that people change most.
+//! `--port`, `--data-dir`, `--topic`, `--console` and `--schema-registry`, which stand for the most common settings.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use highwater_config::{BrokerConfig, ConfigNotice, HttpAddress, Sources};
+use highwater_config::{BrokerConfig, ConfigNotice, HttpAddress, REGISTRY_LISTENERS, Sources};
 
 /// The flags.
 #[derive(Debug, Clone, Default, Args)]
@@ -24,10 +24,32 @@ pub(super) struct Shortcuts {
     /// Serve the console on 127.0.0.1, and let it show records and make changes [default port: 9644]
     #[arg(long, value_name = "PORT", require_equals = true)]
     pub(super) console: Option<Option<u16>>,
+
+    /// Serve a schema registry on 127.0.0.1, or with --container on all interfaces [default port: 8081]
+    #[arg(long, value_name = "PORT", require_equals = true)]
+    schema_registry: Option<Option<u16>>,
 }
 
 /// The port of `--console` if it names none.
 pub(super) const CONSOLE_PORT: u16 = 9644;
+pub(super) const REGISTRY_PORT: u16 = 8081;
+
+/// Sets the key that `--schema-registry` stands for. Listeners that are given stay, since they may have TLS.
+pub(super) fn allow_registry(
+    sources: &mut Sources,
+    port: Option<u16>,
+    (host, default_port): (&str, u16),
+) -> anyhow::Result<()> {
+    let written = sources.written();
+    let given = written.iter().rfind(|(key, _)| key == REGISTRY_LISTENERS);
+    if given.is_none_or(|(_, value)| value.trim().is_empty()) {
+        let port = port.unwrap_or(default_port);
+        sources.set(REGISTRY_LISTENERS, &format!("{host}:{port}"));
+    } else if port.is_some() {
+        anyhow::bail!("--schema-registry names a port, but {REGISTRY_LISTENERS} is set");
+    }
+    Ok(())
+}
 
 /// Sets the keys that `--console` stands for. A lower `http.console.access` is kept.
 fn allow_console(
@@ -107,6 +129,10 @@ impl Shortcuts {
         self.topics.apply(sources);
         if let Some(port) = self.console {
             allow_console(sources, port, is_container)?;
+        }
+        if let Some(port) = self.schema_registry {
+            let host = if is_container { "0.0.0.0" } else { "127.0.0.1" };
+            allow_registry(sources, port, (host, REGISTRY_PORT))?;
         }
         if let Some(port) = self.port {
             // Replacing them could put an open listener in the place of a secure one.

@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use highwater_broker::broker::{BoundListeners, BrokerPages, RunningBroker, StartError};
 use highwater_broker::{log_dirs, release};
-use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
+use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig, REGISTRY_LISTENERS};
 use highwater_peer::lifecycle::LifecycleEnded;
+use highwater_registry::{BoundRegistry, SchemaRegistry};
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 use sd_notify::NotifyState;
 
@@ -120,7 +121,7 @@ fn secure(settings: &mut Settings, wanted: Wanted) -> anyhow::Result<Secured> {
     );
     let dir = open.log_dirs.first().context("log.dirs is empty")?;
     let mut secured = Secured::new(wanted, dir)?;
-    let added = secured.add_node(config.static_config().entries(), &open)?;
+    let added = secured.add_node(config.static_config(), &open)?;
     let requires_certificate = |(key, value): &(String, String)| {
         key.ends_with(".ssl.client.auth") && value.trim() == "required"
     };
@@ -178,6 +179,7 @@ async fn serve(
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;
     let sockets = WebSockets::bind(&current.http_listeners)?;
+    let registry = BoundRegistry::bind(&config)?;
     format_by_variables(&current, cluster_id, variable)?;
     let dirs = log_dirs::open(current.log_manager(), current.node_id, cluster_id)?;
     if current.quorum.is_quorum_of_one() {
@@ -218,11 +220,24 @@ async fn serve(
         Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(ExitCode::SUCCESS),
         started => started?,
     };
+    let registry = registry.map(|bound| bound.start(running.broker(), pages.node_console()));
+    let registry = match registry.transpose() {
+        Ok(registry) => registry,
+        Err(error) => {
+            running.stop().await?;
+            return Err(error.into());
+        }
+    };
+    let registry_urls = Vec::from_iter(registry.iter().flat_map(|it| it.urls()));
+    if let Some(registry) = &registry {
+        log_registry_exposure(&running.broker().config, registry)?;
+    }
     log_exposure(&current, &running, &web, arguments.settings.container);
     print_ready(
         &current,
         &running,
         &web,
+        &registry_urls,
         secured,
         &cluster_id,
         began.elapsed(),
@@ -237,6 +252,7 @@ async fn serve(
         received = signals.next() => received,
         reason = running.until_failed() => {
             web.stop();
+            drop(registry);
             running.stop().await?;
             anyhow::bail!("{reason}");
         }
@@ -245,6 +261,7 @@ async fn serve(
     tracing::info!(signal = received.name, "stopping");
     notify_systemd(NotifyState::Stopping);
     web.stop();
+    drop(registry);
     tokio::select! {
         stopped = running.stop() => {
             stopped?;
@@ -295,11 +312,23 @@ fn log_exposure(
     }
 }
 
+fn log_registry_exposure(config: &DynamicConfig, registry: &SchemaRegistry) -> anyhow::Result<()> {
+    let given = config.static_config().schema_registry()?.listeners;
+    loopback::warn_of_http(REGISTRY_LISTENERS, &given, registry.addresses());
+    for (url, address) in registry.urls().iter().zip(registry.addresses()) {
+        if let Some(warning) = exposure::of_registry(&config.current(), url, address) {
+            tracing::warn!("{warning}");
+        }
+    }
+    Ok(())
+}
+
 /// Tells on stdout that the broker is ready; a reader that has gone away does not matter.
 fn print_ready(
     config: &BrokerConfig,
     running: &RunningBroker,
     web: &WebServer,
+    registry: &[String],
     secured: Option<&Secured>,
     cluster_id: &str,
     took: Duration,
@@ -310,6 +339,7 @@ fn print_ready(
     let message = Ready {
         listeners: running.listeners(),
         http: &web.urls(),
+        registry,
         security: &config.security,
         secured,
         node_id: config.node_id,

@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio::net::TcpListener;
 
 use super::secure::{Secured, SecurityArguments};
-use super::shortcuts::{Topics, topic_variables};
+use super::shortcuts::{Topics, allow_registry, topic_variables};
 use super::signals::StopSignals;
 use super::{LogFormat, logging, print};
 use crate::COMMIT;
@@ -58,6 +58,10 @@ pub(super) struct TestClusterArguments {
     #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(..=65_400))]
     console: Option<Option<u16>>,
 
+    /// Serve a schema registry on each broker, on free ports or on consecutive ports starting at this one
+    #[arg(long, value_name = "PORT", require_equals = true)]
+    schema_registry: Option<Option<u16>>,
+
     /// Filter for the log on stderr, such as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: warn]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
@@ -71,6 +75,9 @@ impl TestClusterArguments {
     fn settings(&self) -> anyhow::Result<Settings> {
         let mut sources = Sources::read(Origin::Process, None, topic_variables(), &self.overrides)?;
         self.topics.apply(&mut sources);
+        if let Some(port) = self.schema_registry {
+            allow_registry(&mut sources, port, ("127.0.0.1", 0))?;
+        }
         Ok(sources.written())
     }
 
@@ -84,7 +91,7 @@ impl TestClusterArguments {
             return Ok(None);
         };
         let (mut secured, given) = (Secured::new(wanted, &plan.data_dir)?, plan.sample_config()?);
-        let added = secured.add_node(given.entries(), &BrokerConfig::from_static(&given)?)?;
+        let added = secured.add_node(&given, &BrokerConfig::from_static(&given)?)?;
         // The clients are no super users here, or a test of ACLs would pass whatever they say.
         plan.settings.extend(
             added
@@ -177,6 +184,10 @@ async fn serve(cluster: &Arc<Cluster>, secured: Option<&Secured>) -> anyhow::Res
     }
     if let urls @ [_, ..] = &cluster.console_urls()[..] {
         ready["console_urls"] = urls.into();
+    }
+    if let urls @ [_, ..] = &cluster.schema_registry_urls[..] {
+        ready["schema_registry_url"] = urls.join(",").into();
+        ready["schema_registry_urls"] = urls.into();
     }
     if let Some(warning) = &cluster.warning {
         ready["warning"] = json!(warning);

@@ -118,7 +118,7 @@ fn the_flags_secure_a_node_and_write_what_its_clients_need() {
 }
 
 /// Three ports in a row, as two brokers take.
-fn reserve_ports() -> (Vec<HeldPort>, SocketAddr) {
+pub(crate) fn reserve_ports() -> (Vec<HeldPort>, SocketAddr) {
     loop {
         // At a distance from the free one: macOS gives out ports in order, and holding one takes the next.
         let free = reserve_port().1.port();

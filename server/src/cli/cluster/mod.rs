@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
 use super::secure::{self, Mode, Secured, SecurityArguments};
-use super::shortcuts::{CONSOLE_PORT, Topics, is_among, topic_variables};
+use super::shortcuts::{CONSOLE_PORT, REGISTRY_PORT, Topics, is_among, topic_variables};
 use super::signals::StopSignals;
 use super::{FAILURE, print};
 use crate::runtime;
@@ -53,6 +53,10 @@ pub(super) struct ClusterArguments {
     /// port: 9644]
     #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(1..=65_400))]
     console: Option<Option<u16>>,
+
+    /// Serve a schema registry; each further broker uses the next port [default port: 8081]
+    #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(1..=65_400))]
+    schema_registry: Option<Option<u16>>,
 
     #[command(flatten)]
     security: SecurityArguments,
@@ -89,7 +93,13 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         arguments.console.is_none() || !is_among("http.listeners", &arguments.overrides),
         "--console sets http.listeners for each broker: remove the --override of that key"
     );
+    let registry = arguments.schema_registry;
+    anyhow::ensure!(
+        registry.is_none() || !is_among("schema.registry.listeners", &arguments.overrides),
+        "--schema-registry sets schema.registry.listeners for each broker: remove the --override of that key"
+    );
     let plan = ClusterPlan {
+        first_registry_port: registry.map(|port| port.unwrap_or(REGISTRY_PORT)),
         first_console_port: arguments.console.map(|port| port.unwrap_or(CONSOLE_PORT)),
         brokers: arguments.brokers,
         first_port: arguments.port,
@@ -103,6 +113,11 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
             "port {port} is needed by a broker and by a console: choose other console ports with --console=PORT"
         );
     }
+    let registry_ports = Vec::from_iter((1..=plan.brokers).filter_map(|id| plan.registry_port(id)));
+    let mut others = plan.ports().chain(console_ports.clone());
+    if let Some(port) = others.find(|port| registry_ports.contains(port)) {
+        bail!("port {port} is needed twice: choose other ports with --schema-registry=PORT");
+    }
     let secured = secure_nodes(arguments, &mut nodes)?;
     let cluster_id = cluster_id(&nodes)?;
     // Before anything is written: the files say where the nodes that run now are.
@@ -113,6 +128,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     }
     check_ports(plan.ports(), "--port")?;
     check_ports(console_ports.into_iter(), "--console=PORT")?;
+    check_ports(registry_ports.into_iter(), "--schema-registry=PORT")?;
     std::fs::create_dir_all(&plan.data_dir)
         .with_context(|| format!("cannot create {}", plan.data_dir.display()))?;
     secured.as_ref().map(Secured::write_files).transpose()?;
@@ -176,7 +192,7 @@ fn secure_nodes(
             .ok()
             .context("an --override cannot be parsed")?;
         let given = StaticConfig::from_entries(entries)?;
-        let added = secured.add_node(given.entries(), &BrokerConfig::from_static(&given)?)?;
+        let added = secured.add_node(&given, &BrokerConfig::from_static(&given)?)?;
         node.properties += "# For --tls and --sasl. The last line of a key counts.\n";
         node.properties += &secure::properties(&added);
     }
@@ -259,6 +275,9 @@ fn print_ready(
     }
     if let Some(port) = plan.first_console_port {
         text += &format!("Console on http://127.0.0.1:{port}/\n");
+    }
+    for port in nodes.iter().filter_map(|node| plan.registry_port(node.id)) {
+        text += &format!("Schema registry on http://127.0.0.1:{port}\n");
     }
     if let Some(secured) = secured {
         text += &format!("\n{}", secured.client_settings());

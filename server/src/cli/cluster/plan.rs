@@ -19,6 +19,8 @@ pub(super) struct ClusterPlan {
     pub(super) first_port: u16,
     /// With `--console`, the HTTP port of the first broker.
     pub(super) first_console_port: Option<u16>,
+    /// With `--schema-registry`, the registry's port on the first broker.
+    pub(super) first_registry_port: Option<u16>,
     /// Where the data folders and the properties files lie.
     pub(super) data_dir: PathBuf,
     /// `key=value` settings of every node; they win.
@@ -76,6 +78,10 @@ impl ClusterPlan {
     /// The HTTP port of a broker, with `--console`.
     pub(super) fn console_port(&self, id: u16) -> Option<u16> {
         self.first_console_port?.checked_add(id - 1)
+    }
+
+    pub(super) fn registry_port(&self, id: u16) -> Option<u16> {
+        self.first_registry_port?.checked_add(id - 1)
     }
 
     fn client_port(&self, id: u16) -> u16 {
@@ -157,6 +163,9 @@ impl ClusterPlan {
                 "http.listeners=127.0.0.1:{port}\nhttp.console.access=write"
             );
         }
+        if let Some(port) = self.registry_port(id) {
+            let _ = writeln!(text, "schema.registry.listeners=127.0.0.1:{port}");
+        }
         // The last line of a key counts.
         for setting in &self.overrides {
             let _ = writeln!(text, "{setting}");
@@ -179,6 +188,7 @@ mod tests {
             brokers,
             first_port: 9092,
             first_console_port: None,
+            first_registry_port: None,
             data_dir: PathBuf::from("/data"),
             overrides: vec!["min.insync.replicas=2".to_owned()],
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use highwater_config::BrokerConfig;
+use highwater_config::{BrokerConfig, StaticConfig};
 use highwater_host::clock;
 use highwater_tls::is_valid_host;
 
@@ -47,15 +47,16 @@ impl Secured {
     /// The entries to put over `given`, those of a node without the flags, which make `config`.
     pub(in crate::cli) fn add_node(
         &mut self,
-        given: &BTreeMap<String, String>,
+        given: &StaticConfig,
         config: &BrokerConfig,
     ) -> anyhow::Result<Entries> {
         for listener in config.listeners.iter().chain(&config.controller_listeners) {
             self.hosts
                 .extend([listener.advertised_host.clone(), listener.host.clone()]);
         }
-        self.hosts
-            .extend(config.http_listeners.iter().map(|http| http.host.clone()));
+        let (registry, given) = (given.schema_registry()?, given.entries());
+        let web = config.http_listeners.iter().chain(&registry.listeners);
+        self.hosts.extend(web.map(|http| http.host.clone()));
         self.hosts
             .retain(|host| is_valid_host(host) && !["0.0.0.0", "::"].contains(&host.as_str()));
         self.has_client_auth |= given.keys().any(|key| key.ends_with("ssl.client.auth"));

@@ -1,0 +1,145 @@
+//! The ways to turn the schema registry on. `python/tests` has those of the test cluster, with faults.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use highwater::{EmbeddedBroker, EmbeddedCluster};
+
+use crate::process::{Running, highwater, reserve_port, stderr};
+use crate::security_flags::reserve_ports;
+
+const READY: &str = "Schema registry on ";
+
+fn command(line: &str, dir: &Path) -> Command {
+    let mut command = highwater(&Vec::from_iter(line.split(' ')));
+    command.arg("--data-dir").arg(dir);
+    command
+}
+
+/// Registers a primitive Avro type under its own name, and returns its id.
+fn register(url: &str, name: &str) -> u64 {
+    let mut stream = TcpStream::connect(url.strip_prefix("http://").unwrap()).unwrap();
+    let body = format!(r#"{{"schema": "\"{name}\""}}"#);
+    let request = format!(
+        "POST /subjects/{name}/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    let (_, body) = response.split_once("\r\n\r\n").unwrap();
+    let answer: serde_json::Value = serde_json::from_str(body).unwrap();
+    answer["id"].as_u64().expect(&response)
+}
+
+#[test]
+fn it_serves_once_the_broker_is_ready_and_continues_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    for (id, name) in [(1, "int"), (2, "long")] {
+        let mut running = Running::start(command("--schema-registry=0 --port 0", dir.path()));
+        let line = running.line();
+        assert_eq!(register(line.trim().strip_prefix(READY).unwrap(), name), id);
+        running.stop();
+    }
+}
+
+#[test]
+fn https_takes_the_certificate_that_the_same_startup_generates() {
+    let dir = tempfile::tempdir().unwrap();
+    let line = "--port 0 --tls --override schema.registry.listeners=https://127.0.0.1:0";
+    let mut running = Running::start(command(line, dir.path()));
+    assert!(running.line().starts_with(&format!("{READY}https://")));
+    running.stop();
+
+    let output = command(&line.replace(" --tls", ""), dir.path()).output();
+    assert!(stderr(&output.unwrap()).contains("https in schema.registry.listeners"));
+}
+
+#[test]
+fn a_refused_startup_names_the_cause_and_writes_nothing() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = listener.local_addr().unwrap().port();
+    let own = "--override schema.registry.listeners=127.0.0.1:0";
+    let authorizer =
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    for (line, reason) in [
+        (
+            format!("--port 0 --schema-registry={taken}"),
+            "cannot listen on schema.registry.listeners",
+        ),
+        (
+            format!("--port 0 --schema-registry {taken}"),
+            "after an equals sign",
+        ),
+        (
+            format!("--port 0 --schema-registry=0 {own}"),
+            "names a port",
+        ),
+        (
+            format!("--port 0 {own} --override {authorizer}"),
+            "needs schema.registry.principal",
+        ),
+        (
+            format!("cluster --schema-registry {own}"),
+            "remove the --override",
+        ),
+        (
+            "cluster --schema-registry=9090".to_owned(),
+            "port 9092 is needed twice",
+        ),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let output = command(&line, dir.path()).output().unwrap();
+        assert!(!output.status.success(), "{line}");
+        assert!(stderr(&output).contains(reason), "{line}: {output:?}");
+        assert_eq!(dir.path().read_dir().unwrap().count(), 0, "{line}");
+    }
+}
+
+#[test]
+fn each_broker_of_a_cluster_takes_the_next_port() {
+    let dir = tempfile::tempdir().unwrap();
+    let ((_held, brokers), (registries, first)) = (reserve_ports(), reserve_ports());
+    let (brokers, first) = (brokers.port(), first.port());
+    let line = format!("cluster --brokers 2 --port {brokers} --schema-registry={first}");
+    let mut child = command(&line, dir.path())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let urls: Vec<_> = (lines.by_ref().map(Result::unwrap))
+        .take_while(|line| !line.contains("Ctrl-C") && !line.contains("ended"))
+        .filter_map(|line| Some(line.strip_prefix(READY)?.to_owned()))
+        .collect();
+    let ids = std::panic::catch_unwind(|| [register(&urls[0], "int"), register(&urls[1], "long")]);
+    // The brokers end with it.
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert_eq!(ids.unwrap(), [1, 2]);
+    assert_eq!(urls[1], format!("http://{}", registries[1].address()));
+}
+
+#[test]
+fn an_embedded_broker_serves_it_until_it_stops() {
+    assert_eq!(EmbeddedBroker::start().unwrap().schema_registry_url(), None);
+    let (_held, address) = reserve_port();
+    let broker =
+        EmbeddedBroker::start_with(&[("schema.registry.listeners", &address.to_string())]).unwrap();
+    assert_eq!(register(broker.schema_registry_url().unwrap(), "int"), 1);
+    broker.stop().unwrap();
+    assert!(TcpStream::connect(address).is_err());
+}
+
+#[test]
+fn an_embedded_cluster_keeps_its_urls_over_a_restart() {
+    let settings = [("schema.registry.listeners", "127.0.0.1:0")];
+    let cluster = EmbeddedCluster::start_strict(2, &settings).unwrap();
+    let urls = cluster.schema_registry_urls();
+    assert_eq!(register(&urls[0], "int"), 1);
+    cluster.stop_broker(2).unwrap();
+    cluster.start_broker(2).unwrap();
+    assert_eq!(register(&urls[1], "long"), 2);
+}

@@ -13,8 +13,9 @@ import (
 )
 
 type Cluster struct {
-	BootstrapServers string `json:"bootstrap_servers"` // Separated by commas.
-	ControlURL       string `json:"control_url"`
+	BootstrapServers  string `json:"bootstrap_servers"` // Separated by commas.
+	ControlURL        string `json:"control_url"`
+	SchemaRegistryURL string `json:"schema_registry_url"` // With --schema-registry. Separated by commas.
 }
 
 // Start returns a cluster that serves until the test ends, and then adds its log to the test's.
@@ -51,8 +52,7 @@ func (c Cluster) Call(name, body string) (answer map[string]any, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer response.Body.Close()
-	err = json.NewDecoder(response.Body).Decode(&answer)
+	err = errors.Join(json.NewDecoder(response.Body).Decode(&answer), response.Body.Close())
 	if message, refused := answer["error"].(string); refused {
 		return nil, errors.New(name + ": " + message)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"runtime"
 	"slices"
 	"strings"
@@ -13,6 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+func TestTheSchemaRegistryAnswers(t *testing.T) {
+	response, err := http.Get(Start(t, "--schema-registry").SchemaRegistryURL + "/subjects")
+	if err != nil || response.StatusCode != http.StatusOK {
+		t.Fatal(response, err)
+	}
+	response.Body.Close()
+}
 
 func TestRecordsSurviveALostResponseAndTheDeathOfTheLeader(t *testing.T) {
 	cluster := Start(t, "--strict", "--brokers", "3", "--topic", "orders:1:3")

@@ -24,6 +24,8 @@ export async function startCluster(...args) {
   return {
     /** @type {string} Separated by commas. */
     bootstrapServers: ready.bootstrap_servers,
+    /** @type {string[] | undefined} One for each broker, with `--schema-registry`. */
+    schemaRegistryUrls: ready.schema_registry_urls,
 
     /**
      * Makes a call of the control API and resolves to its answer. A refusal rejects with the server's message.

@@ -67,3 +67,10 @@ test("a fault that met no request fails a strict cluster's end", async () => {
   await cluster.call("disconnect_requests", { api: "Produce", topic: "ordres" });
   await assert.rejects(cluster.stop(), /no request met .*ordres/);
 });
+
+test("the schema registry answers", async (t) => {
+  const cluster = await startCluster("--schema-registry");
+  t.after(cluster.stop);
+  const response = await fetch(`${cluster.schemaRegistryUrls[0]}/subjects`);
+  assert.deepEqual(await response.json(), []);
+});

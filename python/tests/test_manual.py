@@ -1,4 +1,4 @@
-"""The examples of docs/test-cluster.md and of both READMEs are run as they stand."""
+"""The examples of docs/test-cluster.md, of docs/schema-registry.md and of both READMEs are run as they stand."""
 
 import inspect
 import json
@@ -13,6 +13,7 @@ from clients import PATIENCE_S
 from highwater import Cluster, find_binary
 
 PAGE = Path(__file__).parents[2] / "docs/test-cluster.md"
+REGISTRY_PAGE = Path(__file__).parents[2] / "docs/schema-registry.md"
 FRONT_PAGE = Path(__file__).parents[2] / "README.md"
 README = Path(__file__).parents[1] / "README.md"
 
@@ -21,7 +22,11 @@ def blocks(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.parametrize(("page", "tests"), [(PAGE, 4), (README, 3), (FRONT_PAGE, 1)], ids=["page", "readme", "front"])
+@pytest.mark.parametrize(
+    ("page", "tests"),
+    [(PAGE, 4), (README, 3), (FRONT_PAGE, 1), (REGISTRY_PAGE, 1)],
+    ids=["page", "readme", "front", "registry"],
+)
 def test_the_python_examples_pass(pytester, page, tests):
     pytester.makepyfile("\n\n".join(blocks(page, "python")))
     pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)

@@ -66,6 +66,7 @@ class Cluster(Calls):
         tls: The brokers serve TLS, with generated certificates.
         sasl: Require SASL authentication, with this mapping from user names to passwords.
         console: Each broker serves the web console, on free ports or on consecutive ports from the given one.
+        schema_registry: Each broker serves the schema registry, on ports that are chosen as for `console`.
 
     Attributes:
         bootstrap_servers: The value of `bootstrap.servers` for clients.
@@ -73,6 +74,7 @@ class Cluster(Calls):
         java_client_settings: The same for Java's clients and Kafka's tools.
         admin_settings: As `client_settings`, for a client that is a super user and is exempt from request faults.
         console_urls: The console of each broker, with `console`.
+        schema_registry_urls: The schema registry of each broker, with `schema_registry`.
         control_url: The address of the control API.
         cluster_id: The cluster id that the brokers report to clients.
         data_dir: The temporary folder.
@@ -93,11 +95,13 @@ class Cluster(Calls):
         tls: bool = False,
         sasl: Mapping[str, str] | None = None,
         console: bool | int = False,
+        schema_registry: bool | int = False,
     ) -> None:
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
         arguments += [flag for flag, is_on in (("--strict", strict), ("--tls", tls)) if is_on]
-        if console:
-            arguments.append("--console" if console is True else f"--console={console}")
+        for flag, port in (("--console", console), ("--schema-registry", schema_registry)):
+            if port:
+                arguments.append(flag if port is True else f"{flag}={port}")
         if any(":" in user for user in sasl or {}):
             raise ValueError("sasl: a user name must not contain a colon")
         arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
@@ -117,9 +121,17 @@ class Cluster(Calls):
         admin_servers = ready.others.get("admin_servers", ready.bootstrap_servers)
         self.admin_settings: dict[str, str] = {**self.client_settings, "bootstrap.servers": admin_servers}
         self.console_urls: list[str] = ready.others.get("console_urls", [])
+        self.schema_registry_urls: list[str] = ready.others.get("schema_registry_urls", [])
         self._has_faults = False
         if "warning" in ready.others:
             _warn(ready.others["warning"])
+
+    @property
+    def schema_registry_url(self) -> str:
+        """The `url` for a SchemaRegistryClient: those of all brokers with commas between, so that it can fail over."""
+        if not self.schema_registry_urls:
+            raise HighwaterError("the schema registry is off: pass schema_registry=True to the marker or to Cluster")
+        return ",".join(self.schema_registry_urls)
 
     def __enter__(self: _Self) -> _Self:
         return self

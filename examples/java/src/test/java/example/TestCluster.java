@@ -27,6 +27,7 @@ public final class TestCluster implements BeforeEachCallback, AfterEachCallback 
     }
 
     public String bootstrapServers() { return field("bootstrap_servers"); }
+    public String schemaRegistryUrl() { return field("schema_registry_url"); } // With --schema-registry.
 
     /** Makes a call of the control API. Body and answer are JSON; a refusal throws with the server's message. */
     public String call(String name, String body) throws IOException, InterruptedException {

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -32,8 +33,15 @@ class TestClusterTest {
     private static final TopicPartition REFUNDS = new TopicPartition("refunds", 0);
 
     @RegisterExtension
-    final TestCluster cluster =
-            new TestCluster("--strict", "--brokers", "3", "--topic", "orders:1:3", "--topic", "refunds:1:3");
+    final TestCluster cluster = new TestCluster(
+            "--strict", "--brokers", "3", "--topic", "orders:1:3", "--topic", "refunds:1:3", "--schema-registry");
+
+    @Test
+    void theSchemaRegistryAnswers() throws Exception {
+        try (var body = URI.create(cluster.schemaRegistryUrl().split(",")[2] + "/subjects").toURL().openStream()) {
+            assertEquals("[]", new String(body.readAllBytes()));
+        }
+    }
 
     @Test
     void recordsSurviveALostResponseAndTheDeathOfTheLeader() throws Exception {

@@ -2,6 +2,7 @@
 #
 #   docker compose -f compose.single.yaml up -d --build      # start
 #   docker compose -f compose.single.yaml down -v            # stop, and remove the data
+#   docker compose -f compose.single.yaml -f schema-registry/compose.single.yaml up -d      # with a schema registry
 
 services:
   kafka:

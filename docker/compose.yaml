@@ -3,6 +3,7 @@
 #
 #   docker compose up -d --build      # start
 #   docker compose down -v            # stop, and remove the data
+#   docker compose -f compose.yaml -f schema-registry/compose.yaml up -d      # with a schema registry
 #
 # The controllers run as separate nodes, so that leader elections still work when two of the three brokers are down.
 

@@ -198,8 +198,10 @@ def from_one_broker_to_three(release: Release) -> None:
         )
     producer.commit_transaction(PATIENCE_S)
 
-    release.apply(replicas=3)
+    release.apply(replicas=3, schemaRegistry={"enabled": True})
     release.until_settled(starts=before + 4)
+    for pod in release.pods().values():
+        assert get(f"http://{pod['status']['podIP']}:8081/subjects") == (200, "[]")
 
     def voters() -> int:
         lines = release.tool("metadata-quorum", "describe --status").splitlines()

@@ -167,6 +167,14 @@ def only_the_controllers_port_is_closed(folder: Path) -> None:
         assert set(range(1, 65536)) - ports == {9093}
 
 
+def the_registry_has_a_port_only_when_it_is_enabled(folder: Path) -> None:
+    assert "registry" not in json.dumps(render(folder, schemaRegistry=None))
+    objects = render(folder, schemaRegistry={"enabled": True})
+    port = objects["Service/kafka"]["spec"]["ports"][1]
+    named = {it["name"]: it["containerPort"] for it in pod_of(objects)["containers"][0]["ports"]}
+    assert port["port"] == named[port["targetPort"]] == 8081
+
+
 def the_names_are_the_released_ones(folder: Path) -> None:
     """Without a look at what is installed, as Argo CD renders a chart."""
 
@@ -234,5 +242,6 @@ def check_values(api: ControlPlane, folder: Path) -> None:
     the_pods_user_can_be_left_to_the_platform(folder)
     the_pause_is_in_the_readiness(folder)
     only_the_controllers_port_is_closed(folder)
+    the_registry_has_a_port_only_when_it_is_enabled(folder)
     the_names_are_the_released_ones(folder)
     the_other_objects_are_accepted(api, folder)

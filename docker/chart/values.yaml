@@ -145,6 +145,10 @@ sasl:
   secret: ""
   mechanism: SCRAM-SHA-512
 
+# The schema registry, which every broker then serves on port 8081 of the bootstrap Service.
+schemaRegistry:
+  enabled: false
+
 # The bootstrap Service for clients inside the Kubernetes cluster.
 service:
   port: 9092

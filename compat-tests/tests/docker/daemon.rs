@@ -246,13 +246,17 @@ pub(crate) struct Project {
 }
 
 impl Project {
-    /// Builds and starts it.
-    pub(crate) fn up(docker: &'static Docker, file: &'static str) -> Self {
-        let project = Self {
+    pub(crate) fn new(docker: &'static Docker, file: &'static str) -> Self {
+        Self {
             docker,
             file,
             is_down: false,
-        };
+        }
+    }
+
+    /// Builds and starts it.
+    pub(crate) fn up(docker: &'static Docker, file: &'static str) -> Self {
+        let project = Self::new(docker, file);
         project.compose(&["up", "--detach", "--build"]).unwrap();
         project
     }

@@ -12,5 +12,6 @@ mod examples;
 mod hosts;
 mod images;
 mod monitoring;
+mod schema_registry;
 mod single;
 mod testcontainers;

@@ -63,6 +63,9 @@ spec:
         - {name: controller, containerPort: 9093}
         - {name: external, containerPort: 9094}
         - {name: http, containerPort: 9644}
+        {{- if (.Values.schemaRegistry).enabled }}
+        - {name: registry, containerPort: 8081}
+        {{- end }}
       livenessProbe:
         httpGet: {path: /health, port: http, scheme: {{ upper $scheme }}}
         {{- $liveness := dict "periodSeconds" 10 "timeoutSeconds" 6 "failureThreshold" 6 }}

@@ -50,6 +50,7 @@
 
 {{- /* A pod waits for the others as long as it takes. If it gave up, the three might never run at the same time. */}}
 {{- $settings := dict "initial.broker.registration.timeout.ms" 2147483647 }}
+{{- if (.schemaRegistry).enabled }}{{ $settings = set $settings "schema.registry.listeners" "0.0.0.0:8081" }}{{ end }}
 {{- $trust := .tls.trust | default dict }}
 {{- $hasBundle := or $trust.configMap $trust.secret }}
 {{- if and $trust.configMap $trust.secret }}{{ fail "tls.trust: set either configMap or secret, but not both" }}{{ end }}

@@ -18,6 +18,9 @@ spec:
         - {protocol: TCP, port: 9092}
         - {protocol: TCP, port: 9094}
         - {protocol: TCP, port: 9644}
+        {{- if (.Values.schemaRegistry).enabled }}
+        - {protocol: TCP, port: 8081}
+        {{- end }}
         {{- with $policy.from }}
       from: {{ toJson . }}
         {{- end }}

@@ -13,6 +13,9 @@ spec:
   selector: {{- include "highwater.selector" $ | nindent 4 }}
   ports:
     - {name: tcp-client, port: {{ $service.port | default 9092 }}, targetPort: client}
+    {{- if ($.Values.schemaRegistry).enabled }}
+    - {name: tcp-registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 {{- end }}
 # The name of each pod. The others have to reach a pod before it can become ready.

@@ -113,6 +113,8 @@ impl InternalTopic {
         let (current, share) = (config.current(), config.share().coordinator);
         // Kafka's default of 2, unless one stopped broker would then block writes.
         let fitting = (i32::from(factor) - 1).clamp(1, 2);
+        let of_broker = current.topic_defaults.get("min.insync.replicas");
+        let of_broker = of_broker.and_then(|text| text.trim().parse().ok());
         let min_isr = |key, configured: i32| {
             let configured = config.is_set_at_start(key).then_some(configured);
             configured.unwrap_or(fitting).to_string()
@@ -146,7 +148,10 @@ impl InternalTopic {
             Self::Schemas => vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("flush.messages", "1".to_owned()),
-                ("min.insync.replicas", fitting.to_string()),
+                (
+                    "min.insync.replicas",
+                    fitting.max(of_broker.unwrap_or(1)).to_string(),
+                ),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
             // Only the coordinator deletes records. Kafka leaves the topic open to `log.retention.bytes`.

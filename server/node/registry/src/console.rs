@@ -7,6 +7,7 @@ use highwater_console::{Console, Decode, Schemas};
 use highwater_subjects::{Decoder, Subjects, VersionView};
 use serde_json::{Value, json};
 
+use crate::failure::Deadline;
 use crate::registry::Registry;
 
 pub(crate) fn attach(registry: &Arc<Registry>, console: &Console) {
@@ -26,7 +27,8 @@ impl Schemas for Shown {
     fn catch_up(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
             let registry = self.0.upgrade().ok_or("the registry has stopped.")?;
-            registry.current().await.map(drop).map_err(|it| it.message)
+            let current = registry.current(&mut Deadline::begin()).await;
+            current.map(drop).map_err(|it| it.message)
         })
     }
 

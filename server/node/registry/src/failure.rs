@@ -13,6 +13,7 @@ use tokio::time::{Instant, timeout_at};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
+pub(crate) const INTERNAL: u32 = 500;
 pub(crate) const TOO_LARGE: u32 = 42209;
 pub(crate) const STORE_FAILED: u32 = 50001;
 const TIMED_OUT: u32 = 50002;
@@ -58,25 +59,28 @@ impl Failure {
 /// The time that a request has left, and what has held it up last.
 pub(crate) struct Deadline {
     at: Instant,
-    pub(crate) cause: String,
+    pub(crate) cause: Option<String>,
 }
 
 impl Deadline {
     pub(crate) fn begin() -> Self {
         Self {
             at: clock::now() + REQUEST_TIMEOUT,
-            cause: "its leader has not answered, or earlier requests take too long".to_owned(),
+            cause: None,
         }
     }
 
     pub(crate) async fn wait<T>(&self, step: impl Future<Output = T>) -> Result<T, ApiError> {
-        let expired = |_| {
-            ApiError::new(
-                TIMED_OUT,
-                format!("Timed out waiting for the topic {TOPIC}: {}", self.cause),
-            )
-        };
-        timeout_at(self.at, step).await.map_err(expired)
+        if clock::now() < self.at
+            && let Ok(done) = timeout_at(self.at, step).await
+        {
+            return Ok(done);
+        }
+        let cause = self.cause.as_deref();
+        let cause =
+            cause.unwrap_or("its leader has not answered, or earlier requests take too long");
+        let message = format!("Timed out waiting for the topic {TOPIC}: {cause}");
+        Err(ApiError::new(TIMED_OUT, message))
     }
 
     /// Runs `step` once. After a retriable failure, it pauses and returns `None`.
@@ -88,10 +92,9 @@ impl Deadline {
             Ok(done) => Ok(Some(done)),
             Err(Failure::Final(error)) => Err(error),
             Err(Failure::Retriable(cause)) => {
-                self.cause = cause;
-                self.wait(tokio::time::sleep(RETRY_BACKOFF))
-                    .await
-                    .map(|()| None)
+                self.cause = Some(cause);
+                tokio::time::sleep(RETRY_BACKOFF).await;
+                Ok(None)
             }
         }
     }

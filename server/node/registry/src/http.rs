@@ -19,8 +19,10 @@ use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 use kafka_protocol::messages::ApiKey;
 
+use crate::failure::Deadline;
 use crate::registry::Registry;
 use crate::uploads::Uploads;
+use crate::writer::Writer;
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 const ACCEPTED_TYPES: [&str; 4] = [
@@ -34,6 +36,7 @@ pub(crate) struct Api(Arc<Shared>);
 
 struct Shared {
     registry: Arc<Registry>,
+    writer: Writer,
     /// That of `schema.registry.principal`.
     session: Arc<Session>,
     uploads: Uploads,
@@ -41,11 +44,12 @@ struct Shared {
 }
 
 impl Api {
-    pub(crate) fn new(registry: Arc<Registry>, principal: Option<&str>) -> Self {
+    pub(crate) fn new(registry: Arc<Registry>, writer: Writer, principal: Option<&str>) -> Self {
         let config = registry.topic.broker.config.static_config();
         let limit = config.budget(Budget::HTTP, registry.replica.account.memory.limit);
         Self(Arc::new(Shared {
             registry,
+            writer,
             session: Arc::new(Session::new(principal.unwrap_or(ANONYMOUS), Proof::None)),
             uploads: Uploads::new(limit),
             responses: ResponseBudget::new(limit),
@@ -88,7 +92,7 @@ impl Shared {
         )?);
         drop(body);
         self.permit(&head, call.is_change())?;
-        let answer = self.registry.answer(&call).await?;
+        let answer = self.carry_out(&call, &head).await?;
         let bytes = answer.capacity();
         match self.responses.reserve(bytes).now_or_never() {
             Some(room) => Ok(room.hold(answer.into())),
@@ -98,9 +102,27 @@ impl Shared {
             None => {
                 drop(answer);
                 let room = self.responses.reserve(bytes).await;
-                Ok(room.hold(self.registry.answer(&call).await?.into()))
+                Ok(room.hold(self.carry_out(&call, &head).await?.into()))
             }
         }
+    }
+
+    async fn carry_out(&self, call: &Arc<Call>, head: &Parts) -> Result<String, ApiError> {
+        let mut deadline = Deadline::begin();
+        if let Some(body) = self.registry.answer(call, &mut deadline).await? {
+            return Ok(body);
+        }
+        let client = head
+            .extensions
+            .get::<SocketAddr>()
+            .map(tracing::field::display);
+        tracing::info!(
+            client,
+            "the schema registry makes a change: {} {}",
+            head.method,
+            head.uri
+        );
+        self.writer.write(call, deadline).await
     }
 
     fn permit(&self, head: &Parts, is_change: bool) -> Result<(), ApiError> {

@@ -2,7 +2,7 @@
 //!
 //! The rules are in `highwater_subjects`, and this crate does their I/O. There is no primary registry. Every broker
 //! replays the topic (`replica`), decides a request on the state at some offset, and has the partition's leader append
-//! the resulting records at exactly that offset, or not at all (`registry`).
+//! the resulting records at exactly that offset, or not at all (`writer`).
 //!
 //! # Invariants
 //! - Only replay changes the state, and only committed records are replayed.
@@ -24,6 +24,7 @@ mod registry;
 mod replica;
 mod topic;
 mod uploads;
+mod writer;
 
 use std::io;
 use std::net::SocketAddr;
@@ -39,6 +40,7 @@ use tokio::task::JoinHandle;
 
 use self::http::Api;
 use self::registry::Registry;
+use self::writer::Writer;
 
 /// The node's memory for each HTTP connection that it keeps. One takes up to a quarter of that outside of any budget.
 const MEMORY_PER_CONNECTION: usize = 400 << 10;
@@ -53,7 +55,7 @@ pub struct BoundRegistry {
 #[derive(Debug)]
 pub struct SchemaRegistry {
     server: WebServer,
-    replaying: JoinHandle<()>,
+    tasks: [JoinHandle<()>; 2],
 }
 
 impl BoundRegistry {
@@ -93,7 +95,12 @@ impl BoundRegistry {
             eighths: |_| 8,
         });
         let registry = Arc::new(Registry::new(broker, account));
-        let api = Api::new(Arc::clone(&registry), self.config.principal.as_deref());
+        let (writer, writing) = Writer::new(Arc::clone(&registry));
+        let api = Api::new(
+            Arc::clone(&registry),
+            writer,
+            self.config.principal.as_deref(),
+        );
         let connections =
             (account.memory.limit / MEMORY_PER_CONNECTION).min(system::descriptor_limit() / 8);
         let server =
@@ -103,7 +110,8 @@ impl BoundRegistry {
             console::attach(&registry, console);
         }
         let replaying = task::spawn(async move { registry.replica.run().await });
-        Ok(SchemaRegistry { server, replaying })
+        let tasks = [replaying, task::spawn(writing)];
+        Ok(SchemaRegistry { server, tasks })
     }
 }
 
@@ -128,6 +136,6 @@ impl SchemaRegistry {
 
 impl Drop for SchemaRegistry {
     fn drop(&mut self) {
-        self.replaying.abort();
+        self.tasks.iter().for_each(JoinHandle::abort);
     }
 }

@@ -11,9 +11,12 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use highwater_broker::broker::Broker;
 use highwater_host::memory::{Account, Count, NodeMemory, Tally};
-use highwater_host::task;
-use highwater_storage::record_batch::{Batches, RecordReader, verify_crc};
+use highwater_host::{clock, task};
+use highwater_storage::record_batch::{
+    AbortedTransactions, BatchFate, Batches, RecordReader, verify_crc,
+};
 use highwater_subjects::{Subjects, TOPIC};
+use kafka_protocol::messages::fetch_response::PartitionData;
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
@@ -76,15 +79,18 @@ impl Replica {
         loop {
             self.wanted.notified().await;
             let number = self.rounds_begun.fetch_add(1, Ordering::SeqCst) + 1;
+            let began = clock::now();
             let outcome = self.read().await.map(|snapshot| {
                 tally.set(Count::new(snapshot.subjects.bytes(), 0));
                 self.latest.store(Arc::new(snapshot));
             });
             let (_, before) = self.last_round.send_replace((number, outcome.clone()));
-            if let Err(Failure::Final(error)) = outcome
-                && !matches!(before, Err(Failure::Final(_)))
-            {
-                tracing::error!("the schema registry is unavailable. {}", error.message);
+            if let Err(Failure::Final(error)) = outcome {
+                if !matches!(before, Err(Failure::Final(_))) {
+                    tracing::error!("the schema registry is unavailable. {}", error.message);
+                }
+                // A replay that fails near its end must not keep a core busy.
+                sleep((4 * (clock::now() - began)).min(WATCH_TIME)).await;
             }
         }
     }
@@ -131,13 +137,14 @@ impl Replica {
             }
             tracing::warn!(
                 offset = position.offset,
-                "{TOPIC} was truncated or compacted past the registry's offset: reading it again"
+                "{TOPIC} has lost records, or was compacted past the registry's offset: reading it again"
             );
         }
         let offset = self.reader.offset(leader, EARLIEST).await?;
         let position = Position {
             leader,
             offset,
+            log_start_offset: offset,
             last_epoch: -1,
         };
         let replay = Replay {
@@ -160,10 +167,10 @@ impl Replica {
         while replay.position.offset < end || replay.position.leader != leader {
             replay.position.leader = leader;
             let (from, memory) = (replay.position, Arc::clone(&self.account.memory));
-            let Some(batches) = self.reader.fetch(from, Duration::ZERO).await? else {
+            let Some(fetched) = self.reader.fetch(from, Duration::ZERO).await? else {
                 return Ok(None);
             };
-            let applied = task::spawn_blocking(move || replay.apply(&batches, &memory)).await;
+            let applied = task::spawn_blocking(move || replay.apply(fetched, &memory)).await;
             replay = match applied.map_err(Failure::unusable)?? {
                 Some(next) if next.position == from && from.offset < end => {
                     return Err(Failure::Retriable(format!(
@@ -192,7 +199,19 @@ struct Replay {
 impl Replay {
     /// Returns `None` if compaction has removed records that follow an earlier state, since one may have been a
     /// tombstone. A damaged batch is an error: skipping it could give its ids to other schemas.
-    fn apply(mut self, batches: &Bytes, memory: &NodeMemory) -> Result<Option<Self>, Failure> {
+    fn apply(
+        mut self,
+        fetched: PartitionData,
+        memory: &NodeMemory,
+    ) -> Result<Option<Self>, Failure> {
+        // Otherwise this broker would keep ids that a restarted one gives to other schemas.
+        if fetched.log_start_offset != self.position.log_start_offset {
+            return Ok(None);
+        }
+        let batches = &fetched.records.unwrap_or_default();
+        let aborted = fetched.aborted_transactions.iter().flatten();
+        let mut aborted =
+            AbortedTransactions::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
         let max_bytes = self.subjects.bytes() + memory.measure_free() / 2;
         // The last batch of a fetch may be incomplete.
         for (header, batch) in Batches::new(batches).map_while(Result::ok) {
@@ -202,8 +221,10 @@ impl Replay {
             {
                 return Ok(None);
             }
-            if !header.is_control() {
-                self.apply_batch(&batches.slice_ref(batch), max_bytes)?;
+            let batch = batches.slice_ref(batch);
+            let fate = aborted.judge(&header, &batch).map_err(Failure::unusable)?;
+            if matches!(fate, BatchFate::Plain | BatchFate::Committed) {
+                self.apply_batch(&batch, max_bytes)?;
             }
             self.position.offset = next_offset;
             self.position.last_epoch = header.partition_leader_epoch;

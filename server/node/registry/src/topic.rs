@@ -17,6 +17,7 @@ use highwater_subjects::TOPIC;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest, ListOffsetsRequest, TopicName};
@@ -30,6 +31,8 @@ pub(crate) const EARLIEST: i64 = -2;
 /// The first version in which Produce and Fetch name a topic by its id, which tells a recreated topic from the old one.
 const BY_TOPIC_ID: i16 = 13;
 const LIST_OFFSETS_VERSION: i16 = 7;
+/// A copy of the topic may have been written in transactions.
+const READ_COMMITTED: i8 = 1;
 const FETCH_BYTES: i32 = 1 << 20;
 const COMMIT_TIMEOUT_MS: i32 = 20_000;
 
@@ -57,6 +60,7 @@ impl Leader {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Position {
     pub(crate) leader: Leader,
+    pub(crate) log_start_offset: i64,
     pub(crate) offset: i64,
     /// The leader epoch of the last batch that was read, or -1. The leader recognises a diverging log by it.
     pub(crate) last_epoch: i32,
@@ -171,6 +175,7 @@ impl Topic {
             .with_partitions(vec![partition]);
         let request = ListOffsetsRequest::default()
             .with_replica_id((-1).into())
+            .with_isolation_level(READ_COMMITTED)
             .with_topics(vec![topic]);
         let response = self.call(leader, LIST_OFFSETS_VERSION, request).await?;
         let partition = first(first(response.topics)?.partitions)?;
@@ -182,7 +187,7 @@ impl Topic {
         &self,
         from: Position,
         max_wait: Duration,
-    ) -> Result<Option<Bytes>, Failure> {
+    ) -> Result<Option<PartitionData>, Failure> {
         let partition = FetchPartition::default()
             .with_current_leader_epoch(from.leader.epoch.0)
             .with_fetch_offset(from.offset)
@@ -194,6 +199,7 @@ impl Topic {
         let request = FetchRequest::default()
             .with_max_wait_ms(max_wait.as_millis() as i32)
             .with_min_bytes(1)
+            .with_isolation_level(READ_COMMITTED)
             .with_topics(vec![topic]);
         let response = self.call(from.leader, BY_TOPIC_ID, request).await?;
         Failure::check(response.error_code)?;
@@ -203,7 +209,7 @@ impl Topic {
         {
             return Ok(None);
         }
-        Failure::check(partition.error_code).map(|()| Some(partition.records.unwrap_or_default()))
+        Failure::check(partition.error_code).map(|()| Some(partition))
     }
 
     /// Appends `batch` at a position and waits for its commit. Returns `false` if another writer came first.

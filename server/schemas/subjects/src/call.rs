@@ -1,6 +1,7 @@
 //! A call of the API, and what all its routes have in common.
 
 use crate::error::*;
+use crate::json;
 use crate::parser::Parser;
 use crate::routes::Route;
 use crate::state::{Link, Subjects};
@@ -16,7 +17,8 @@ pub struct Call {
     pub(crate) version: Option<i32>,
     pub(crate) link: Option<Link>,
     pub(crate) query: Vec<String>,
-    pub(crate) body: serde_json::Value,
+    /// Parsed only for a decision, because many calls may wait, and parsed JSON can take a hundred times its text.
+    pub(crate) body: Option<Vec<u8>>,
 }
 
 #[non_exhaustive]
@@ -24,6 +26,8 @@ pub struct Decision {
     /// To be appended as one batch at the offset of the state, or else the call is decided again.
     pub records: Vec<Record>,
     pub body: String,
+    /// The state once the records are replayed.
+    pub after: Subjects,
     /// How much [`Subjects::bytes`] grows; 0 for deletes, which must work when memory is full.
     pub added_bytes: usize,
 }
@@ -31,6 +35,7 @@ pub struct Decision {
 /// One attempt to decide a call.
 pub(crate) struct Request<'a> {
     pub call: &'a Call,
+    pub body: &'a serde_json::Value,
     pub subjects: &'a Subjects,
     pub parser: Parser<'a>,
     pub records: Vec<Record>,
@@ -64,8 +69,10 @@ impl Call {
         if self.get("findTags").or(self.get("ruleType")).is_some() {
             refuse!(UNPROCESSABLE, "findTags and ruleType are not supported");
         }
+        let sent = self.body.as_deref().map(json::parse).transpose()?;
         let mut request = Request {
             call: self,
+            body: &sent.unwrap_or_default(),
             subjects,
             parser: Parser::new(subjects, &self.subject, max_bytes),
             records: Vec::new(),
@@ -85,11 +92,13 @@ impl Call {
         if !records.is_empty() && id > after.saved_id && after.owner(id).is_none() {
             let value = format!(r#"{{"highestId":{id}}}"#);
             records.insert(0, (HIGHEST_ID_KEY.into(), Some(value.into())));
+            after.saved_id = id;
         }
         let growth = after.bytes.saturating_sub(subjects.bytes);
         Ok(Decision {
             records,
             body,
+            after,
             added_bytes: if grows { growth } else { 0 },
         })
     }

@@ -30,8 +30,8 @@ pub(crate) fn look_up(request: &mut Request<'_>) -> Result<String> {
 
 pub(crate) fn register(request: &mut Request<'_>) -> Result<String> {
     let Request { call, subjects, .. } = *request;
-    let id = field(&call.body, "id")?.filter(|id: &i32| *id >= 0);
-    let number = field(&call.body, "version")?.filter(|number: &i32| *number > 0);
+    let id = field(request.body, "id")?.filter(|id: &i32| *id >= 0);
+    let number = field(request.body, "version")?.filter(|number: &i32| *number > 0);
     let subject = subjects.get(&call.subject);
     let mode = subjects.mode(&call.subject);
     let sent = request.stored_form()?;
@@ -79,8 +79,8 @@ fn heir(content: &Content, previous: Option<&Version>) -> Content {
 impl Request<'_> {
     /// The schema in the body, with numbers for its references to latest versions.
     pub(crate) fn content(&self) -> Result<Content> {
-        refuse_keys(&self.call.body, &LEFT_OUT, BAD_SCHEMA)?;
-        let mut body = self.call.body.clone();
+        refuse_keys(self.body, &LEFT_OUT, BAD_SCHEMA)?;
+        let mut body = self.body.clone();
         if let Some(serde_json::Value::Object(all)) = body.pointer_mut("/metadata/properties") {
             all.values_mut().for_each(|it| *it = text(it).into());
         }

@@ -8,6 +8,7 @@ use crate::{compatibility, deletes, json, reads, register, settings};
 
 /// Bounds the memory of a parsed body. A schema is one value, and a reference is four.
 const MAX_BODY_VALUES: usize = 20_000;
+const MAX_PARAMETERS: usize = 200;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Route {
@@ -66,6 +67,12 @@ impl Call {
             let code = other.map_or(NO_ROUTE, |_| BAD_METHOD);
             refuse!(code, "Highwater does not support {method} {path}");
         };
+        if query.split('&').count() > MAX_PARAMETERS {
+            refuse!(
+                BAD_REQUEST,
+                "The query has over {MAX_PARAMETERS} parameters"
+            );
+        }
         let parts = parts.strip_prefix(&["compatibility"]).unwrap_or(&parts);
         let number = parts.get(3).filter(|_| parts[0] == "subjects");
         Ok(Self {
@@ -75,9 +82,9 @@ impl Call {
             link: link(parts)?,
             query: (query.replace('+', " ").split('&').map(decoded)).collect::<Result<_>>()?,
             body: match body.trim_ascii() {
-                _ if !matches!(method, "POST" | "PUT") || parts.is_empty() => Default::default(),
+                _ if !matches!(method, "POST" | "PUT") || parts.is_empty() => None,
                 b"" | b"null" => refuse!(UNPROCESSABLE, "The request needs a body"),
-                _ if json::count_values(body) <= MAX_BODY_VALUES => json::parse(body)?,
+                _ if json::count_values(body) <= MAX_BODY_VALUES => Some(body.to_vec()),
                 _ => refuse!(BAD_REQUEST, "The body has over {MAX_BODY_VALUES} values"),
             },
         })

@@ -86,7 +86,7 @@ fn mode_named(value: &Value) -> Result<&'static str> {
 
 pub(crate) fn put_config(request: &mut Request<'_>) -> Result<String> {
     let name = &request.call.subject;
-    let body = &request.call.body;
+    let body = request.body;
     let mut echo = json!({});
     refuse_keys(body, &LEFT_OUT, BAD_CONFIG)?;
     if body["validateNewSchemas"] == false {
@@ -111,7 +111,7 @@ pub(crate) fn put_config(request: &mut Request<'_>) -> Result<String> {
 
 pub(crate) fn put_mode(request: &mut Request<'_>) -> Result<String> {
     let name = &request.call.subject;
-    let sent = &request.call.body["mode"];
+    let sent = &request.body["mode"];
     let mode = mode_named(sent)?;
     if mode == IMPORT && request.subjects.mode(name) != mode && !request.call.flag("force") {
         request.purge_for_import()?;

@@ -1,0 +1,240 @@
+//! The one task that writes this broker's changes to the topic.
+//!
+//! It decides the waiting calls in order, each on the state that those before it would leave, and appends all their
+//! records as one batch, at the offset of the state that it began with. An append takes several round trips, so one for
+//! each call would let a distant broker register only a few schemas a second.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use highwater_host::clock;
+use highwater_host::memory::{Account, Growth};
+use highwater_storage::record_batch::{Batches, RecordBatchBuilder, RecordReader};
+use highwater_subjects::{ApiError, Call, Record};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::failure::{Deadline, Failure, INTERNAL, STORE_FAILED, TOO_LARGE};
+use crate::registry::Registry;
+use crate::replica::Snapshot;
+use crate::topic::{Position, Topic};
+
+/// Limits on the calls that share a batch, on their records and answers, and on the time to decide them.
+const MAX_CALLS: usize = 100;
+const MAX_SHARED_BYTES: usize = 512 << 10;
+const MAX_PLANNING: Duration = Duration::from_millis(200);
+/// After so many conflicts, a write asks the leader for a turn. An earlier loser often finds that the winner has
+/// registered the same schema, and its unused turn would hold up the others.
+const CONFLICTS_BEFORE_TURN: u32 = 2;
+/// A turn lasts for this time plus twice that of the slowest attempt, so that it grows with the distance.
+const MIN_TURN: Duration = Duration::from_millis(100);
+const MAX_TURN: Duration = Duration::from_secs(8);
+const CONFLICT_BACKOFF: Duration = Duration::from_millis(2);
+
+type Answer = Result<String, ApiError>;
+
+pub(crate) struct Writer(mpsc::Sender<Write>);
+
+struct Write {
+    /// Weak, because only a request whose client still waits is charged for its memory.
+    call: Weak<Call>,
+    deadline: Deadline,
+    reply: oneshot::Sender<Answer>,
+}
+
+impl Writer {
+    /// The writer, and its task.
+    pub(crate) fn new(registry: Arc<Registry>) -> (Self, impl Future<Output = ()>) {
+        let (sender, writes) = mpsc::channel(MAX_CALLS);
+        (Self(sender), run(registry, writes))
+    }
+
+    pub(crate) async fn write(&self, call: &Arc<Call>, deadline: Deadline) -> Answer {
+        let stopped = || ApiError::new(STORE_FAILED, "The broker is stopping");
+        let (call, (reply, answer)) = (Arc::downgrade(call), oneshot::channel());
+        let write = Write {
+            call,
+            deadline,
+            reply,
+        };
+        self.0.send(write).await.map_err(|_| stopped())?;
+        answer.await.map_err(|_| stopped())?
+    }
+}
+
+async fn run(registry: Arc<Registry>, mut writes: mpsc::Receiver<Write>) {
+    let mut waiting = VecDeque::new();
+    loop {
+        let arrived = std::iter::from_fn(|| writes.try_recv().ok());
+        waiting.extend(arrived.take(MAX_CALLS - waiting.len()));
+        let mut calls = Vec::new();
+        waiting.retain(|write| write.call.upgrade().map(|call| calls.push(call)).is_some());
+        let Some(Write { deadline, .. }) = waiting.front_mut() else {
+            match writes.recv().await {
+                Some(write) => waiting.push_back(write),
+                None => return,
+            }
+            continue;
+        };
+        let mut answers = commit(&registry, &calls, deadline).await;
+        if calls.len() > 1 && answers.as_ref().is_err_and(|error| error.code == TOO_LARGE) {
+            answers = commit(&registry, &calls[..1], deadline).await;
+        }
+        // A failure is that of the oldest call. The others have time left.
+        let answers = answers.unwrap_or_else(|error| vec![Err(error)]);
+        for (write, answer) in waiting.drain(..answers.len()).zip(answers) {
+            // The client may have gone.
+            let _ = write.reply.send(answer);
+        }
+    }
+}
+
+/// The answers to the first few calls, which hold once `records` are committed at `position`.
+#[derive(Default)]
+struct Plan {
+    position: Option<Position>,
+    records: Vec<Record>,
+    answers: Vec<Answer>,
+}
+
+impl Plan {
+    fn new(calls: &[Arc<Call>], snapshot: &Snapshot, account: &Account, max_bytes: usize) -> Self {
+        let (mut plan, mut subjects) = (Self::default(), snapshot.subjects.clone());
+        plan.position = snapshot.position;
+        let (began, mut shared_bytes, mut added_bytes) = (clock::now(), 0, 0);
+        for call in calls {
+            let decision = call.decide(&subjects, max_bytes).and_then(|decision| {
+                if decision.added_bytes > 0 {
+                    let admitted = account.admit(
+                        "The change",
+                        added_bytes + decision.added_bytes,
+                        Growth::New,
+                    );
+                    admitted.map_err(|reason| ApiError::new(STORE_FAILED, reason))?;
+                }
+                added_bytes += decision.added_bytes;
+                shared_bytes +=
+                    decision.body.len() + decision.records.iter().map(size).sum::<usize>();
+                Ok(decision)
+            });
+            let is_full = shared_bytes > MAX_SHARED_BYTES || clock::now() - began > MAX_PLANNING;
+            if is_full && !plan.answers.is_empty() {
+                break;
+            }
+            plan.answers.push(decision.map(|decision| {
+                subjects = decision.after;
+                plan.records.extend(decision.records);
+                decision.body
+            }));
+            if is_full {
+                break;
+            }
+        }
+        plan
+    }
+
+    /// Whether the committed batch at the plan's position has its records.
+    async fn is_written(&self, topic: &Topic, deadline: &mut Deadline) -> Result<bool, ApiError> {
+        let look = || async {
+            let Some((leader, position)) = topic.leader().await?.zip(self.position) else {
+                return Ok(false);
+            };
+            let fetched = topic
+                .fetch(Position { leader, ..position }, Duration::ZERO)
+                .await?;
+            let batches = fetched.and_then(|it| it.records).unwrap_or_default();
+            begins_with(&batches, &self.records)
+        };
+        loop {
+            if let Some(is_there) = deadline.attempt(look()).await? {
+                return Ok(is_there);
+            }
+        }
+    }
+}
+
+/// Plans and appends until a plan is committed or needs no records, and returns its answers.
+async fn commit(
+    registry: &Registry,
+    calls: &[Arc<Call>],
+    deadline: &mut Deadline,
+) -> Result<Vec<Answer>, ApiError> {
+    let Registry { replica, topic, .. } = registry;
+    let (mut snapshot, mut last) = (replica.latest.load_full(), None::<Plan>);
+    let (mut conflicts, mut slowest, mut is_in_doubt) = (0, Duration::ZERO, false);
+    loop {
+        let began = clock::now();
+        let plan = match last {
+            Some(plan) if plan.position == snapshot.position => plan,
+            // Decided again, a delete would fail because of its own effect.
+            Some(plan) if is_in_doubt && plan.is_written(topic, deadline).await? => {
+                return Ok(plan.answers);
+            }
+            _ => {
+                let (calls, account) = (calls.to_vec(), replica.account.clone());
+                let plan = move |max_bytes| Plan::new(&calls, &snapshot, &account, max_bytes);
+                registry.decide(plan, deadline).await?
+            }
+        };
+        if plan.records.is_empty() {
+            return Ok(plan.answers);
+        }
+        if let Some(position) = plan.position {
+            let turn = (conflicts >= CONFLICTS_BEFORE_TURN).then_some(MIN_TURN + 2 * slowest);
+            let turn = turn.unwrap_or_default().min(MAX_TURN);
+            let append = topic.append(position, batch_of(&plan.records)?, turn);
+            match deadline.attempt(append).await? {
+                Some(true) => {
+                    // This is for look-ups from memory and the next plan. The change is committed even if it fails.
+                    let _ = deadline.wait(replica.catch_up()).await;
+                    return Ok(plan.answers);
+                }
+                Some(false) => {
+                    conflicts += 1;
+                    deadline.cause = Some("earlier writes are not committed yet".to_owned());
+                    tokio::time::sleep(CONFLICT_BACKOFF * conflicts.min(25)).await;
+                }
+                None => is_in_doubt = true,
+            }
+        } else {
+            deadline.attempt(topic.create()).await?;
+        }
+        last = Some(plan);
+        snapshot = registry.current(deadline).await?;
+        slowest = slowest.max(clock::now() - began);
+    }
+}
+
+fn size((key, value): &Record) -> usize {
+    key.len() + value.as_ref().map_or(0, Vec::len)
+}
+
+fn batch_of(records: &[Record]) -> Result<Bytes, ApiError> {
+    let (mut batch, now_ms) = (RecordBatchBuilder::new(), clock::now_ms());
+    for (key, value) in records {
+        batch.append(now_ms, Some(key), value.as_deref());
+    }
+    batch
+        .build()
+        .map_err(|error| ApiError::new(INTERNAL, error))
+}
+
+fn begins_with(batches: &Bytes, records: &[Record]) -> Result<bool, Failure> {
+    let Some(Ok((_, batch))) = Batches::new(batches).next() else {
+        return Ok(false);
+    };
+    let batch = batches.slice_ref(batch);
+    let mut reader = RecordReader::new(&batch).map_err(Failure::unusable)?;
+    for record @ (key, value) in records {
+        let read = reader
+            .next_record(size(record) + 1)
+            .map_err(Failure::unusable)?;
+        if !read.is_some_and(|it| {
+            it.key.as_deref() == Some(key) && it.value.as_deref() == value.as_deref()
+        }) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}

@@ -93,11 +93,12 @@ fn perf_tool() -> [String; 2] {
 fn saturated_broker() -> [String; 3] {
     let table = Section::of(BENCHMARKS, "Beside the floor");
     let small = table.value("`produce-1k`", 0, RATIO);
-    let [large, p999] = [0, 2].map(|below| table.value("`produce-64k-sustained`", below, RATIO));
+    let large = table.value("`produce-64k-sustained`", 0, RATIO);
+    let from_disk = table.value("`fetch-6-disk`", 0, RATIO);
     [
         format!("{small:.0} times as many small produce requests"),
         format!("{large:.1} times the sustained throughput"),
-        format!("p999 latency of sustained writes is {p999:.1} times"),
+        format!("from disk reaches {from_disk:.1} times"),
     ]
 }
 
@@ -107,9 +108,13 @@ fn failover() -> String {
     let [ours, kafka] = ["ms", "s"].map(|unit| {
         let median = Regex::new(&format!(r"[0-9.]+ (\([^)]+\) {unit}(?-u:\b)|{unit} \()"));
         let found = median.unwrap().find(&text);
-        numbers(found.expect("the time of a failover").as_str())[0]
+        numbers(found.expect("the time of a failover").as_str())
     });
-    format!("resume in {ours:.0} ms, and with Kafka in {kafka:.0} s")
+    let (slowest, ours, kafka) = (highest(&ours) / 1000.0, ours[0], kafka[0]);
+    format!(
+        "resume in {ours:.0} ms, and with Kafka in {kafka:.0} s. If that node was also the active controller, \
+         Highwater needs {slowest:.0} s"
+    )
 }
 
 fn commit_latency() -> String {

@@ -135,6 +135,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater playground", With(NO_BROWSER)),
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
+    ("docs/schema-registry.md", "echo ", With(DEFAULT_BROKER)),
+    ("docs/schema-registry.md", "highwater consume ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create ", After("highwater")),
     ("docs/tools.md", "highwater topics create ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "echo 'alice:", With(DEFAULT_BROKER)),

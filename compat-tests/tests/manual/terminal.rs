@@ -22,8 +22,9 @@ const SERVER: &str = r"(?s)^(?:(echo [^|]*)\| )?((?:[A-Z_]+=[^ ]+ )*)(highwater(
 /// Limit for a start or a stop, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// The manual's ports. Each is replaced by the one at its place in a range of free ports.
-const PORTS: [&str; 11] = [
+const PORTS: [&str; 12] = [
     "9092", "9093", "9094", "9095", "9096", "9097", "9098", "9099", "9100", "9101", "9644",
+    "8081",
 ];
 
 pub(crate) struct Terminal {
@@ -77,10 +78,12 @@ impl Terminal {
     fn localize(&self, command: &str) -> Result<String> {
         let folder = self.folder.path().display();
         let command = command
+            .replace(" --schema-registry", " --schema-registry=8081")
+            .replace(" --console --", " --console=9644 --")
             .replace("highwater cluster ", "highwater cluster --port 9092 ")
             .replace("highwater playground ", "highwater playground --port 9092 ");
         let command =
-            Regex::new(r"(?-u)\b9\d{3}\b")?.replace_all(&command, |found: &Captures<'_>| {
+            Regex::new(r"(?-u)\b[89]\d{3}\b")?.replace_all(&command, |found: &Captures<'_>| {
                 let mut ports = PORTS.iter().zip(self.first_port..);
                 let port = ports.find(|(port, _)| **port == &found[0]);
                 port.map_or_else(|| found[0].to_owned(), |(_, port)| port.to_string())

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_authorizer::Resource;
+use highwater_authorizer::{Purpose, Resource};
 use highwater_cluster::{ClusterImage, TopicImage};
 use highwater_coordinator::partition_for;
 use highwater_network::{ANONYMOUS, Listener, ListenerKind, Proof, RequestContext, Session};
@@ -116,6 +116,12 @@ impl<'a> Caller<'a> {
             );
             check(error.code(), Some(&text.into()))
         })
+    }
+
+    /// Whether the caller has Read on a topic that it has not asked for, so that no denial is logged.
+    pub(crate) fn may_read(&self, topic: &str) -> bool {
+        let ctx = self.context_of(ApiKey::Fetch as i16);
+        (self.console.node.authorizer).permits(&ctx, Purpose::Entry, Resource::Topic(topic))
     }
 
     fn context_of(&self, api_key: i16) -> RequestContext {

@@ -9,11 +9,11 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use highwater_config::ConsoleAccess;
-use highwater_web::host::{is_own_host, requested_host};
+use highwater_web::host::{is_own_host, is_same_origin};
 use highwater_web::{Body, Handler, response};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
-use hyper::header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
+use hyper::header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -22,8 +22,8 @@ use serde_json::json;
 use crate::caller::Caller;
 use crate::failure::{Failure, Result};
 use crate::{
-    Console, Shared, changes, groups, health, overview, records, security, settings, topics,
-    traffic, transactions,
+    Console, Shared, changes, groups, health, overview, records, schemas, security, settings,
+    topics, traffic, transactions,
 };
 
 const JSON: &str = "application/json";
@@ -109,6 +109,9 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         "acls" => security::acls(&read()?, arguments(&body)?).await?,
         "users" => security::users(&read()?, arguments(&body)?).await?,
         "quotas" => security::quotas(&read()?, arguments(&body)?).await?,
+        "subjects" => schemas::subjects(&read()?, arguments(&body)?).await?,
+        "subject" => schemas::subject(&read()?, arguments(&body)?).await?,
+        "schema" => schemas::schema(&read()?, arguments(&body)?)?,
         "records" => records::page(&read()?, arguments(&body)?).await?,
         "record" => records::record(&read()?, arguments(&body)?).await?,
         "download" => {
@@ -136,21 +139,7 @@ fn arguments<T: DeserializeOwned>(body: &Bytes) -> Result<T> {
 /// Refuses what a page of another origin has sent. A form cannot send this content type, and a script can only after a
 /// preflight, which is refused. The two headers are a second line of defence.
 fn check_origin(headers: &HeaderMap) -> Result<()> {
-    let is_own_origin = |origin: &HeaderValue| {
-        let authority = origin
-            .to_str()
-            .ok()
-            .and_then(|origin| origin.split_once("://"));
-        authority
-            .zip(requested_host(headers))
-            .is_some_and(|((_, authority), host)| host == authority)
-    };
-    // The browser's own verdict also holds behind a proxy that rewrites `Host`.
-    let is_own = match headers.get("sec-fetch-site") {
-        Some(site) => site == "same-origin",
-        None => headers.get_all(ORIGIN).iter().all(is_own_origin),
-    };
-    if !is_own {
+    if !is_same_origin(headers) {
         return Err(Failure::forbidden(
             "Cross-origin requests to the console are not allowed.",
         ));

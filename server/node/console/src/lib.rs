@@ -23,6 +23,7 @@ pub mod offsets;
 mod overview;
 mod peers;
 mod records;
+mod schemas;
 mod security;
 mod settings;
 mod topics;
@@ -48,6 +49,8 @@ use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
 pub use self::memory::MemoryUse;
 pub use self::metadata::address;
 pub use self::peers::Peers;
+#[doc(hidden)]
+pub use self::schemas::{Decode, Schemas};
 
 /// Calls that read records at the same time. Each holds one answer to a fetch and what it keeps of the records.
 const MAX_READERS: usize = 2;
@@ -91,6 +94,7 @@ struct Shared {
     topic_readers: groups::LastReaders,
     injected_faults: OnceLock<InjectedFaults>,
     memory: OnceLock<Box<dyn Fn() -> MemoryUse + Send + Sync>>,
+    schemas: OnceLock<Arc<dyn Schemas>>,
     /// The overview's groups and transactions, and when they were asked for.
     coordinated: Mutex<Option<(Instant, Rows)>>,
     readers: Arc<Semaphore>,
@@ -127,6 +131,7 @@ impl Console {
             topic_readers: Default::default(),
             injected_faults: OnceLock::new(),
             memory: OnceLock::new(),
+            schemas: OnceLock::new(),
             listener_name,
             coordinated: Mutex::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
@@ -147,6 +152,12 @@ impl Console {
     #[doc(hidden)]
     pub fn show_memory(&self, usage: Box<dyn Fn() -> MemoryUse + Send + Sync>) {
         self.0.memory.get_or_init(|| usage);
+    }
+
+    /// Has the pages show these schemas, and decode records with them. Only the first call counts.
+    #[doc(hidden)]
+    pub fn show_schemas(&self, schemas: Arc<dyn Schemas>) {
+        self.0.schemas.get_or_init(|| schemas);
     }
 
     /// `http.max.response.bytes`.

@@ -66,6 +66,7 @@ pub(crate) fn about(
         "version": node.version,
         "commit": node.commit,
         "principal": principal.filter(|_| no_read.is_none()),
+        "has_schemas": caller.console.schemas.get().is_some(),
         "no_read": no_read.map(|failure| failure.text),
         "no_write": no_write.map(|failure| failure.text),
     })

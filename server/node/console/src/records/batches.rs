@@ -10,7 +10,11 @@ use highwater_storage::record_batch::{
     RecordReader, verify_crc,
 };
 
+use super::decoding::{self, Decoding, Outcome};
 use super::scan::Direction;
+
+/// Which records are wanted, how much of each, and the schemas to decode them with.
+pub(super) type Reading<'a> = (Option<&'a Search>, Keep, Option<&'a Decoding>);
 
 /// The answer to a fetch.
 pub(super) struct Chunk {
@@ -42,6 +46,8 @@ pub(super) struct Entry {
     /// Or why the batch cannot be read, which then has this one entry.
     pub(super) record: Result<KeptRecord, String>,
     pub(super) matches: Matches,
+    /// Of the key and of the value.
+    pub(super) outcomes: [Option<Outcome>; 2],
 }
 
 impl Chunk {
@@ -69,7 +75,7 @@ impl Batch {
     pub(super) fn entries(
         &self,
         range: &Range<i64>,
-        reading: (Option<&Search>, Keep),
+        reading: Reading<'_>,
         direction: Direction,
         limit: usize,
     ) -> Vec<Entry> {
@@ -81,7 +87,7 @@ impl Batch {
     pub(super) fn entries_unless(
         &self,
         range: &Range<i64>,
-        reading: (Option<&Search>, Keep),
+        reading: Reading<'_>,
         direction: Direction,
         limit: usize,
         gives_up: &dyn Fn() -> bool,
@@ -127,13 +133,14 @@ impl Batch {
             kind: self.kind,
             record,
             matches,
+            outcomes: [None, None],
         }
     }
 
     fn records(
         &self,
         range: &Range<i64>,
-        (search, keep): (Option<&Search>, Keep),
+        (search, keep, decoding): Reading<'_>,
         direction: Direction,
         limit: usize,
         gives_up: &dyn Fn() -> bool,
@@ -141,6 +148,8 @@ impl Batch {
         verify_crc(&self.bytes)?;
         let (mut reader, mut found) = (RecordReader::new(&self.bytes)?, VecDeque::new());
         let (mut searcher, mut is_first) = (search.map(Searcher::new), true);
+        let decoding = decoding.filter(|_| !self.header.is_control());
+        let needed = decoding.map_or(keep, |_| decoding::widen(keep));
         while let Some((offset, timestamp)) =
             reader.advance()?.filter(|(offset, _)| *offset < range.end)
         {
@@ -150,18 +159,25 @@ impl Batch {
             if !std::mem::take(&mut is_first) && gives_up() {
                 return Ok(None);
             }
-            let record = reader.read(keep, &mut |kind, piece, is_last| {
+            let mut record = reader.read(needed, &mut |kind, piece, is_last| {
                 if let Some(searcher) = searcher.as_mut().filter(|_| !self.header.is_control()) {
                     searcher.take(kind, piece, is_last);
                 }
             })?;
-            let Some(matches) = searcher
-                .as_mut()
-                .map_or(Some(Matches::default()), Searcher::finish)
-            else {
+            let matches = searcher.as_mut().and_then(Searcher::finish);
+            if search.is_some() && matches.is_none() && decoding.is_none() {
                 continue;
-            };
-            let record = self.entry(offset, timestamp, Ok(record), matches);
+            }
+            let mut matches = matches.unwrap_or_default();
+            let outcomes = decoding.map(|it| it.apply(&record, keep, &mut searcher, &mut matches));
+            if search.is_some() && matches == Matches::default() {
+                continue;
+            }
+            if decoding.is_some() {
+                decoding::narrow(&mut record, keep);
+            }
+            let mut record = self.entry(offset, timestamp, Ok(record), matches);
+            record.outcomes = outcomes.unwrap_or_default();
             match direction {
                 Direction::Forward if found.len() == limit => break,
                 Direction::Forward => found.push_back(record),
@@ -254,7 +270,7 @@ mod tests {
             !batches[0]
                 .entries(
                     &(0..1),
-                    (Some(&search), Keep::default()),
+                    (Some(&search), Keep::default(), None),
                     Direction::Forward,
                     1,
                 )
@@ -288,7 +304,7 @@ mod tests {
             let search = Search::new(b"the needle", false, Place::Anywhere);
             let found = batches[0].entries(
                 &(0..2),
-                (Some(&search), Keep::default()),
+                (Some(&search), Keep::default(), None),
                 Direction::Forward,
                 2,
             );
@@ -306,7 +322,7 @@ mod tests {
         *bytes.last_mut().unwrap() ^= 1;
         let entries = chunk(&[bytes.into()], None).batches()[0].entries(
             &(0..9),
-            (None, Keep::default()),
+            (None, Keep::default(), None),
             Direction::Forward,
             5,
         );

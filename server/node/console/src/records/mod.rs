@@ -4,6 +4,7 @@
 //! search is a series of calls, and it stops when the page makes no further one.
 
 mod batches;
+mod decoding;
 mod merge;
 mod scan;
 mod view;
@@ -29,6 +30,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 
 use self::batches::{Chunk, Entry};
+use self::decoding::Decoding;
 use self::merge::Merged;
 use self::scan::{Direction, Scan};
 use self::view::Detail;
@@ -106,7 +108,7 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
     // So that it is not always the same partitions for which no time is left.
     let first = random::u32() as usize % located.len();
     located.rotate_left(first);
-    let reader = Reader::new(caller, &wanted.topic).await?;
+    let reader = Reader::new(caller, &wanted.topic, true).await?;
     let mut is_in_order = true;
     let (began, share) = (clock::now(), READ_TIME.div_f64(located.len() as f64));
     let (mut merged, mut asked, mut problems) = (
@@ -160,6 +162,7 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
         "in_order": is_in_order,
         "is_filter": search.is_some_and(|search| search.is_filter()),
         "problems": problems,
+        "undecoded": reader.decoding.as_ref().and_then(|it| it.failure.get()),
     }))
 }
 
@@ -239,13 +242,16 @@ async fn one<T: Send + 'static>(
     if !located?.readable.contains(&address.offset) {
         return Err(missing());
     }
-    let reader = Reader::new(caller, &address.topic).await?;
+    // A download keeps no headers, and needs no schemas.
+    let reader = Reader::new(caller, &address.topic, keep.headers > 0).await?;
     let chunk = reader.fetch(address.partition, address.offset, 1).await?;
     let range = address.offset..address.offset + 1;
+    let decoding = reader.decoding.clone();
     let found = reader.blocking(move || {
         let batch = chunk.batches().into_iter().next()?;
+        let reading = (None, keep, decoding.as_deref());
         batch
-            .entries(&range, (None, keep), Direction::Forward, 1)
+            .entries(&range, reading, Direction::Forward, 1)
             .first()
             .map(take)
     });
@@ -256,6 +262,7 @@ async fn one<T: Send + 'static>(
 struct Reader<'a> {
     caller: &'a Caller<'a>,
     topic: Arc<str>,
+    decoding: Option<Arc<Decoding>>,
     /// Also held by the blocking work, which goes on when a browser hangs up.
     place: Arc<OwnedSemaphorePermit>,
     /// Leaders that have not answered. They are not waited for once more for each of their partitions.
@@ -263,7 +270,12 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    async fn new(caller: &'a Caller<'a>, topic: &str) -> Result<Self> {
+    async fn new(caller: &'a Caller<'a>, topic: &str, decodes: bool) -> Result<Self> {
+        let decodes = decodes && view::coordinator_of(topic).is_none();
+        let decoding = match caller.console.schemas.get() {
+            Some(schemas) if decodes => Some(Arc::new(Decoding::new(caller, schemas).await)),
+            _ => None,
+        };
         let place = timeout(
             MAX_READ_TIME,
             Arc::clone(&caller.console.readers).acquire_owned(),
@@ -277,6 +289,7 @@ impl<'a> Reader<'a> {
         Ok(Reader {
             caller,
             topic: topic.into(),
+            decoding,
             place: Arc::new(place),
             silent: Default::default(),
         })
@@ -301,15 +314,15 @@ impl<'a> Reader<'a> {
             let chunk = self.fetch(partition, offset, max_bytes).await?;
             let (mut taken, topic, search) =
                 (scan.clone(), Arc::clone(&self.topic), search.clone());
+            let decoding = self.decoding.clone();
             *scan = self
                 .blocking(move || {
                     let row = |entry: &Entry| -> Value {
                         view::row(&topic, partition, entry, Detail::Row)
                     };
                     let keep = Detail::Row.keep(&topic);
-                    taken.take(&chunk, (search.as_deref(), keep), &row, &|| {
-                        clock::now() >= deadline
-                    });
+                    let reading = (search.as_deref(), keep, decoding.as_deref());
+                    taken.take(&chunk, reading, &row, &|| clock::now() >= deadline);
                     taken
                 })
                 .await?;

@@ -4,12 +4,12 @@
 //! window before the end of what is left. If the answer does not reach that end, the window is made narrower.
 
 use std::ops::{ControlFlow, Range};
+use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_record_formats::search::Search;
-use highwater_storage::record_batch::Keep;
 use serde_json::Value;
 
-use super::batches::{Batch, Chunk, Entry};
+use super::batches::{Batch, Chunk, Entry, Reading};
 
 /// The size of the first fetch. Each further one is twice as large, up to the maximum.
 const FIRST_FETCH_BYTES: i32 = 32 << 10;
@@ -84,7 +84,7 @@ impl Scan {
     pub(super) fn take(
         &mut self,
         chunk: &Chunk,
-        reading: (Option<&Search>, Keep),
+        reading: Reading<'_>,
         row: &dyn Fn(&Entry) -> Value,
         is_late: &dyn Fn() -> bool,
     ) {
@@ -131,16 +131,19 @@ impl Scan {
     fn take_batch(
         &mut self,
         batch: &Batch,
-        reading: (Option<&Search>, Keep),
+        reading: Reading<'_>,
         row: &dyn Fn(&Entry) -> Value,
         is_late: &dyn Fn() -> bool,
     ) -> ControlFlow<()> {
         let is_filter = reading.0.is_some_and(Search::is_filter);
-        let gives_up = || is_filter && is_late();
+        // Decoding is as slow as a filter. At the first record with a schema, the batch is begun again in slices.
+        let is_slow = || is_filter || reading.2.is_some_and(|it| it.is_used.load(Relaxed));
+        let is_sliced = is_slow();
+        let gives_up = || is_slow() && (!is_sliced || is_late());
         let all = batch.header.base_offset..batch.header.next_offset();
         loop {
             let Range { start, end } = all.start.max(self.rest.start)..all.end.min(self.rest.end);
-            let width = if is_filter { self.slice } else { i64::MAX }.min(end - start);
+            let width = if is_sliced { self.slice } else { i64::MAX }.min(end - start);
             if width <= 0 {
                 break;
             }
@@ -193,7 +196,7 @@ impl Scan {
 mod tests {
     use bytes::Bytes;
     use highwater_record_formats::search::Place;
-    use highwater_storage::record_batch::{Record, RecordBatchBuilder};
+    use highwater_storage::record_batch::{Keep, Record, RecordBatchBuilder};
 
     use super::*;
 
@@ -275,7 +278,7 @@ mod tests {
                 while let Some((offset, max_bytes)) = scan.next_fetch() {
                     scan.take(
                         &fetch(&log, offset, max_bytes),
-                        (search.as_ref(), Keep::default()),
+                        (search.as_ref(), Keep::default(), None),
                         &|_| Value::Null,
                         &|| is_late,
                     );
@@ -332,7 +335,7 @@ mod tests {
                 let (offset, max_bytes) = scan.next_fetch().unwrap();
                 scan.take(
                     &fetch(&log, offset, max_bytes),
-                    (Some(&search), Keep::default()),
+                    (Some(&search), Keep::default(), None),
                     &|_| Value::Null,
                     &is_late,
                 );
@@ -357,7 +360,12 @@ mod tests {
             bytes: Bytes::new(),
             aborted: None,
         };
-        scan.take(&chunk, (None, Keep::default()), &|_| Value::Null, &|| false);
+        scan.take(
+            &chunk,
+            (None, Keep::default(), None),
+            &|_| Value::Null,
+            &|| false,
+        );
         assert_eq!((scan.next_fetch(), scan.rest()), (None, 5..9));
     }
 }

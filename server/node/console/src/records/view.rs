@@ -9,6 +9,7 @@ use highwater_storage::record_batch::{BatchFate, Field, Keep, KeptRecord};
 use serde_json::{Value, json};
 
 use super::batches::{Entry, Kind};
+use super::decoding::Outcome;
 use crate::base64;
 
 /// How much of a record is sent.
@@ -71,6 +72,17 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
         shown.unwrap_or_default()
     };
     (row["key"], row["value"]) = (kept(&record.key), kept(&record.value));
+    for (name, outcome) in ["key", "value"].into_iter().zip(&entry.outcomes) {
+        match outcome {
+            Some(Outcome::Json(id, json)) => {
+                row[name]["schema_id"] = json!(id);
+                row[name]["decoded"] = field(&json.start, json.size, max_bytes);
+            }
+            Some(Outcome::Failed(reason)) => row[name]["undecoded"] = json!(reason),
+            Some(Outcome::MaybePlain(reason)) => row[name]["maybe_plain"] = json!(reason),
+            None => {}
+        }
+    }
     row["header_count"] = record.header_count.into();
     let headers = record.headers.iter();
     row["headers"] = headers
@@ -121,7 +133,7 @@ fn kind_name(kind: Kind) -> &'static str {
     }
 }
 
-fn coordinator_of(topic: &str) -> Option<CoordinatorKind> {
+pub(super) fn coordinator_of(topic: &str) -> Option<CoordinatorKind> {
     match topic {
         GROUP_METADATA_TOPIC => Some(CoordinatorKind::Group),
         TRANSACTION_STATE_TOPIC => Some(CoordinatorKind::Transaction),

@@ -24,6 +24,7 @@ pub const CONSOLE: &str = concat!(
     include_str!("page/topics.js"),
     include_str!("page/groups.js"),
     include_str!("page/cluster.js"),
+    include_str!("page/schemas.js"),
     include_str!("page/console.js"),
     "</script>\n</body>\n</html>\n"
 );

@@ -105,7 +105,7 @@ function likelyFormats(bytes) {
 function commonFormat(fields) {
   const given = fields.filter(Boolean);
   if (![2, 4, 8].includes(given[0]?.size) || given.some(field => field.size !== given[0].size)) return 'auto';
-  const guesses = given.map(field => fromBase64(field.base64)).map(bytes => textOf(bytes) === null && likelyFormats(bytes)[0]);
+  const guesses = given.filter(field => !('schema_id' in field || field.undecoded)).map(field => fromBase64(field.base64)).map(bytes => textOf(bytes) === null && likelyFormats(bytes)[0]);
   return ['integer', 'double'].find(format => 2 * guesses.filter(guess => guess === format).length > given.length) || 'auto';
 }
 
@@ -116,14 +116,15 @@ const markedParts = parts => parts.map((part, at) => at % 2 ? h('mark', null, pa
 function bytesView(given, format, isWhole, found = []) {
   if (given === null) return h('span', {class: 'quiet'}, 'null');
   if (given.size === 0) return h('span', {class: 'quiet'}, 'empty');
-  const shown = given.decoded && format !== 'hex' ? given.decoded : given;
+  const hasSchema = 'schema_id' in given;
+  const shown = given.decoded && format !== 'hex' && !(hasSchema && format in DECODERS) ? given.decoded : given;
   const all = fromBase64(shown.base64);
-  const schema = given.decoded ? null : schemaId(all);
+  const schema = given.decoded && !hasSchema ? null : schemaId(all);
   const bytes = schema && format !== 'hex' ? all.subarray(5) : all;
   let length = all.length;
   const text = format === 'hex' ? null : textOf(bytes, length < shown.size);
   const how = {hasSchema: Boolean(schema), missing: shown.size - length, isGuess: format === 'auto', isWhole};
-  const candidates = format in DECODERS ? [format] : how.isGuess && text === null ? likelyFormats(all) : [];
+  const candidates = format in DECODERS ? [format] : how.isGuess && text === null ? likelyFormats(all).filter(each => !given.undecoded || each === 'protobuf') : [];
   const [kind, decoded] = candidates.reduce((first, each) => first || DECODERS[each](all, how), null) || [];
   const json = text !== null && (format === 'json' || (format === 'auto' && isWhole)) ? indented(text) : null;
   let content = decoded ?? json ?? text ?? (format === 'text' ? new TextDecoder().decode(bytes) : null);
@@ -132,12 +133,14 @@ function bytesView(given, format, isWhole, found = []) {
     length = Math.min(length, isWhole ? MAX_HEX_BYTES : 64);
     content = (isWhole ? hexDump : hex)(all.subarray(0, length));
   }
-  const isExcerpt = found.length > 0 && text !== null && !kind && shown === given;
+  const isExcerpt = found.length > 0 && text !== null && !kind && shown === (hasSchema ? given.decoded : given);
   const isCut = length < shown.size && !isExcerpt;
   const isNot = format === 'json' ? json === null && length === shown.size : format in DECODERS && !kind && format !== 'uuid';
+  const isPlain = kind && kind !== 'Protobuf';
+  const reason = given.undecoded || (!(isPlain && (format !== 'auto' || kind === 'UUID')) && given.maybe_plain);
   const marks = [
-    schema && !(kind && kind !== 'Protobuf') && badge('info', '', `schema id ${schema}`),
-    shown !== given && badge('', '', 'decoded'),
+    (hasSchema || schema) && !isPlain && badge('info', '', `schema id ${given.schema_id ?? schema}`),
+    shown !== given && !hasSchema && badge('', '', 'decoded'),
     kind && badge('', '', kind),
     isHex && format !== 'hex' && badge('', '', 'hex'),
     isNot && badge('warn', '', `not ${FORMATS.find(([name]) => name === format)[1]}`),
@@ -149,5 +152,6 @@ function bytesView(given, format, isWhole, found = []) {
   else if (found.length) parts = content.includes(found[1]) ? content.split(found[1]).flatMap((part, at) => at ? [found[1], part] : [part]) : ['', content];
   const isDump = isHex && isWhole;
   return h('div', {class: 'bytes'}, marks.length ? h('div', {class: 'marks'}, marks) : null,
-    h('pre', {class: isDump ? 'dump' : null, tabindex: isDump ? 0 : null}, markedParts(parts), isCut && !isDump ? '…' : null));
+    h('pre', {class: isDump ? 'dump' : null, tabindex: isDump ? 0 : null}, markedParts(parts), isCut && !isDump ? '…' : null),
+    reason && h('p', {class: 'reason small quiet'}, isPlain ? 'Not decoded with a schema: ' : 'Not decoded: ', named(reason)));
 }

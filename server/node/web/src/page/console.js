@@ -52,6 +52,7 @@ addEventListener('popstate', () => render(true));
       Object.assign(about, await call('about', {}));
       say(byId('node'), `node ${about.node_id}${about.principal ? ` as ${about.principal}` : ''}`);
       say(byId('about'), `Cluster ${about.cluster_id} · Highwater ${about.version} (${about.commit})`);
+      if (about.has_schemas) views.splice(2, 0, ['Schemas', {view: 'schemas'}, subjectsPage, 'subject', subjectPage]);
       watchHealth();
       break;
     } catch (error) {

@@ -79,7 +79,7 @@ function recordsCard(topic, query) {
   const step = button('step', 'Stop', () => running ? running.abort() : read());
   const more = button('more', 'More', () => running || read());
   const holder = h('div');
-  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, drawnLayout, running = null;
+  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, undecoded, drawnLayout, running = null;
 
   const offerFields = () => { offer(offset, start.value === 'offset'); offer(time, start.value === 'time'); };
   /** What the columns depend on. */
@@ -101,7 +101,7 @@ function recordsCard(topic, query) {
       : asked.search ? `${numberText(found)} found in ${numberText(passed)} of ${plural(passed + left, 'offset')}`
         : `${plural(found, 'record')}${left ? `, ${plural(left, 'offset')} to go` : ''}`;
     const how = !asked.search || !asked.cursors ? '' : isFilter ? ', by a filter on JSON' : ', as a text search';
-    say(status, `${state}${counts}${how}${isInOrder ? '' : '. The records are in the order found, not in timestamp order.'}`);
+    say(status, `${state}${counts}${how}${undecoded ? `. Some records were searched only as bytes (${undecoded})` : ''}${isInOrder ? '' : '. The records are in the order found, not in timestamp order.'}`);
     progress.hidden = !asked.search || isTail;
     progress.max = passed + left || 1;
     progress.value = passed + left ? passed : Number(Boolean(asked.cursors));
@@ -123,6 +123,7 @@ function recordsCard(topic, query) {
         const answer = await call('records', asked, own.signal);
         Object.assign(asked, {cursors: answer.cursors, topic_id: answer.topic_id});
         isFilter = answer.is_filter;
+        undecoded ||= asked.search && answer.undecoded;
         isInOrder &&= answer.in_order || isTail || answer.records.length === 0 || Object.keys(answer.cursors).length === 1;
         const problems = Object.entries(answer.problems);
         say(problem, problems.length ? `${plural(problems.length, 'partition')} could not be read. Partition ${problems[0].join(': ')}` : '');
@@ -156,7 +157,7 @@ function recordsCard(topic, query) {
       remember({start: start.value, at: from?.offset ?? from?.time, partition: asked.partition, search: search.value || null, in: search.value ? place.value : null, case: asked.ignore_case ? null : 1});
     }
     running?.abort();
-    [records, passed, left, found, isInOrder] = [[], 0, 0, 0, true];
+    [records, passed, left, found, isInOrder, undecoded] = [[], 0, 0, 0, true, null];
     say(problem, '');
     makeTable();
     read();

@@ -18,24 +18,30 @@ fn with_console() -> (ClusterOptions, u16) {
     (options, port)
 }
 
-fn send(port: u16, method_and_path: &str, body: &str) -> TcpStream {
+pub(crate) fn send(port: u16, method_and_path: &str, body: &str) -> TcpStream {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     let request = format!(
-        "{method_and_path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        "{method_and_path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(request.as_bytes()).unwrap();
     stream
 }
 
-fn answer(mut stream: TcpStream) -> String {
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
+pub(crate) fn response(mut stream: TcpStream) -> String {
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+/// The body of a response with status 200.
+pub(crate) fn answer(stream: TcpStream) -> String {
+    let answer = response(stream);
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     answer.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
-fn call(port: u16, name: &str, body: &Value) -> Value {
+pub(crate) fn call(port: u16, name: &str, body: &Value) -> Value {
     let sent = send(port, &format!("POST /console/{name}"), &body.to_string());
     serde_json::from_str(&answer(sent)).unwrap()
 }

@@ -1,5 +1,5 @@
-// Each page and action of the console, by keyboard alone: `node console.js URL BINARY BOOTSTRAP BROKERS [streams]`.
-// console.rs and streams.rs say what the brokers hold.
+// Each page and action of the console, by keyboard alone: `node console.js URL BINARY BOOTSTRAP BROKERS [streams|schemas]`.
+// console.rs, streams.rs and schemas.rs say what the brokers hold.
 'use strict';
 const {execFileSync, spawn} = require('node:child_process');
 const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, shows, until} = require('./browser');
@@ -68,6 +68,7 @@ async function refused(page, selector, text) {
 }
 
 async function overview(page) {
+  await shows(page, '#views', 'OverviewTopicsGroups');
   await shows(page, '#tiles', `Brokers active${brokers} of ${brokers}`, 'Topics6 and 2 internal', 'Partitions8 and ');
   await shows(page, '#controllers', brokers === '1' ? 'inside this process' : '127.0.0.1:');
   await shows(page, '#groups', MARKUP);
@@ -468,11 +469,95 @@ async function changes(page) {
   await refused(page, '.problem', 'There is no topic fresh.');
 }
 
+async function decodedRecords(page) {
+  await visit(page, {topic: 'orders', start: 'oldest'});
+  const expected = [
+    ['schema id 2"ab"', `schema id 1{"note":${JSON.stringify(MARKUP)},"total":10}`], ['schema id 1{"note":"by header","total":20}', 'and 26 more'],
+    ['KiB{"note":"a long note.'], ['schema id 4{"price":{"cents":99}}'], ['schema id 5{"total":'], ['03 e7 ff feNot decoded'], ['01 7e ffNot decoded'],
+  ];
+  for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
+  await look(page, 'decoded');
+  await visit(page, {topic: 'orders', search: 'total > 15 or price.cents = 99'});
+  await shows(page, '#records mark', '400\n99\n300\n20');
+  await shows(page, '#status', '4 found', 'searched only as bytes');
+  await screenshot(page, 'decoded-filter');
+  await visit(page, {topic: 'orders', search: '"ab"', in: 'key'});
+  await press(page, '#records a', '0 @ 0');
+  await shows(page, '#value', 'schema id 1', '\n  "total": 10\n}');
+  await screenshot(page, 'decoded-record');
+  await choose(page, '#key-format', 'hex');
+  await shows(page, '#key', '00 00 00 00 02 04 61 62');
+  const saved = await page.evaluate(async () => (await send('download', {topic: 'orders', partition: 0, offset: 0, key: true})).text());
+  check(saved === '\0\0\0\0\x02\x04ab', 'the download is not the raw key');
+
+  await visit(page, {topic: 'orders', start: 'tail'});
+  await shows(page, '#no-records:not([hidden])', 'No record');
+  await page.evaluate(() => call('produce', {topic: 'orders', value: btoa('\0\0\0\0\x01\x06now\x02')}));
+  await shows(page, '#records', '{"note":"now","total":1}');
+
+  for (const [search, ...parts] of [['', 'Long7', 'Long5000000021', 'Long33841506'], ['5000000021', 'Long5000000021'], ['33841506', 'Long33841506']]) {
+    await visit(page, {topic: 'longs', search});
+    await shows(page, '#records', ...parts);
+    check(!/schema|as bytes/.test(await page.$eval('.records', card => card.textContent)), 'a number is taken for a record with a schema');
+  }
+}
+
+async function subjects(page) {
+  await press(page, '#views a', 'Schemas');
+  await shows(page, '#subjects', MARKUP, 'orders-valueAVRO37BACKWARDREADWRITE');
+  await look(page, 'subjects');
+  await press(page, '#subjects-next');
+  await shows(page, '.pager', '51–100 of 10,000');
+  await fill(page, '#subjects-filter', 'orders-v');
+  await until(page, 'one subject', () => document.querySelectorAll('#subjects tr').length === 1);
+  await press(page, '#subjects a');
+  const changes = (...lines) => until(page, `the changes ${lines}`, text =>
+    [...document.querySelectorAll('del, ins')].map(line => line.textContent).join('') === text, lines.join(''));
+  const line = (sign, name) => `${sign}     {"name": "${name}", "type": ["null", "string"], "default": null}\n`;
+  await changes(line('-', 'coupon'), line('+', 'carrier'));
+  await shows(page, '#versions', 'version 26AVROsoft-deleted');
+  await look(page, 'subject');
+  await choose(page, '#from', '1');
+  await changes(line('+', 'carrier'));
+  await page.reload();
+  await changes(line('+', 'carrier'));
+  await choose(page, '#version', '1');
+  await shows(page, '#changes', 'are the same');
+  await visit(page, {subject: 'bills'});
+  await shows(page, '#schema', 'message Bill {\n  Money price = 1;');
+  await screenshot(page, 'subject-references');
+  await press(page, '#references a', 'money, version 1');
+  await shows(page, '#schema', 'int32 cents = 1;');
+  await visit(page, {subject: MARKUP});
+  await shows(page, '#schema', JSON.stringify(MARKUP));
+  await visit(page, {subject: 'money', version: 9});
+  await refused(page, '.problem', 'There is no version 9 of subject money.');
+  await visit(page, {subject: 'absent'});
+  await refused(page, '.problem', 'There is no subject absent.');
+}
+
+/** The changes between any two texts have both texts, and keep as many lines as can be kept. */
+const comparisons = page => page.evaluate(() => {
+  const verify = (before, after, kept) => {
+    const changes = lineChanges(before, after);
+    const linesOf = (...tags) => changes.filter(([tag]) => tags.includes(tag)).flatMap(([, lines]) => lines);
+    const isRight = `${linesOf('span', 'del')}|${linesOf('span', 'ins')}` === `${before}|${after}` && linesOf('span').length === kept;
+    if (!isRight) throw new Error(`wrong changes from ${before.slice(0, 9)} to ${after.slice(0, 9)}`);
+  };
+  const common = (a, b) => !a.length || !b.length ? 0 : a[0] === b[0] ? 1 + common(a.slice(1), b.slice(1)) : Math.max(common(a.slice(1), b), common(a, b.slice(1)));
+  const texts = Array.from({length: 81}, (_, number) => [...number.toString(3).slice(1)]);
+  for (const before of texts) for (const after of texts) verify(before, after, common(before, after));
+  const wide = changed => schemaLines({text: JSON.stringify({fields: Array.from({length: 5000}, (_, at) => ({name: `f${at}`, type: at < changed ? 'long' : 'int'}))})});
+  verify(wide(0), wide(1500), 3504);
+  verify(wide(0), wide(1501), 0);
+});
+
 run(async browser => {
   const page = await open(browser, url);
   await press(page, '.skip');
   check(await page.evaluate(() => document.activeElement.id) === 'main', 'the first link does not lead past the header');
-  const parts = scenario === 'streams' ? [streamsGroups] : [overview, records, oddRecords, realRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, unknownLag, changes];
+  const parts = {streams: [streamsGroups], schemas: [decodedRecords, subjects, comparisons]}[scenario]
+    || [overview, records, oddRecords, realRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, unknownLag, changes];
   for (const part of parts) {
     await part(page);
     seen(part.name);

@@ -8,5 +8,6 @@ mod console;
 mod faults;
 mod pages;
 mod playground;
+mod schemas;
 mod streams;
 mod support;

@@ -11,8 +11,9 @@ use crate::process::{Running, highwater, reserve_port, stderr, tool};
 
 const AUTHORIZER: &str =
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-const READS: [&str; 9] = [
+const READS: [&str; 12] = [
     "members", "settings", "log-dirs", "acls", "users", "quotas", "records", "record", "download",
+    "subjects", "subject", "schema",
 ];
 const WRITES: [&str; 7] = [
     "alter-topic",

@@ -1,5 +1,7 @@
 //! A record: the path of its message, and the payload.
 
+use serde_json::{Deserializer, Value as Input};
+
 use super::*;
 
 impl Schema {
@@ -20,10 +22,15 @@ impl Schema {
     pub(crate) fn encode(&self, json: &str, name: Option<&str>) -> Result<Vec<u8>> {
         let first = self.files[0].message_type.first().map(Message::name);
         let kind = self.kind(name.or(first).ok_or("the schema has no message")?)?;
-        let mut json = serde_json::Deserializer::from_str(json);
-        let message = Dynamic::deserialize(kind.clone(), &mut json);
-        let message = message.and_then(|it| json.end().map(|()| it));
-        let payload = message.map_err(|it| it.to_string())?.encode_to_vec();
+        let mut input = serde_json::from_str(json).map_err(|it| it.to_string())?;
+        let root = Kind::Message(kind.clone());
+        reread_floats(&mut input, &Json::parse(json)?, Some(root));
+        let message = Dynamic::deserialize(kind.clone(), input).map_err(|cause| {
+            // Only an error from reading the text has a line and a column.
+            let placed = Dynamic::deserialize(kind.clone(), &mut Deserializer::from_str(json));
+            placed.err().unwrap_or(cause).to_string()
+        });
+        let payload = message?.encode_to_vec();
         let mut path = Vec::from_iter(kind.path().chunks(2).map(|it| it[1] as u64));
         if path != [0] {
             path.insert(0, path.len() as u64);
@@ -63,4 +70,40 @@ impl Schema {
         }
         Some(name)
     }
+}
+
+/// serde_json rounds floats inexactly. What a double would change goes to prost-reflect as a string.
+fn reread_floats(input: &mut Input, json: &Json, kind: Option<Kind>) {
+    match (input, json) {
+        (Input::Array(all), Json::Array(items)) => {
+            std::iter::zip(all, items).for_each(|it| reread_floats(it.0, it.1, kind.clone()));
+        }
+        (Input::Object(all), _) => all.iter_mut().for_each(|(key, it)| {
+            let kind = field_kind(kind.as_ref(), json, key);
+            reread_floats(it, json.get(key).unwrap_or(&Json::Null), kind);
+        }),
+        (input, Json::Number(text)) if input.is_f64() => {
+            let double = text.parse().unwrap_or(f64::INFINITY);
+            *input = match field_kind(kind.as_ref(), json, "value").or(kind) {
+                Some(Kind::Float) if text.parse().is_ok_and(f32::is_finite) => text[..].into(),
+                None | Some(Kind::Float | Kind::Double | Kind::Message(_)) => double.into(),
+                Some(Kind::String | Kind::Bytes) => return,
+                _ if double.abs() < 2_f64.powi(53) => double.into(),
+                _ => text.trim_end_matches(".0").into(),
+            };
+        }
+        _ => {}
+    }
+}
+
+/// The type of `key` in `json`, which is a message, an `Any` or a map.
+fn field_kind(of: Option<&Kind>, json: &Json, key: &str) -> Option<Kind> {
+    let (of, url) = (of?.as_message()?, json.get("@type").and_then(Json::as_str));
+    let url = url.filter(|_| of.full_name() == "google.protobuf.Any");
+    let packed = url.and_then(|it| of.parent_pool().get_message_by_name(it.rsplit('/').next()?));
+    let of = packed.as_ref().unwrap_or(of);
+    let field = of.get_field_by_name(if of.is_map_entry() { "value" } else { key });
+    let field = field.or_else(|| of.get_field_by_json_name(key));
+    let extension = || Some(of.get_extension_by_json_name(key)?.kind());
+    field.map(|it| it.kind()).or_else(extension)
 }

@@ -507,3 +507,37 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn numbers_are_encoded_exactly_or_refused() {
+    let schema = proto3("import 'google/protobuf/wrappers.proto'; import 'google/protobuf/any.proto';
+        import 'google/protobuf/struct.proto';
+        message M { oneof o { double d = 1; float f = 2; int64 i = 3; string s = 4; N n = 5;
+            google.protobuf.FloatValue w = 6; google.protobuf.Any a = 7; google.protobuf.Value v = 8; } }
+        message N { map<string, float> m = 1; repeated double r = 2; }");
+    let copy = |json: &str| schema.decode(&schema.encode(json, None)?, 999);
+    for json in [
+        r#"{"d":945.2706955539223}"#,
+        r#"{"d":1.7976931348623157e308}"#,
+        r#"{"f":3.4028235e38}"#,
+        r#"{"v":[945.2706955539223]}"#,
+        r#"{"n":{"m":{"key":3.4028235e38},"r":[3.4028235e38,-0.0]}}"#,
+        r#"{"a":{"@type":"type.googleapis.com/M","f":3.4028235e38}}"#,
+    ] {
+        assert_eq!(copy(json).as_deref(), Ok(json));
+    }
+    assert_eq!(
+        copy(r#"{"i":9007199254740993.0}"#).unwrap(),
+        r#"{"i":9007199254740993}"#
+    );
+    for json in [
+        r#"{"i":9007199254740993.5}"#,
+        r#"{"i":-9223372036854775809}"#,
+        r#"{"f":3.5e38}"#,
+        r#"{"s":1e30}"#,
+    ] {
+        assert!(copy(json).is_err(), "{json}");
+    }
+    assert!(copy(r#"{"w":-3.4028235e38}"#).is_ok());
+    assert!(copy(r#"{"i":true}"#).unwrap_err().contains("column 9"));
+}

@@ -1,8 +1,8 @@
-//! Converts Avro's binary encoding to JSON. Unions get no wrapper, so a path has only fields.
+//! Converts Avro's binary encoding to JSON. Only ambiguous unions get a wrapper.
 
 use prost_reflect::{bytes::Buf, prost::encoding::decode_varint};
 
-use super::{Id, Kind, Node, Schema, check_depth, within};
+use super::{Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
 use crate::{Result, json::quoted};
 
 /// A null takes no bytes, so a tiny record can hold billions. Its JSON is limited by its own size.
@@ -33,7 +33,11 @@ impl<'a> Decoder<'a> {
         match &schema.nodes[id].kind {
             Kind::Union(ids) => {
                 let id = ids[self.below(ids.len(), "the union's branch")?];
+                let branch = &schema.nodes[id];
+                let is_wrapped = branch.keyword != "null" && is_ambiguous(&schema.nodes, ids);
+                json.extend(is_wrapped.then(|| format!("{{{}:", quoted(&branch.label()))));
                 self.any(schema, id, depth, json)?;
+                json.extend(is_wrapped.then_some('}'));
             }
             Kind::Record => {
                 json.push('{');

@@ -3,7 +3,7 @@
 use indexmap::IndexMap;
 use prost_reflect::prost::encoding::encode_varint;
 
-use super::{Fields, Id, Kind, Node, Schema, check_depth, within};
+use super::{Fields, Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
 use crate::{Result, Work, json::Json, json::Object};
 
 impl Schema {
@@ -129,10 +129,11 @@ impl Encoder<'_> {
         // The 50 steps pay for the memory of an entry in `chosen`.
         self.work.spend(ids.len() * cost + 50 * keys.min(1))?;
         let mut tries = Vec::new();
+        let if_wrapped = (usize::from(!is_ambiguous(self.nodes, ids)), 0);
         for (index, node) in ids.iter().map(|id| &self.nodes[*id]).enumerate() {
             // Avro's JSON encoding names the branch, as in `{"string": "x"}`.
             let wrapped = (self.is_input && keys == 1).then(|| json.get(&node.label()));
-            tries.extend(wrapped.flatten().map(|value| ((1, 0), index, value)));
+            tries.splice(..0, wrapped.flatten().map(|it| (if_wrapped, index, it)));
             tries.push((distance(node, json, keys), index, json));
         }
         // A default takes the first branch that fits, but a string must not become a float.
@@ -153,7 +154,12 @@ impl Encoder<'_> {
             self.data.truncate(start);
             self.work.spend(1)?;
         }
-        Err(first_error.unwrap_or_else(|| "the union is empty".to_owned()))
+        let mut error = first_error.ok_or("the union is empty")?;
+        if self.is_input && !error.contains("; the union has ") {
+            let labels = Vec::from_iter(ids.iter().map(|id| self.nodes[*id].label()));
+            error += &format!("; the union has {:.500}", labels.join(", "));
+        }
+        Err(error)
     }
 
     fn long(&mut self, value: i64) {

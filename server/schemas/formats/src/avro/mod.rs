@@ -85,6 +85,17 @@ impl Node {
     }
 }
 
+/// Whether two branches of a union are the same kind of JSON, so that a value must name its branch.
+fn is_ambiguous(nodes: &[Node], branches: &[Id]) -> bool {
+    let kind = |id: Id| match (nodes[id].keyword.as_str(), nodes[id].logical_type()) {
+        ("int" | "long" | "float" | "double", _) | (_, Some("decimal")) => "number",
+        ("bytes" | "fixed" | "enum", _) => "string",
+        ("record" | "error", _) => "map",
+        (keyword, _) => keyword,
+    };
+    (1..branches.len()).any(|at| (0..at).any(|it| kind(branches[it]) == kind(branches[at])))
+}
+
 /// Prefixes the path in an error message with the enclosing `field`. A very long path is cut.
 fn within(message: String, field: &str) -> String {
     match message.strip_prefix("field `") {

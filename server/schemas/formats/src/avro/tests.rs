@@ -333,16 +333,24 @@ fn encoding_fills_defaults_and_chooses_the_branch_that_loses_nothing() {
     let records = format!("[{},{}]", one("'int','default':1"), record("x.Q", &[]));
     for (schema, sent, read) in [
         ("['null','string']", "{'string':'x'}", "'x'"),
-        ("['float','double']", "0.123456789012", "0.123456789012"),
-        ("['double','long']", "9007199254740993", "9007199254740993"),
+        (
+            "['float','double']",
+            "0.123456789012",
+            "{'double':0.123456789012}",
+        ),
+        (
+            "['double','long']",
+            "9007199254740993",
+            "{'long':9007199254740993}",
+        ),
         ("['double','string']", "'1'", "'1'"),
         (
             "['int',{'type':'map','values':'int'}]",
             "{'int':1}",
             "{'int':1}",
         ),
-        (&records, "{}", "{}"),
-        (&records, "{'R':{}}", "{'a':1}"),
+        (&records, "{}", "{'x.Q':{}}"),
+        (&records, "{'R':{}}", "{'R':{'a':1}}"),
         (MONEY, "'1.500'", "1.50"),
         (MONEY, "1e2", "100.00"),
         (&one(&format!("{MONEY},'default':'0'")), "{}", "{'a':0.48}"),
@@ -446,7 +454,8 @@ fn similar_branches_are_not_tried_exponentially_often() {
         .map(|(name, kind)| record(name, &[("n", "['null','A','B']"), ("v", kind)]));
     let schema = parse(&format!("[{a},{b}]"));
     let json = "{'n':".repeat(60) + "null" + &",'v':'x'}".repeat(60);
-    assert_eq!(round_trip(&schema, &json), q(&json));
+    let wrapped = json.replace('{', "{'B':{").replace('}', "}}");
+    assert_eq!(round_trip(&schema, &json), q(&wrapped));
     assert_has(
         &schema.encode(&q(&json.replace("null", "1"))).unwrap_err(),
         "does not fit",
@@ -530,4 +539,25 @@ fn a_tiny_record_cannot_become_huge_json() {
     assert!(nulls.decode(&[0xfe, 0x7f, 0], 1 << 30).is_ok());
     let huge = nulls.decode(&[0xfe, 0xff, 0xff, 0x7f, 0], 1 << 30);
     assert!(huge.unwrap_err().contains("longer than 2102152 bytes"));
+}
+
+#[test]
+fn branches_that_look_alike_are_named_and_copied() {
+    let [a, b] = ["Created", "Deleted"].map(|name| record(name, &[("id", "'int'")]));
+    let schema = parse(&format!(
+        "['null',{{'type':'map','values':{a}}},'Created',{b}]"
+    ));
+    for (json, data) in [
+        ("null", &[0][..]),
+        ("{'map':{}}", &[2, 0]),
+        ("{'Created':{'id':1}}", &[4, 2]),
+        ("{'Deleted':{'id':1}}", &[6, 2]),
+    ] {
+        assert_eq!(schema.decode(data, 99), Ok(q(json)));
+        assert_eq!(schema.encode(&q(json)).unwrap(), data);
+    }
+    assert_has(
+        &schema.encode("1").unwrap_err(),
+        "null, map, Created, Deleted",
+    );
 }

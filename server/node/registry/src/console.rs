@@ -68,6 +68,9 @@ impl Schemas for Shown {
 
     fn decoder(&self) -> Decode {
         let mut decoder = Decoder::new(self.cached());
+        // The console runs two decoders at once, and their records need memory too.
+        let share = |it: Arc<Registry>| it.replica.account.memory.measure_free() / 5 * 2;
+        decoder.max_memory = self.0.upgrade().map(share);
         Box::new(move |data, header, max_bytes| {
             let decoded = decoder.decode(data, header, max_bytes)?;
             Some(decoded.map(|it| (it.id, it.json)).map_err(|it| it.reason))

@@ -10,9 +10,8 @@ use crate::state::{Link, Subjects, Version};
 pub const KEY_HEADER: &str = "__key_schema_id";
 pub const VALUE_HEADER: &str = "__value_schema_id";
 
-/// Limits on estimated memory: of one parsed schema, and of those that are kept beside it.
+/// The limit on the estimated memory of a decoder's or an encoder's parsed schemas.
 const MAX_SCHEMA_BYTES: usize = 128 << 20;
-const CACHE_BYTES: usize = 64 << 20;
 /// The least that a cached schema or failure counts for.
 const MIN_ENTRY_BYTES: usize = 16 << 10;
 
@@ -22,6 +21,8 @@ pub struct Decoder {
     subjects: Subjects,
     cache: std::collections::HashMap<(i32, uuid::Uuid), Result<(Schema, usize)>>,
     cached_bytes: usize,
+    /// Replaces the default limit on the memory of parsed schemas.
+    pub max_memory: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -74,16 +75,18 @@ impl Decoder {
 
     fn decode_by(&mut self, version: &Version, data: &[u8], max: usize) -> Result<Decoded, String> {
         let key = (version.id, version.guid);
-        if self.cached_bytes > CACHE_BYTES && !self.cache.contains_key(&key) {
-            (self.cache, self.cached_bytes) = Default::default();
+        if !self.cache.contains_key(&key) {
+            let limit = self.max_memory.unwrap_or(MAX_SCHEMA_BYTES);
+            let free = limit.saturating_sub(self.cached_bytes);
+            let mut parsed = parse(&self.subjects, version, free);
+            if parsed.is_err() && self.cached_bytes > limit / 16 {
+                (self.cache, self.cached_bytes) = Default::default();
+                parsed = parse(&self.subjects, version, limit);
+            }
+            self.cached_bytes += parsed.as_ref().map_or(0, |it| it.1).max(MIN_ENTRY_BYTES);
+            self.cache.insert(key, parsed);
         }
-        let parsed = self.cache.entry(key).or_insert_with(|| {
-            let parsed = parse(&self.subjects, version);
-            let bytes = parsed.as_ref().map_or(0, |(_, bytes)| *bytes);
-            self.cached_bytes += bytes.max(MIN_ENTRY_BYTES);
-            parsed
-        });
-        let (schema, _) = parsed.as_ref().map_err(|error| error.message.clone())?;
+        let (schema, _) = self.cache[&key].as_ref().map_err(|it| it.message.clone())?;
         let json = schema.decode(data, max);
         Ok(Decoded {
             json: json.map_err(|cause| format!("schema {}: {cause}", version.id))?,
@@ -108,8 +111,8 @@ fn frame<'a>(data: &'a [u8], header: Option<&'a [u8]>) -> Option<(Link, [&'a [u8
     Some((Link::Id(i32::from_be_bytes(*id)), [rest, payload]))
 }
 
-fn parse(subjects: &Subjects, version: &Version) -> Result<(Schema, usize)> {
-    Parser::new(subjects, &version.subject, MAX_SCHEMA_BYTES).stored(version)
+fn parse(subjects: &Subjects, version: &Version, free: usize) -> Result<(Schema, usize)> {
+    Parser::new(subjects, &version.subject, free).stored(version)
 }
 
 /// Converts JSON to keys or values of one schema.
@@ -129,8 +132,9 @@ impl Encoder {
     ) -> Result<Self, String> {
         let found = subjects.find(subject, version.filter(|it| *it != -1), false);
         let version = found.map_err(|error| error.message)?;
+        let parsed = parse(subjects, version, MAX_SCHEMA_BYTES);
         Ok(Self {
-            schema: parse(subjects, version).map_err(|error| error.message)?.0,
+            schema: parsed.map_err(|error| error.message)?.0,
             id: version.id,
             message: message.map(str::to_owned),
         })

@@ -103,3 +103,26 @@ fn a_record_of_too_many_values_is_skipped() {
         );
     }
 }
+
+#[test]
+fn a_decoder_keeps_to_its_memory_and_makes_room() {
+    let mut it = Registry::default();
+    for id in [1, 2] {
+        it.store(
+            "a",
+            id,
+            id,
+            avro(json!({"type": "int", "x": id.to_string().repeat(900_000)})),
+        );
+    }
+    for (mebibytes, fits) in [(64, true), (32, false)] {
+        let mut decoder = Decoder::new(it.subjects.clone());
+        decoder.max_memory = Some(mebibytes << 20);
+        for id in [1, 2, 1] {
+            match decoder.decode(&[0, 0, 0, 0, id, 2], None, 9).unwrap() {
+                Ok(decoded) => assert!(fits && decoded.json == "1"),
+                Err(error) => assert!(!fits && error.reason.contains("memory")),
+            }
+        }
+    }
+}

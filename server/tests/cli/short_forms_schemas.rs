@@ -180,7 +180,11 @@ fn a_missing_permission_is_reported_once() {
             "acls --bootstrap-server {server} --add --allow-principal User:ANONYMOUS --operation Alter {resource}"
         ));
         let output = broker.try_with(line, b"");
-        assert_eq!(output.stdout, SEVEN.repeat(3).as_bytes());
+        let goes_on = resource == "--cluster";
+        assert_eq!(output.status.success(), goes_on);
+        assert_eq!(output.stdout == SEVEN.repeat(3).as_bytes(), goes_on);
+        let filtered = broker.try_with(&format!("{line} --filter total"), b"");
+        assert_eq!(filtered.status.success(), goes_on, "{filtered:?}");
         assert_eq!(stderr(&output).matches(cause).count(), 1, "{output:?}");
     }
 }
@@ -231,10 +235,59 @@ fn plain_numbers_cost_few_requests_and_messages_and_text_costs_none() {
         (requests.count(), stderr(&output).lines().count())
     };
     assert_eq!(consume("1"), (0, 1));
-    assert!(matches!(consume("4000"), (1..20, 2..=11)));
+    let output = run(&["consume", "t", "--decode", "-e", "-b", &server]);
+    assert_eq!(output.status.code(), Some(1));
     // This would fail if reading had created the topic.
     cluster
         .create_topic("_schemas", Some(1), None, &[])
         .unwrap();
     assert!(matches!(consume("4000"), (1..20, 2..=11)));
+}
+
+#[test]
+fn a_record_is_not_committed_while_the_schemas_are_unreadable() {
+    let broker = Broker::start(&format!(
+        "--topic t {BUILT_IN} --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+         --override allow.everyone.if.no.acl.found=true --override schema.registry.principal=User:registry"
+    ));
+    broker.run_with(
+        "produce t --raw",
+        format!("text\n{SEVEN}{SEVEN}").as_bytes(),
+    );
+    let output = broker.try_with("consume t -e --filter text", b"");
+    assert_eq!(stderr(&output), "Processed a total of 1 messages\n");
+    broker.assert_fails(
+        "consume t -e -g z --decode --filter total",
+        "Cannot read the schemas",
+    );
+    broker.run("topics create _schemas --config cleanup.policy=compact");
+    register(&broker, "order", 1, "AVRO", ORDER);
+    let server = broker.running.address("://");
+    broker.run(&format!(
+"acls --bootstrap-server {server} --add --allow-principal User:ANONYMOUS --operation Alter --topic _schemas"
+));
+    broker.assert_fails("consume t -e -g z --filter total", "Not authorized");
+    assert_eq!(broker.run("consume t -e -g z --no-decode"), SEVEN.repeat(2));
+}
+
+#[test]
+fn a_filter_finds_a_long_that_would_decode_and_text_from_a_utf16_file() {
+    let broker = broker(BUILT_IN);
+    register(&broker, "text", 2, "AVRO", r#""string""#);
+    broker.run_with("produce t --whole", &33_841_506_i64.to_be_bytes());
+    let text = "\u{feff}\"C:\\\\tmp\"\r\n".encode_utf16();
+    broker.run_with(
+        "produce t --schema text --whole",
+        &Vec::from_iter(text.flat_map(u16::to_le_bytes)),
+    );
+    for (filter, expected) in [
+        ("33841506", "\0\0\0\0\x02\x04ab\n"),
+        ("ab", "\"ab\"\n"),
+        (r"C:\\tmp", "\"C:\\\\tmp\"\n"),
+    ] {
+        assert_eq!(
+            broker.run(&format!("consume t -e --filter {filter}")),
+            expected
+        );
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, ensure};
 use highwater_cluster_client::admin::{ClientProperties, KafkaError, ResourceType, TopicPartition};
 use highwater_cluster_client::consumer::{Consumer, ConsumerConfig, Start, Subscription};
 use highwater_subjects::{KEY_HEADER, Subjects, TOPIC, VALUE_HEADER};
@@ -12,6 +12,7 @@ use crate::error::warn;
 
 /// The parts of a record that can have a schema, each with the header that can name it.
 pub(crate) const FIELDS: [(&str, &str); 2] = [("key", KEY_HEADER), ("value", VALUE_HEADER)];
+pub(crate) const UNREADABLE: &str = "Cannot read the schemas in the topic _schemas";
 /// The longest wait for a broker: enough for a failover, and less than a consumer group's session timeout.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -46,19 +47,14 @@ impl Schemas {
                         return Ok(true);
                     }
                 }
-                Err(_elapsed) => answer = Err(anyhow!("broker {} has not answered", node.id)),
+                Err(late) => answer = Err(late).context("a broker has not answered"),
             }
         }
         answer
     }
 
     /// Replays the new records of the topic, without creating it. Returns whether there were any.
-    pub(crate) async fn catch_up(&mut self) -> Result<bool, String> {
-        let read = Box::pin(self.read()).await;
-        read.map_err(|error| format!("Cannot read the schemas in the topic {TOPIC}: {error}"))
-    }
-
-    async fn read(&mut self) -> Result<bool> {
+    pub(crate) async fn catch_up(&mut self) -> Result<bool> {
         let (consumer, start) = (&mut self.consumer, self.next_offset);
         let bounds = timeout(TIMEOUT, async {
             // This fails at once if there is no such topic, whereas `bounds` would wait for it.

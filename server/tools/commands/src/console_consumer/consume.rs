@@ -91,7 +91,7 @@ pub(crate) async fn run(arguments: ConsumeArguments, out: &mut dyn Write) -> Res
     let fields = plan.formatter.takes_json(search.is_some());
     let choice = (arguments.decode || arguments.no_decode).then_some(arguments.decode);
     let mut selection = Selection {
-        decoding: Decoding::new(login, fields, choice),
+        decoding: Decoding::new(login, fields, choice, search.as_ref()),
         consumer: connect(console, &plan)?,
         searcher: search.as_ref().map(Searcher::new),
         timeout: console.common.timeout(),
@@ -202,7 +202,7 @@ impl Selection<'_> {
                 .next(self.timeout.map(|it| Instant::now() + it))
                 .await?
             {
-                if self.searcher.is_none() || self.select(&mut received.clone()).await.is_some() {
+                if self.searcher.is_none() || self.select(&mut received.clone()).await?.is_some() {
                     let records = earlier.entry(received.partition.clone()).or_default();
                     records.push_back(detached(received));
                     records.drain(..records.len().saturating_sub(count));
@@ -281,9 +281,13 @@ impl Source for Selection<'_> {
         Ok(received.map(|received| (received, None)))
     }
 
-    async fn select(&mut self, received: &mut Received) -> Option<SchemaIds> {
-        let ids = self.decoding.decode(received).await;
-        (self.last.is_some() || self.matches(received)).then_some(ids)
+    async fn select(&mut self, received: &mut Received) -> Result<Option<SchemaIds>> {
+        let ids = self.decoding.decode(received).await.inspect_err(|_| {
+            // Closing commits the position, which must not be past this record.
+            let position = (received.partition.clone(), received.fetched.record.offset);
+            self.consumer.seek(&[position].into());
+        })?;
+        Ok((self.last.is_some() || self.matches(received)).then_some(ids))
     }
 
     fn is_at_its_end(&self) -> bool {

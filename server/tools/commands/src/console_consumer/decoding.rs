@@ -6,16 +6,20 @@
 use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, stdout};
 
-use highwater_cluster_client::{admin::ClientProperties, consumer::Received};
+use anyhow::{Context as _, Error, Result, bail};
+use highwater_cluster_client::{admin::ClientProperties, admin::KafkaError, consumer::Received};
+use highwater_record_formats::search::{Search, Searcher};
+use highwater_storage::record_batch::FieldKind;
 use highwater_subjects::{Decoded, Decoder};
 
 use super::formatter::SchemaIds;
-use crate::schemas::{FIELDS, Schemas};
+use crate::schemas::{FIELDS, Schemas, UNREADABLE};
 use crate::{error::warn, printable};
 
 const MAX_JSON_BYTES: usize = 256 << 20;
 /// How many different reasons are reported for keys, and how many for values.
 const MAX_REASONS: usize = 10;
+const NO_TOPIC: &str = "UnknownTopicOrPartitionException";
 const HINT: &str = "add --decode for JSON. Cannot tell if the cluster runs the schema registry";
 
 /// The bootstrap servers and the client's properties.
@@ -29,25 +33,37 @@ pub(super) struct Decoding<'a> {
     fields: [bool; 2],
     /// `None` until the brokers have been asked whether they run the registry.
     is_on: Option<bool>,
+    /// Whether `--decode` was given.
+    is_demanded: bool,
+    search: Option<&'a Search>,
+    is_topic_missing: bool,
     /// Whether the current record may be newer than the last reading of the schemas.
     pub(super) is_stale: bool,
     reported: [BTreeSet<String>; 2],
 }
 
 impl<'a> Decoding<'a> {
-    pub(super) fn new(login: Login<'a>, fields: [bool; 2], is_on: Option<bool>) -> Self {
+    pub(super) fn new(
+        login: Login<'a>,
+        fields: [bool; 2],
+        is_on: Option<bool>,
+        search: Option<&'a Search>,
+    ) -> Self {
         Decoding {
             login,
             schemas: None,
             decoder: Decoder::default(),
             fields,
             is_on: is_on.or(stdout().is_terminal().then_some(true)),
+            is_demanded: is_on == Some(true),
+            search,
+            is_topic_missing: false,
             is_stale: true,
             reported: Default::default(),
         }
     }
 
-    pub(super) async fn decode(&mut self, received: &mut Received) -> SchemaIds {
+    pub(super) async fn decode(&mut self, received: &mut Received) -> Result<SchemaIds> {
         let (partition, record) = (&received.partition, &mut received.fetched.record);
         let mut ids = SchemaIds::default();
         for (index, field) in [&mut record.key, &mut record.value].into_iter().enumerate() {
@@ -65,7 +81,10 @@ impl<'a> Decoding<'a> {
                     // Like the prefix, the header describes bytes that are no longer there.
                     record.headers.retain(|it| it.key != header_key);
                 }
-                Err(reason) => {
+                Err(error) if self.is_fatal(&error) => bail!("{error:#} (--no-decode reads bytes)"),
+                Err(_) if self.is_topic_missing => {}
+                Err(error) => {
+                    let reason = format!("{error:#}");
                     let (reported, offset) = (&mut self.reported[index], record.offset);
                     if reported.len() < MAX_REASONS && reported.insert(reason.clone()) {
                         warn(&format!(
@@ -75,30 +94,52 @@ impl<'a> Decoding<'a> {
                 }
             }
         }
-        ids
+        Ok(ids)
     }
 
-    async fn json(&mut self, data: &[u8], id: Option<&[u8]>) -> Result<Option<Decoded>, String> {
-        if self.is_on == Some(false) || !Decoder::is_framed(data, id) {
+    /// A record's own fault is a `String`. A client that may not ask about the registry gets bytes.
+    fn is_fatal(&self, error: &Error) -> bool {
+        let is_usual = self.is_topic_missing || has_class(error, "ClusterAuthorizationException");
+        !error.is::<String>() && (self.is_demanded || self.search.is_some() && !is_usual)
+    }
+
+    async fn json(&mut self, data: &[u8], id: Option<&[u8]>) -> Result<Option<Decoded>> {
+        let is_plain = || id.is_none() && self.search.is_some_and(|it| is_sought(data, it));
+        if self.is_on == Some(false) || !Decoder::is_framed(data, id) || is_plain() {
             return Ok(None);
         }
         let schemas = match &mut self.schemas {
             Some(schemas) => schemas,
-            none => none.insert(Schemas::new(self.login.0, self.login.1).map_err(|it| it.message)?),
+            none => none.insert(Schemas::new(self.login.0, self.login.1)?),
         };
         if self.is_on.is_none() {
             let answer = Box::pin(schemas.is_built_in()).await;
             self.is_on = Some(matches!(answer, Ok(true)));
-            if !answer.map_err(|error| format!("{HINT}: {error}"))? {
+            if !answer.context(HINT)? {
                 return Ok(None);
             }
         }
         let mut decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
         let is_unknown = matches!(&decoded, Some(Err(it)) if it.is_unknown_schema);
-        if is_unknown && std::mem::take(&mut self.is_stale) && schemas.catch_up().await? {
-            self.decoder = Decoder::new(schemas.subjects.clone());
-            decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
+        if is_unknown && std::mem::take(&mut self.is_stale) {
+            let read = Box::pin(schemas.catch_up()).await;
+            self.is_topic_missing = matches!(&read, Err(it) if has_class(it, NO_TOPIC));
+            if read.context(UNREADABLE)? {
+                self.decoder = Decoder::new(schemas.subjects.clone());
+                decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
+            }
         }
-        decoded.transpose().map_err(|it| it.reason)
+        decoded.transpose().map_err(|it| Error::msg(it.reason))
     }
+}
+
+fn has_class(error: &Error, class: &str) -> bool {
+    matches!(error.downcast_ref::<KafkaError>(), Some(it) if it.class == class)
+}
+
+/// Whether all of `data` is the number or UUID that is searched for, and so has no schema.
+fn is_sought(data: &[u8], search: &Search) -> bool {
+    let mut searcher = Searcher::new(search);
+    searcher.take(FieldKind::Value, data, true);
+    matches!(&searcher.finish().unwrap_or_default().value[..], [a, _, b] if a.len() + b.len() == 0)
 }

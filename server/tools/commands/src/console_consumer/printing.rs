@@ -29,8 +29,8 @@ pub(super) trait Source {
 
     /// Decodes a record for printing, or returns `None` if it is not to be printed and counted. No signal interrupts
     /// this, because the record already counts as consumed.
-    async fn select(&mut self, _received: &mut Received) -> Option<SchemaIds> {
-        Some(SchemaIds::default())
+    async fn select(&mut self, _received: &mut Received) -> Result<Option<SchemaIds>> {
+        Ok(Some(SchemaIds::default()))
     }
 
     /// Whether `next` returned `None` because all records were read, rather than because of a timeout.
@@ -105,8 +105,10 @@ impl Printer<'_> {
                 Ok(None) => return terminate("no message in time"),
                 Err(error) => return terminate(&error.in_full()),
             };
-            let Some(ids) = source.select(&mut received).await else {
-                continue;
+            let ids = match source.select(&mut received).await {
+                Ok(Some(ids)) => ids,
+                Ok(None) => continue,
+                Err(error) => return End::Failed(error),
             };
             *count += 1;
             let written = self.formatter.write(&received, deliveries, ids, out);

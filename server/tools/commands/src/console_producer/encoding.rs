@@ -3,10 +3,11 @@
 use anyhow::{Error, Result, anyhow, ensure};
 use clap::Args;
 use highwater_cluster_client::producer::Record;
+use highwater_host::text::decode_text;
 use highwater_subjects::Encoder;
 
-use super::{Work, input::BYTE_ORDER_MARK};
-use crate::schemas::{FIELDS, Schemas};
+use super::Work;
+use crate::schemas::{FIELDS, Schemas, UNREADABLE};
 
 /// For the key and for the value.
 type Encoders = [Option<Encoder>; 2];
@@ -36,7 +37,7 @@ pub(super) async fn encoders(of: SchemaOptions, work: &Work) -> Result<Encoders>
         return Ok([None, None]);
     }
     let mut schemas = Schemas::new(&work.arguments.bootstrap_server, &work.properties)?;
-    schemas.catch_up().await.map_err(Error::msg)?;
+    (Box::pin(schemas.catch_up()).await).map_err(|it| anyhow!("{UNREADABLE}: {it}"))?;
     let encoder = |subject: Option<String>, version, message: Option<String>| {
         let new = |name| Encoder::new(&schemas.subjects, name, version, message.as_deref());
         subject.as_deref().map(new).transpose().map_err(Error::msg)
@@ -55,8 +56,8 @@ pub(super) fn encode(record: &mut Record, encoders: &Encoders, has_marker: bool)
         let (name, header) = FIELDS[index];
         let has_header = record.headers.iter().any(|(key, _)| key == header);
         ensure!(!has_header, "the header {header} would override the schema");
-        let json = str::from_utf8(bytes)?.trim_start_matches(BYTE_ORDER_MARK);
-        let encoded = (has_marker || json.trim() != "null").then(|| encoder.encode(json));
+        let json = decode_text(bytes).map_err(|(_, cause)| anyhow!(cause))?;
+        let encoded = (has_marker || json.trim() != "null").then(|| encoder.encode(&json));
         let misfit = |cause| anyhow!("the {name} does not fit the schema: {cause}");
         *field = encoded.transpose().map_err(misfit)?.map(Into::into);
     }

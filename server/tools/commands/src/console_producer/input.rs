@@ -7,7 +7,7 @@ use highwater_host::text::decode_text;
 
 use crate::error::warn;
 
-pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The characters of Windows-1252's bytes 0x80 to 0x9f. For the others it agrees with Unicode.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";

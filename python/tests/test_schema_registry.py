@@ -47,6 +47,17 @@ def test_a_schema_survives_the_killed_leader(cluster):
     assert [get(f"{url}/subjects") for url in cluster.schema_registry_urls] == [["after", "before"]] * 3
 
 
+def test_a_held_followers_registry_still_reads_and_writes(cluster):
+    with client(cluster.schema_registry_url) as registry:
+        assert registry.register_schema("before", TEXT) == 1
+    follower = cluster.state().partition("_schemas", 0).leader % 3 + 1
+    cluster.hold_follower("_schemas", 0, follower)
+    with client(cluster.schema_registry_urls[follower - 1]) as registry:
+        assert registry.register_schema("held", NUMBER) == 2
+        assert registry.get_subjects() == ["before", "held"]
+    assert follower not in cluster.state().partition("_schemas", 0).isr
+
+
 def test_a_paused_or_disconnected_brokers_registry_is_silent(cluster):
     paused, cut, _ = urls = cluster.schema_registry_urls
     cluster.pause_broker(1)

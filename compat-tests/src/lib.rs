@@ -16,6 +16,7 @@ pub mod faults;
 pub mod golden;
 pub mod groups;
 pub mod highwater;
+pub mod http;
 pub mod java_tools;
 pub mod node;
 pub mod own_tools;

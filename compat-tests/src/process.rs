@@ -9,7 +9,9 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use rustix::process::{
+    Pid, Resource, Signal, WaitId, WaitIdOptions, getrlimit, kill_process, setrlimit, waitid,
+};
 use socket2::{Domain, Socket, Type};
 
 /// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
@@ -186,6 +188,16 @@ pub(crate) fn poll_at_least_every<T>(
 #[track_caller]
 pub fn eventually<T>(limit: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
     poll(limit, probe).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
+}
+
+/// Thousands of connections need more than the usual 1,024.
+///
+/// # Errors
+/// When the limit cannot be changed.
+pub fn raise_open_file_limit() -> Result<()> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    Ok(setrlimit(Resource::Nofile, limit)?)
 }
 
 /// A port on 127.0.0.1 that nobody listens on, outside the range that outgoing connections take theirs from. This process

@@ -3,12 +3,9 @@
 use crate::load::PERCENTILES;
 use crate::product::Product;
 use crate::report::Report;
+use crate::workload::Workload;
 use crate::workloads::open_loop::{RATE, SHARES, figure_at};
 
-const ROWS: [(&str, &str); 2] = [
-    ("latency-curve", "One broker"),
-    ("cluster-latency-curve", "Three brokers"),
-];
 const LINES: [(Product, &str, &str); 2] = [
     (Product::Highwater, "Highwater", "#0b6bcb"),
     (Product::Kafka, "Apache Kafka", "#c2570c"),
@@ -50,10 +47,10 @@ impl Axis {
 }
 
 /// Returns `None` if the report has no latency curve.
-pub(crate) fn draw(report: &Report) -> Option<String> {
-    let rows = ROWS
+pub(crate) fn draw(report: &Report, workloads: &[Workload]) -> Option<String> {
+    let rows = workloads
         .iter()
-        .filter_map(|(workload, title)| draw_row(report, workload, title));
+        .filter_map(|workload| draw_row(report, workload.name, workload.chart_title?));
     let rows: Vec<String> = rows.collect();
     if rows.is_empty() {
         return None;
@@ -164,7 +161,8 @@ mod tests {
     #[test]
     fn a_curve_has_a_point_for_each_rate_that_its_product_reached_in_all_rounds() {
         let mut report = Report::default();
-        assert_eq!(draw(&report), None);
+        let plan = crate::plan::all();
+        assert_eq!(draw(&report, &plan), None);
         let mut section = Section::new("latency-curve", &[]);
         for (product, share, rate, p99_us) in [
             (Product::Highwater, 0.25, 100.0, 100.0),
@@ -181,7 +179,7 @@ mod tests {
         }
         report.push(section);
         // The axes span 100 to 1,000 requests per second, and 0.1 to 100 ms.
-        let svg = draw(&report).unwrap();
+        let svg = draw(&report, &plan).unwrap();
         assert!(
             svg.contains(r##""0,180 110,120 " fill="none" stroke="#0b6bcb""##),
             "{svg}"

@@ -119,7 +119,9 @@ impl Arguments {
     fn products(&self, workload: &Workload) -> Vec<Product> {
         let takes_part = |product: &Product| match product {
             Product::Highwater => true,
-            Product::Kafka => !self.goals || workload.goals.iter().any(Goal::needs_kafka),
+            Product::Kafka => {
+                workload.has_kafka && (!self.goals || workload.goals.iter().any(Goal::needs_kafka))
+            }
             Product::Floor => workload.has_floor,
         };
         self.product.iter().copied().filter(takes_part).collect()
@@ -142,12 +144,13 @@ fn main() -> Result<()> {
         !chosen.is_empty(),
         "no workload has such a name; see --list"
     );
+    let last_curve = chosen.iter().rfind(|it| it.chart_title.is_some());
     ensure!(
-        arguments.svg.is_none() || chosen.iter().any(|it| it.name.ends_with("latency-curve")),
+        arguments.svg.is_none() || last_curve.is_some(),
         "--svg needs one of the latency-curve workloads"
     );
     let warm_up = Duration::try_from_secs_f64(arguments.warm_up_seconds)?;
-    process::raise_open_file_limit()?;
+    compat_tests::process::raise_open_file_limit()?;
     let has_kafka = arguments.product.contains(&Product::Kafka);
     let mut runner = Runner::new(arguments.rate.is_none() && has_kafka);
     let mut report = Report::default();
@@ -189,7 +192,10 @@ fn main() -> Result<()> {
         }
         report.push(section);
         println!("{}", report.table(Some(workload.name), arguments.markdown));
-        if let Some((path, svg)) = arguments.svg.as_ref().zip(chart::draw(&report)) {
+        if let Some(path) = &arguments.svg
+            && last_curve.is_some_and(|last| last.name == workload.name)
+            && let Some(svg) = chart::draw(&report, &chosen)
+        {
             std::fs::write(path, svg)
                 .with_context(|| format!("cannot write {}", path.display()))?;
         }

@@ -15,8 +15,8 @@ use crate::workloads::groups::{self, Interval};
 use crate::workloads::real_clients::{self, CODECS, Client};
 use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{
-    clusters, distance, fetch, growth, idle, many_clients, open_loop, produce, restarts, share,
-    size,
+    clusters, distance, fetch, growth, idle, many_clients, open_loop, produce, restarts,
+    schema_registry, share, size,
 };
 
 const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
@@ -30,7 +30,7 @@ const OPEN_LOOP_SEARCH: RateSearch = RateSearch {
 pub(crate) fn all() -> Vec<Workload> {
     let parts = [
         one_broker(),
-        vec![latency_curve("latency-curve", Shared)],
+        vec![latency_curve("latency-curve", "One broker", Shared)],
         single_records(),
         clients_at_full_speed(Shared),
         transactions(Shared),
@@ -39,7 +39,11 @@ pub(crate) fn all() -> Vec<Workload> {
         groups(),
         tls(),
         three_brokers(),
-        vec![latency_curve("cluster-latency-curve", SharedCluster)],
+        vec![latency_curve(
+            "cluster-latency-curve",
+            "Three brokers",
+            SharedCluster,
+        )],
         clients_at_full_speed(SharedCluster),
         transactions(SharedCluster),
         share_groups(SharedCluster),
@@ -47,6 +51,7 @@ pub(crate) fn all() -> Vec<Workload> {
         sizes(),
         growth(),
         distances(),
+        vec![many_schemas()],
         without_goals(),
     ];
     parts.into_iter().flatten().collect()
@@ -199,12 +204,13 @@ fn clients_at_full_speed(setup: Setup) -> Vec<Workload> {
     clients.into_iter().flat_map(of_client).collect()
 }
 
-fn latency_curve(name: &'static str, setup: Setup) -> Workload {
+fn latency_curve(name: &'static str, title: &'static str, setup: Setup) -> Workload {
     let common = open_loop::SHARES.into_iter().filter(|share| *share < 1.0);
     let figures =
         common.flat_map(|share| PERCENTILES.map(|(name, _)| open_loop::figure_at(name, share)));
     Workload {
         rate_search: Some(OPEN_LOOP_SEARCH),
+        chart_title: Some(title),
         goals: figures
             .map(|name| at_most(name.leak(), 1.0, Kafka))
             .collect(),
@@ -431,6 +437,21 @@ fn distances() -> Vec<Workload> {
         .goal(at_least("throughput", 1.0, Kafka)),
     ];
     all.map(|workload| workload.rounds(1)).into()
+}
+
+fn many_schemas() -> Workload {
+    Workload {
+        has_kafka: false,
+        ..workload("schema-registry", Fresh, schema_registry::run)
+    }
+    .seconds(3.0)
+    .goal(at_most(schema_registry::EXTRA_TIME, 200.0, Unit))
+    .goal(at_most(schema_registry::EXTRA_MEMORY, 50.0, Unit))
+    .goal(at_least(
+        schema_registry::LOOK_UPS_OF_A_CORE,
+        20_000.0,
+        Unit,
+    ))
 }
 
 fn without_goals() -> Vec<Workload> {

@@ -3,7 +3,6 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::{Resource, getrlimit, setrlimit};
 
 pub(crate) const MIB: f64 = (1 << 20) as f64;
 
@@ -141,11 +140,4 @@ pub(crate) fn maps_segment_of(pids: &[u32], topic: &str) -> Result<bool> {
         }
     }
     Ok(false)
-}
-
-/// Thousands of connections need more than the usual 1,024.
-pub(crate) fn raise_open_file_limit() -> Result<()> {
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    Ok(setrlimit(Resource::Nofile, limit)?)
 }

@@ -30,6 +30,10 @@ pub(crate) struct Workload {
     pub(crate) rate_search: Option<RateSearch>,
     /// Whether the floor takes turns with the brokers.
     pub(crate) has_floor: bool,
+    /// False for a feature that Apache Kafka lacks.
+    pub(crate) has_kafka: bool,
+    /// The title of its row in the chart, if it measures a latency curve.
+    pub(crate) chart_title: Option<&'static str>,
     pub(crate) goals: Vec<Goal>,
     pub(crate) run: Box<Round>,
 }
@@ -46,6 +50,8 @@ pub(crate) fn workload(
         seconds: 10.0,
         rate_search: None,
         has_floor: false,
+        has_kafka: true,
+        chart_title: None,
         goals: Vec::new(),
         run: Box::new(run),
     }

@@ -11,6 +11,7 @@ pub(crate) mod open_loop;
 pub(crate) mod produce;
 pub(crate) mod real_clients;
 pub(crate) mod restarts;
+pub(crate) mod schema_registry;
 pub(crate) mod share;
 pub(crate) mod size;
 pub(crate) mod transactions;

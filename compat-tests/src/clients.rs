@@ -84,7 +84,7 @@ impl Client {
             Self::KafkaJs => {
                 let mut command = Command::new("node");
                 command
-                    .arg(node(&sources)?.join("client.js"))
+                    .arg(node(self.name(), &["client.js", "secure.js"])?.join("client.js"))
                     .env("KAFKAJS_NO_PARTITIONER_WARNING", "1");
                 command
             }
@@ -168,7 +168,11 @@ pub(crate) fn transactions_under_faults() -> Result<Command> {
     franz_go_program("faults")
 }
 
-fn franz_go_program(folder: &str) -> Result<Command> {
+/// The program in a folder below `clients/franz-go`.
+///
+/// # Errors
+/// When it does not build.
+pub fn franz_go_program(folder: &str) -> Result<Command> {
     let sources = client_sources("franz-go").join(folder);
     let files = ["main.go", "../go.mod", "../go.sum"].map(|file| sources.join(file));
     build_go(&format!("franz-go-{folder}"), &sources, &files).map(Command::new)
@@ -197,15 +201,14 @@ fn build_go(name: &str, sources: &Path, files: &[PathBuf]) -> Result<PathBuf> {
     Ok(folder.join("client"))
 }
 
-fn node(sources: &Path) -> Result<PathBuf> {
-    let files = [
-        "client.js",
-        "secure.js",
-        "package.json",
-        "package-lock.json",
-    ]
-    .map(|file| sources.join(file));
-    get_or_install(&keyed("kafkajs", &files)?, |folder| {
+/// A folder with a client's `scripts` and the packages that its lock file pins.
+///
+/// # Errors
+/// When they cannot be installed.
+pub fn node(name: &str, scripts: &[&str]) -> Result<PathBuf> {
+    let files = scripts.iter().chain(&["package.json", "package-lock.json"]);
+    let files = Vec::from_iter(files.map(|file| client_sources(name).join(file)));
+    get_or_install(&keyed(name, &files)?, |folder| {
         for file in &files {
             fs::copy(file, folder.join(file.file_name().context("a file name")?))?;
         }

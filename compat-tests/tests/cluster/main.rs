@@ -32,6 +32,7 @@ mod refusals;
 mod registration;
 mod replicas;
 mod restarts;
+mod schema_registry;
 mod share_consumer;
 mod share_groups;
 mod support;

@@ -1,0 +1,187 @@
+//! Who may use the registry: TLS, the login, ACLs, and requests that a foreign web page makes a browser send.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use compat_tests::cluster::{
+    Cluster, ClusterOptions, for_highwater_cluster, for_stopped_highwater_cluster,
+};
+use compat_tests::http::HttpClient;
+use compat_tests::security::{Tls, stores};
+use serde_json::json;
+
+use super::support::{
+    LISTENERS, MEDIA_TYPE, Registry, assert_refused, free_address, labelled, one_broker,
+    registration, three_brokers, tool,
+};
+
+const PRINCIPAL: &str = "schema.registry.principal";
+
+#[test]
+fn the_registry_has_the_tls_and_the_login_of_the_http_port() {
+    let token = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&token, "t0ken\n").unwrap();
+    let options = one_broker()
+        .set(LISTENERS, format!("https://{}", free_address()))
+        .set("http.ssl.keystore.location", stores::path("broker.pem"))
+        .set("http.bearer.token.file", token.path().display());
+    assert_login(&options, "Bearer t0ken", &["Bearer wrong"]);
+    // Beside a password, the token is only for monitoring.
+    let basic = |login| format!("Basic {}", BASE64_STANDARD.encode(login));
+    let options = options.set("http.password", "s3cret");
+    assert_login(
+        &options,
+        &basic("admin:s3cret"),
+        &[&basic("admin:wrong"), "Bearer t0ken"],
+    );
+}
+
+/// `accepted` and `refused` are values of the header `Authorization`.
+fn assert_login(options: &ClusterOptions, accepted: &str, refused: &[&str]) {
+    for_highwater_cluster(options, |cluster| {
+        let registry = Registry::of(cluster, 1);
+        let connect = || HttpClient::new(Tls::trusting("ca").connect(registry.0).unwrap()).unwrap();
+        assert!(registry.connect().call("GET /", "").is_err());
+        for wrong in refused {
+            let mut client = connect().with_header("Authorization", accepted);
+            let response = client.call(&registration("a"), &labelled("a")).unwrap();
+            assert_eq!(response.json().unwrap()["id"], 1);
+            // A login holds for one request, since a proxy may share the connection among its users.
+            let mut client = client.with_header("Authorization", wrong);
+            assert_refused(&client.call("DELETE /subjects/a", "").unwrap(), 401, "");
+        }
+        let anonymous = connect().call("GET /schemas/ids/1", "").unwrap();
+        assert_refused(&anonymous, 401, "");
+        assert!(anonymous.header("WWW-Authenticate").is_some());
+    });
+}
+
+fn with_authorizer(options: ClusterOptions) -> ClusterOptions {
+    options
+        .set(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .set("super.users", "User:ANONYMOUS")
+}
+
+#[test]
+fn with_an_authorizer_the_registry_does_not_start_without_a_principal() {
+    for_stopped_highwater_cluster(&with_authorizer(one_broker()), |cluster| {
+        let error = format!("{:#}", cluster.start_again(1).unwrap_err());
+        assert!(error.contains(PRINCIPAL), "{error}");
+    });
+}
+
+/// Adds or removes an ACL, and waits until `probe` gets `status` from every broker.
+fn change_acl(cluster: &Cluster, change: &str, probe: &str, status: u16) {
+    tool(
+        cluster,
+        &format!("acls {change} --force --allow-principal User:registry --topic _schemas"),
+    );
+    for registry in Registry::of_each(cluster) {
+        registry.wait_for_status(status, probe, "");
+    }
+}
+
+#[test]
+fn reads_and_look_ups_need_read_and_changes_need_write() {
+    let schema = &*labelled("s1");
+    let reads = [
+        ("GET /subjects", ""),
+        ("GET /schemas/ids/1", ""),
+        ("GET /config", ""),
+        ("POST /subjects/s1", schema),
+        ("POST /compatibility/subjects/s1/versions", schema),
+    ];
+    let changes = [
+        ("POST /subjects/other/versions", schema),
+        ("PUT /config", r#"{"compatibility":"NONE"}"#),
+        ("PUT /mode", r#"{"mode":"READONLY"}"#),
+        ("DELETE /subjects/s1", ""),
+    ];
+    let options = with_authorizer(three_brokers()).set(PRINCIPAL, "User:registry");
+    for_highwater_cluster(&options, |cluster| {
+        let registries = Registry::of_each(cluster);
+        let assert_need = |calls: &[(&str, &str)], operation| {
+            for (route, body) in calls {
+                for registry in registries {
+                    assert_refused(&registry.call(route, body), 40301, operation);
+                }
+            }
+        };
+        assert_need(&reads, "Read");
+        change_acl(cluster, "--add --operation Read", "GET /subjects", 200);
+        assert_need(&changes, "Write");
+
+        change_acl(
+            cluster,
+            "--add --operation Write",
+            "DELETE /subjects/absent",
+            404,
+        );
+        for (id, registry) in (1..).zip(registries) {
+            assert_eq!(registry.register(&format!("s{id}")), id);
+        }
+
+        change_acl(
+            cluster,
+            "--remove --operation Write",
+            "DELETE /subjects/absent",
+            403,
+        );
+        assert_need(&changes, "Write");
+        for (route, body) in reads {
+            assert_eq!(
+                registries.map(|it| it.call(route, body).status),
+                [200; 3],
+                "{route}"
+            );
+        }
+        change_acl(cluster, "--remove --operation Read", "GET /subjects", 403);
+        assert_need(&reads, "Read");
+    });
+}
+
+#[test]
+fn a_page_of_another_origin_changes_nothing() {
+    for_highwater_cluster(&one_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        let call = |name, value: &str, route: &str| {
+            let mut client = registry.connect().with_header(name, value);
+            client.call(route, &labelled("a")).unwrap()
+        };
+        for (name, value) in [
+            ("Origin", &*registry.url()),
+            ("Sec-Fetch-Site", "same-origin"),
+            ("Host", "localhost"),
+            ("Content-Type", MEDIA_TYPE),
+        ] {
+            assert_eq!(
+                call(name, value, &registration("own")).status,
+                200,
+                "{name}"
+            );
+        }
+        for (name, value) in [
+            ("Origin", "http://other.invalid"),
+            ("Origin", "null"),
+            ("Sec-Fetch-Site", "cross-site"),
+            ("Host", "other.invalid"),
+        ] {
+            assert_refused(&call(name, value, &registration("foreign")), 403, "");
+            assert_refused(&call(name, value, "DELETE /subjects/own"), 403, "");
+        }
+        // A form can send these without asking the server first.
+        for media_type in [
+            "text/plain",
+            "application/x-www-form-urlencoded",
+            "multipart/form-data",
+        ] {
+            assert_refused(
+                &call("Content-Type", media_type, &registration("foreign")),
+                415,
+                "",
+            );
+        }
+        assert_eq!(registry.get("/subjects"), json!(["own"]));
+    });
+}

@@ -1,0 +1,182 @@
+//! The topic `_schemas`: when it is created, which topics are refused, and one that Confluent's registry wrote.
+
+use std::fs;
+use std::process::Command;
+
+use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
+use compat_tests::process::eventually;
+use compat_tests::raw::{Batch, Record, code};
+use serde_json::{Value, json};
+
+use super::support::{
+    BROKERS, COMPACTED, LISTENERS, Registry, TOPIC, assert_refused, fixture, free_address,
+    labelled, labelled_text, one_broker, output, registration, three_brokers, tool,
+};
+use crate::support::{LONG, produce, set_topic_config, sizes_on_disk};
+
+fn has_topic(cluster: &Cluster, id: i32) -> bool {
+    cluster.metadata(id, &[TOPIC]).unwrap().topics[0].error_code != code::UNKNOWN_TOPIC_OR_PARTITION
+}
+
+fn delete_topic(cluster: &Cluster) {
+    cluster.delete_topic(TOPIC).unwrap();
+    for id in cluster.awake_brokers() {
+        eventually(Cluster::PATIENCE, "the topic is gone", || {
+            (!has_topic(cluster, id)).then_some(())
+        });
+    }
+}
+
+/// The number of TCP sockets that node 1 listens on.
+fn listening_sockets(cluster: &Cluster) -> usize {
+    let owner = format!("pid={},", cluster.node(1).unwrap().id().unwrap());
+    let mut program = Command::new("ss");
+    program.args(["--listening", "--tcp", "--numeric", "--processes"]);
+    output(program, "").matches(&owner).count()
+}
+
+#[test]
+fn by_default_there_is_no_port_and_no_topic() {
+    for_highwater_cluster(
+        &ClusterOptions::with_defaults(Shape::Combined(1)),
+        |cluster| {
+            cluster.create_topic("orders", &[&[1]], &[]);
+            assert!(!has_topic(cluster, 1));
+            // The broker's listener and the controller's.
+            assert_eq!(listening_sockets(cluster), 2);
+
+            cluster.stop(1).unwrap();
+            cluster.set_property(1, LISTENERS, free_address()).unwrap();
+            cluster.start_again(1).unwrap();
+            assert_eq!(Registry::of(cluster, 1).get("/"), json!({}));
+            assert_eq!(listening_sockets(cluster), 3);
+        },
+    );
+}
+
+#[test]
+fn the_first_write_creates_the_topic_like_the_offsets_topic() {
+    let options = three_brokers()
+        .set("auto.create.topics.enable", false)
+        .set("default.replication.factor", 1)
+        .set("num.partitions", 4);
+    for_highwater_cluster(&options, |cluster| {
+        let registry = Registry::of(cluster, 1);
+        assert_eq!(registry.get("/subjects"), json!([]));
+        assert_refused(&registry.call("GET /schemas/ids/1", ""), 40403, "");
+        assert_refused(
+            &registry.call("POST /subjects/a", &labelled("a")),
+            40401,
+            "",
+        );
+        assert_refused(&registry.call(&registration("a"), "{}"), 42201, "");
+        assert!(!has_topic(cluster, 1));
+
+        assert_eq!(registry.register("a"), 1);
+        cluster.wait_for_partition(TOPIC, 0, "three replicas", |view| view.isr == BROKERS);
+        let described = tool(cluster, "topics --describe --topic _schemas");
+        for part in ["PartitionCount: 1", "cleanup.policy=compact"] {
+            assert!(described.contains(part), "{described}");
+        }
+    });
+}
+
+#[test]
+fn after_the_topic_is_deleted_every_broker_starts_afresh() {
+    for_highwater_cluster(&three_brokers(), |cluster| {
+        let registries = Registry::of_each(cluster);
+        registries[0].register("old");
+        for registry in registries {
+            assert_eq!(registry.get("/subjects"), json!(["old"]));
+        }
+        delete_topic(cluster);
+        registries[0].wait_for_status(404, "GET /schemas/ids/1", "");
+        // The third registry gets no request until the new topic is longer than the old one was.
+        assert_eq!(
+            ["a", "b"].map(|label| registries[1].register(label)),
+            [1, 2]
+        );
+        for registry in registries {
+            assert_eq!(registry.get("/subjects"), json!(["a", "b"]));
+            assert_eq!(registry.get("/schemas/ids/1")["schema"], labelled_text("a"));
+        }
+    });
+}
+
+#[test]
+fn a_topic_that_could_lose_or_reorder_schemas_is_refused_until_it_is_corrected() {
+    for_highwater_cluster(&one_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        let register = || registry.call(&registration("a"), &labelled("a"));
+        cluster.create_topic(TOPIC, &[&[1], &[1]], &[COMPACTED]);
+        assert_refused(&register(), 50001, "partition");
+        for policy in ["delete", "compact,delete"] {
+            delete_topic(cluster);
+            cluster.create_topic(TOPIC, &[&[1]], &[("cleanup.policy", policy)]);
+            assert_refused(&register(), 50001, "cleanup.policy");
+            assert_eq!(sizes_on_disk(cluster, 1, TOPIC), 0);
+
+            set_topic_config(cluster, TOPIC, "cleanup.policy", "compact");
+            registry.wait_for_status(200, &registration("a"), &labelled("a"));
+            assert_eq!(registry.get("/subjects"), json!(["a"]));
+        }
+    });
+}
+
+#[test]
+fn an_unreadable_record_is_skipped() {
+    for_highwater_cluster(&one_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        registry.register("a");
+        let batch = Batch::of(vec![Record::new("not JSON", "{")]).encode();
+        let reply = produce(&mut cluster.connect(1).unwrap(), TOPIC, -1, LONG, batch);
+        assert_eq!(reply.error_code, code::NONE);
+        assert_eq!(registry.register("b"), 2);
+        assert_eq!(registry.get("/subjects"), json!(["a", "b"]));
+    });
+}
+
+fn produce_confluents_topic(cluster: &Cluster, codec: &str) {
+    let records = fs::read_to_string(fixture("confluent-topic.tsv")).unwrap();
+    let mut kcat = Command::new("kcat");
+    kcat.args(["-P", "-b", &cluster.bootstrap(), "-t", TOPIC, "-z", codec]);
+    // With -Z, an empty value becomes a tombstone.
+    kcat.args([
+        "-K",
+        "\t",
+        "-Z",
+        "-X",
+        "batch.num.messages=100",
+        "-X",
+        "linger.ms=100",
+    ]);
+    output(kcat, &records.replace("\tnull\n", "\t\n"));
+    let is_compressed = sizes_on_disk(cluster, 1, TOPIC) < records.len() as i64;
+    assert_eq!(is_compressed, codec != "none", "{codec}");
+}
+
+#[test]
+fn confluents_topic_is_served_as_confluent_serves_it_with_every_codec() {
+    let expected = fs::read_to_string(fixture("confluent-serves.jsonl")).unwrap();
+    let expected: Vec<Value> = expected.lines().map(|line| line.parse().unwrap()).collect();
+    let highest_id = expected
+        .iter()
+        .filter_map(|it| it["id"].as_i64())
+        .max()
+        .unwrap();
+    for_highwater_cluster(&three_brokers(), |cluster| {
+        for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
+            cluster.create_topic(TOPIC, &[&BROKERS], &[COMPACTED]);
+            produce_confluents_topic(cluster, codec);
+            for registry in Registry::of_each(cluster) {
+                let served = registry.get("/schemas?deleted=true");
+                assert_eq!(served.as_array().unwrap().len(), expected.len(), "{codec}");
+                for (index, schema) in expected.iter().enumerate() {
+                    assert_eq!(&served[index], schema, "{codec}");
+                }
+            }
+            assert_eq!(Registry::of(cluster, 2).register("next"), highest_id + 1);
+            delete_topic(cluster);
+        }
+    });
+}

@@ -42,7 +42,8 @@ fn a_schema_must_fit_a_record_and_is_kept_once() {
     assert!((1_000_000..1_010_000).contains(&it.subjects.bytes()));
     assert_eq!(it.add("a", &and(plain(1), "x", vec![0; 30_000])), Err(400));
     let deep = Call::parse("PUT", "/config", "", &[b'['; 10_000]);
-    assert_eq!(deep.err().unwrap().code, 400);
+    let decided = deep.and_then(|call| call.decide(&it.subjects, 0));
+    assert_eq!(decided.err().unwrap().code, 400);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
 use highwater_console::{Console, Decode, Schemas};
-use highwater_subjects::{Decoder, Subjects, VersionView};
+use highwater_subjects::{Decoder, Subjects, Version};
 use serde_json::{Value, json};
 
 use crate::failure::Deadline;
@@ -40,25 +40,26 @@ impl Schemas for Shown {
 
     fn summary(&self, subject: &str) -> Value {
         let subjects = self.cached();
-        let versions = subjects.versions(subject);
         json!({
             "name": subject,
-            "latest": versions.iter().rfind(|it| !it.is_deleted).map(row),
+            "latest": subjects.versions(subject).rfind(|it| !it.is_deleted).map(row),
             "compatibility": subjects.compatibility(subject),
             "mode": subjects.mode(subject),
         })
     }
 
     fn versions(&self, subject: &str) -> Vec<Value> {
-        Vec::from_iter(self.cached().versions(subject).iter().rev().map(row))
+        Vec::from_iter(self.cached().versions(subject).rev().map(row))
     }
 
     fn schema(&self, subject: &str, version: i32) -> Option<Value> {
         let subjects = self.cached();
-        let versions = subjects.versions(subject);
-        let found = versions.iter().find(|it| it.version == version)?;
+        let found = subjects.versions(subject).find(|it| it.number == version)?;
         let mut schema = row(found);
-        (schema["text"], schema["references"]) = (found.text.into(), json!(found.references));
+        let references = found.content.references.iter();
+        let references = references.map(|it| json!([it.name, it.subject, it.version]));
+        schema["references"] = references.collect();
+        schema["text"] = found.content.schema.as_str().into();
         Some(schema)
     }
 
@@ -78,6 +79,6 @@ impl Schemas for Shown {
     }
 }
 
-fn row(view: &VersionView<'_>) -> Value {
-    json!({"version": view.version, "id": view.id, "type": view.schema_type, "is_deleted": view.is_deleted})
+fn row(it: &Version) -> Value {
+    json!({"version": it.number, "id": it.id, "type": it.content.schema_type, "is_deleted": it.is_deleted})
 }

@@ -31,10 +31,8 @@ impl Failure {
     }
 
     pub(crate) fn unusable(cause: impl Display) -> Self {
-        Self::Final(ApiError::new(
-            STORE_FAILED,
-            format!("The topic {TOPIC} cannot be used: {cause}"),
-        ))
+        let message = format!("The topic {TOPIC} cannot be used: {cause}");
+        Self::Final(ApiError::new(STORE_FAILED, message))
     }
 
     /// Fails if the leader has responded with an error code.
@@ -76,9 +74,8 @@ impl Deadline {
         {
             return Ok(done);
         }
-        let cause = self.cause.as_deref();
-        let cause =
-            cause.unwrap_or("its leader has not answered, or earlier requests take too long");
+        let unknown = "its leader has not answered, or earlier requests take too long";
+        let cause = self.cause.as_deref().unwrap_or(unknown);
         let message = format!("Timed out waiting for the topic {TOPIC}: {cause}");
         Err(ApiError::new(TIMED_OUT, message))
     }

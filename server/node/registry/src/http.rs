@@ -18,6 +18,7 @@ use hyper::header::{CONTENT_TYPE, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 use kafka_protocol::messages::ApiKey;
+use tracing::field;
 
 use crate::failure::Deadline;
 use crate::registry::Registry;
@@ -84,12 +85,8 @@ impl Shared {
             check_media_type(&head)?;
         }
         let query = head.uri.query().unwrap_or_default();
-        let call = Arc::new(Call::parse(
-            head.method.as_str(),
-            head.uri.path(),
-            query,
-            &body,
-        )?);
+        let call = Call::parse(head.method.as_str(), head.uri.path(), query, &body)?;
+        let call = Arc::new(call);
         drop(body);
         self.permit(&head, call.is_change())?;
         let answer = self.carry_out(&call, &head).await?;
@@ -112,16 +109,9 @@ impl Shared {
         if let Some(body) = self.registry.answer(call, &mut deadline).await? {
             return Ok(body);
         }
-        let client = head
-            .extensions
-            .get::<SocketAddr>()
-            .map(tracing::field::display);
-        tracing::info!(
-            client,
-            "the schema registry makes a change: {} {}",
-            head.method,
-            head.uri
-        );
+        let Parts { method, uri, .. } = head;
+        let client = head.extensions.get::<SocketAddr>().map(field::display);
+        tracing::info!(client, "the schema registry makes a change: {method} {uri}");
         self.writer.write(call, deadline).await
     }
 
@@ -134,10 +124,8 @@ impl Shared {
                 && !topic.broker.config.current().http_security.needs_login()
         };
         if is_change && (!is_same_origin(headers) || may_be_rebound()) {
-            return Err(ApiError::new(
-                403,
-                "Changes from a web page of another origin are not allowed",
-            ));
+            let message = "Changes from a web page of another origin are not allowed";
+            return Err(ApiError::new(403, message));
         }
         let (api, operation) = if is_change {
             (ApiKey::Produce, "Write")
@@ -151,39 +139,22 @@ impl Shared {
             session: Arc::clone(&self.session),
             ..topic.ctx.clone()
         };
-        topic
-            .broker
-            .authorizer
-            .check(&ctx, Resource::Topic(TOPIC))
-            .map_err(|_| {
-                let principal = self.session.principal();
-                ApiError::new(
-                    40301,
-                    format!("The ACLs do not allow {principal} to {operation} the topic {TOPIC}"),
-                )
-            })
+        let verdict = topic.broker.authorizer.check(&ctx, Resource::Topic(TOPIC));
+        verdict.map_err(|_| {
+            let user = self.session.principal();
+            let message = format!("The ACLs do not allow {user} to {operation} the topic {TOPIC}");
+            ApiError::new(40301, message)
+        })
     }
 }
 
 fn check_media_type(head: &Parts) -> Result<(), ApiError> {
-    let given = head
-        .headers
-        .get(CONTENT_TYPE)
-        .map_or(Ok(MEDIA_TYPE), |it| it.to_str());
-    let given = given
-        .unwrap_or_default()
-        .split(';')
-        .next()
-        .unwrap_or_default()
-        .trim();
-    if ACCEPTED_TYPES
-        .iter()
-        .any(|it| it.eq_ignore_ascii_case(given))
-    {
+    let header = head.headers.get(CONTENT_TYPE);
+    let header = header.map_or(MEDIA_TYPE, |it| it.to_str().unwrap_or_default());
+    let media_type = header.split(';').next().unwrap_or_default().to_lowercase();
+    if ACCEPTED_TYPES.contains(&media_type.trim()) {
         return Ok(());
     }
-    Err(ApiError::new(
-        415,
-        format!("Unsupported media type: send the header Content-Type: {MEDIA_TYPE}"),
-    ))
+    let message = format!("Unsupported media type: send the header Content-Type: {MEDIA_TYPE}");
+    Err(ApiError::new(415, message))
 }

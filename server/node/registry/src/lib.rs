@@ -64,10 +64,8 @@ impl BoundRegistry {
     /// # Errors
     /// When a setting is invalid, or an address cannot be bound.
     pub fn bind(config: &DynamicConfig) -> io::Result<Option<Self>> {
-        let config = config
-            .static_config()
-            .schema_registry()
-            .map_err(io::Error::other)?;
+        let settings = config.static_config();
+        let config = settings.schema_registry().map_err(io::Error::other)?;
         let sockets = WebSockets::bind(&config.listeners).map_err(with_own_setting)?;
         Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
     }
@@ -96,16 +94,12 @@ impl BoundRegistry {
         });
         let registry = Arc::new(Registry::new(broker, account));
         let (writer, writing) = Writer::new(Arc::clone(&registry));
-        let api = Api::new(
-            Arc::clone(&registry),
-            writer,
-            self.config.principal.as_deref(),
-        );
+        let principal = self.config.principal.as_deref();
+        let api = Arc::new(Api::new(Arc::clone(&registry), writer, principal));
         let connections =
             (account.memory.limit / MEMORY_PER_CONNECTION).min(system::descriptor_limit() / 8);
-        let server =
-            WebServer::start_kept_alive(self.sockets, Arc::new(api), security, connections)
-                .map_err(with_own_setting)?;
+        let server = WebServer::start_kept_alive(self.sockets, api, security, connections)
+            .map_err(with_own_setting)?;
         if let Some(console) = console {
             console::attach(&registry, console);
         }
@@ -117,9 +111,8 @@ impl BoundRegistry {
 
 /// The HTTP server's errors name the setting of the node's first HTTP port.
 fn with_own_setting(error: io::Error) -> io::Error {
-    let text = error
-        .to_string()
-        .replace("http.listeners", "schema.registry.listeners");
+    let text = error.to_string();
+    let text = text.replace("http.listeners", "schema.registry.listeners");
     io::Error::new(error.kind(), text)
 }
 

@@ -9,7 +9,6 @@ use highwater_client::ClientConfig;
 use highwater_cluster::{ClusterImage, ConfigResource};
 use highwater_console::Peers;
 use highwater_network::{Listener, ListenerKind, RequestContext};
-use highwater_peer::auto_topics::AutoTopicError;
 use highwater_peer::controller_channel::LocalController;
 use highwater_records::api::produce::conditional::{self, CONFLICT, Condition};
 use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
@@ -24,6 +23,8 @@ use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest, ListOffsetsReq
 use kafka_protocol::protocol::Request;
 
 use crate::failure::Failure;
+
+type Result<T> = std::result::Result<T, Failure>;
 
 pub(crate) const LATEST: i64 = -1;
 pub(crate) const EARLIEST: i64 = -2;
@@ -93,32 +94,29 @@ impl Topic {
             advertised_host: ctx.listener.advertised_host.clone(),
             ..*ctx.listener
         });
-        let peers = Peers::new(listener_name.clone(), client);
         Self {
             broker: Arc::clone(broker),
             ctx,
             local,
-            peers,
+            peers: Peers::new(listener_name.clone(), client),
         }
     }
 
     /// The current leader, or `None` if there is no such topic. Refuses a topic that would lose or reorder schemas.
-    pub(crate) async fn leader(&self) -> Result<Option<Leader>, Failure> {
+    pub(crate) async fn leader(&self) -> Result<Option<Leader>> {
         let image = self.broker.image();
         let Some(topic) = image.topic(TOPIC) else {
             return self.confirm_absence().await.map(|()| None);
         };
         if let partitions @ 2.. = topic.partitions.len() {
-            return Err(Failure::unusable(format!(
-                "it has {partitions} partitions, and must have one"
-            )));
+            let cause = format!("it has {partitions} partitions, and must have one");
+            return Err(Failure::unusable(cause));
         }
         let config = self.broker.config.current();
         let own = image.configs(&ConfigResource::topic(TOPIC));
         let policy = own.and_then(|own| own.get("cleanup.policy"));
-        let policy = policy
-            .or(config.topic_defaults.get("cleanup.policy"))
-            .map_or("delete", |it| it.trim());
+        let default = config.topic_defaults.get("cleanup.policy");
+        let policy = policy.or(default).map_or("delete", |it| it.trim());
         if policy != "compact" {
             return Err(Failure::unusable(format!(
                 "it has cleanup.policy={policy}. Set cleanup.policy=compact, so that retention deletes no schemas"
@@ -128,7 +126,7 @@ impl Topic {
     }
 
     /// Asks the controller, because another broker may have written the first schema before this one hears of the topic.
-    async fn confirm_absence(&self) -> Result<(), Failure> {
+    async fn confirm_absence(&self) -> Result<()> {
         let topic = CreatableTopic::default()
             .with_name(TopicName(TOPIC.into()))
             .with_num_partitions(1)
@@ -136,26 +134,18 @@ impl Topic {
         let request = CreateTopicsRequest::default()
             .with_topics(vec![topic])
             .with_validate_only(true);
-        let response = self
-            .broker
-            .forwarding
-            .call(&request)
-            .await
-            .map_err(Failure::retriable)?;
-        match ResponseError::try_from_code(first(response.topics)?.error_code) {
-            Some(error) if error == ResponseError::TopicAlreadyExists || error.is_retriable() => {
-                Err(Failure::retriable(
-                    "this broker's metadata is not up to date",
-                ))
-            }
-            _ => Ok(()),
+        let response = self.broker.forwarding.call(&request).await;
+        let topic = first(response.map_err(Failure::retriable)?.topics)?;
+        let error = ResponseError::try_from_code(topic.error_code);
+        if error.is_some_and(|it| it == ResponseError::TopicAlreadyExists || it.is_retriable()) {
+            return Err(Failure::retriable("this broker's metadata is out of date"));
         }
+        Ok(())
     }
 
-    pub(crate) async fn create(&self) -> Result<(), Failure> {
-        let failed =
-            |error: AutoTopicError| Failure::Retriable(format!("it cannot be created: {error}"));
-        self.broker.auto_topics.ensure(TOPIC).await.map_err(failed)
+    pub(crate) async fn create(&self) -> Result<()> {
+        let created = self.broker.auto_topics.ensure(TOPIC).await;
+        created.map_err(|error| Failure::Retriable(format!("it cannot be created: {error}")))
     }
 
     /// Completes when the metadata shows something other than `leader`.
@@ -166,7 +156,7 @@ impl Topic {
 
     /// The offset for [`EARLIEST`] or [`LATEST`]. Unlike the high watermark in a fetch response, the latest offset is
     /// never stale: a leader refuses it just after its election, and when it may have been replaced.
-    pub(crate) async fn offset(&self, leader: Leader, timestamp: i64) -> Result<i64, Failure> {
+    pub(crate) async fn offset(&self, leader: Leader, timestamp: i64) -> Result<i64> {
         let partition = ListOffsetsPartition::default()
             .with_current_leader_epoch(leader.epoch.0)
             .with_timestamp(timestamp);
@@ -187,7 +177,7 @@ impl Topic {
         &self,
         from: Position,
         max_wait: Duration,
-    ) -> Result<Option<PartitionData>, Failure> {
+    ) -> Result<Option<PartitionData>> {
         let partition = FetchPartition::default()
             .with_current_leader_epoch(from.leader.epoch.0)
             .with_fetch_offset(from.offset)
@@ -213,12 +203,7 @@ impl Topic {
     }
 
     /// Appends `batch` at a position and waits for its commit. Returns `false` if another writer came first.
-    pub(crate) async fn append(
-        &self,
-        at: Position,
-        batch: Bytes,
-        turn: Duration,
-    ) -> Result<bool, Failure> {
+    pub(crate) async fn append(&self, at: Position, batch: Bytes, turn: Duration) -> Result<bool> {
         let condition = Condition {
             offset: at.offset,
             leader_epoch: at.leader.epoch,
@@ -240,39 +225,28 @@ impl Topic {
     }
 
     /// Sends a request once. It stops waiting for a leader that has been replaced, which may never answer.
-    async fn call<R: Request>(
-        &self,
-        leader: Leader,
-        version: i16,
-        request: R,
-    ) -> Result<R::Response, Failure> {
-        let broker = leader
-            .broker
-            .ok_or_else(|| Failure::retriable("it has no leader"))?;
+    async fn call<R: Request>(&self, to: Leader, version: i16, request: R) -> Result<R::Response> {
+        let broker = to.broker.ok_or(Failure::retriable("it has no leader"))?;
         let exchange = async {
             if broker == self.broker.controller.broker_id() {
-                let answer = self
-                    .local
-                    .call_as(self.ctx.clone(), version, &request)
-                    .await;
-                return answer.map_err(|error| error.to_string());
+                let answer = self.local.call_as(self.ctx.clone(), version, &request);
+                return answer.await.map_err(|error| error.to_string());
             }
             let client = self.peers.client(&self.broker.image(), broker);
             let client = client.ok_or("it has no inter-broker listener")?;
             let answer = client.call_within(version..=version, |_| request).await;
-            answer
-                .map(|(_, response)| response)
-                .map_err(|error| error.to_string())
+            let (_, response) = answer.map_err(|error| error.to_string())?;
+            Ok(response)
         };
         tokio::select! {
             biased;
             answer = Box::pin(exchange) => answer.map_err(|error| Failure::Retriable(format!("broker {broker}, its leader: {error}"))),
-            () = self.until_replaced(Some(leader)) => Err(Failure::retriable("its leader has changed")),
+            () = self.until_replaced(Some(to)) => Err(Failure::retriable("its leader has changed")),
         }
     }
 }
 
-fn first<T>(entries: Vec<T>) -> Result<T, Failure> {
+fn first<T>(entries: Vec<T>) -> Result<T> {
     let entry = entries.into_iter().next();
     entry.ok_or_else(|| Failure::retriable("a response was empty"))
 }

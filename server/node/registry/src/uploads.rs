@@ -11,7 +11,6 @@ use highwater_web::{Reserved, ResponseBudget};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::{Mutex, OwnedMutexGuard};
-use tokio::time::timeout;
 
 use crate::failure::TOO_LARGE;
 
@@ -47,19 +46,14 @@ impl Uploads {
         if body.is_end_stream() {
             return Ok(Default::default());
         }
-        timeout(BODY_TIMEOUT, self.read_pieces(body))
-            .await
-            .map_err(too_slow)?
+        within(BODY_TIMEOUT, self.read_pieces(body)).await?
     }
 
     /// A body that is too large is still read to its end, because most clients see no response before that.
     async fn read_pieces(&self, mut body: Incoming) -> Result<(Vec<u8>, Charge), ApiError> {
         let fits = body.size_hint().lower() <= MAX_BODY_BYTES as u64;
         let mut kept = fits.then(<(Vec<u8>, Charge)>::default);
-        while let Some(frame) = timeout(PIECE_TIMEOUT, body.frame())
-            .await
-            .map_err(too_slow)?
-        {
+        while let Some(frame) = within(PIECE_TIMEOUT, body.frame()).await? {
             let frame = frame
                 .map_err(|error| ApiError::new(400, format!("The body cannot be read: {error}")))?;
             let piece = frame.into_data().unwrap_or_default();
@@ -69,12 +63,8 @@ impl Uploads {
                 bytes.extend_from_slice(&piece);
             }
         }
-        kept.ok_or_else(|| {
-            ApiError::new(
-                TOO_LARGE,
-                format!("The request is larger than {MAX_BODY_BYTES} bytes"),
-            )
-        })
+        let message = || format!("The request is larger than {MAX_BODY_BYTES} bytes");
+        kept.ok_or_else(|| ApiError::new(TOO_LARGE, message()))
     }
 
     async fn charge(&self, charge: &mut Charge, length: usize) {
@@ -88,6 +78,7 @@ impl Uploads {
     }
 }
 
-fn too_slow(_: tokio::time::error::Elapsed) -> ApiError {
-    ApiError::new(408, "The request's body did not arrive in time")
+async fn within<T>(limit: Duration, read: impl Future<Output = T>) -> Result<T, ApiError> {
+    let outcome = tokio::time::timeout(limit, read).await;
+    outcome.map_err(|_| ApiError::new(408, "The request's body did not arrive in time"))
 }

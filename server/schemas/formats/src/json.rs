@@ -49,26 +49,33 @@ impl Json {
     }
 
     pub(crate) fn as_object(&self) -> Option<&Object> {
-        if let Self::Object(object) = self {
-            Some(object)
-        } else {
-            None
+        match self {
+            Self::Object(object) => Some(object),
+            _ => None,
         }
     }
 
     pub(crate) fn as_array(&self) -> Option<&[Json]> {
-        if let Self::Array(items) = self {
-            Some(items)
-        } else {
-            None
+        match self {
+            Self::Array(items) => Some(items),
+            _ => None,
         }
     }
 
     pub(crate) fn as_str(&self) -> Option<&str> {
-        if let Self::String(text) = self {
-            Some(text)
-        } else {
-            None
+        match self {
+            Self::String(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Prints each number in this value anew, unless `spell` has no text for it.
+    pub(crate) fn respell(&mut self, spell: fn(&str) -> Option<String>) {
+        match self {
+            Self::Number(digits) => *digits = spell(digits).unwrap_or_else(|| digits.clone()),
+            Self::Array(items) => items.iter_mut().for_each(|it| it.respell(spell)),
+            Self::Object(object) => object.values_mut().for_each(|it| it.respell(spell)),
+            _ => {}
         }
     }
 
@@ -124,6 +131,24 @@ pub(crate) fn quoted(text: &str) -> String {
     json
 }
 
+/// A printed float as JSON, which has no numbers for NaN and the infinities.
+pub(crate) fn float(text: &str) -> String {
+    match text {
+        "NaN" | "inf" | "-inf" => quoted(&text.replace("inf", "Infinity")),
+        _ => text.to_owned(),
+    }
+}
+
+pub(crate) fn check_depth(depth: usize) -> Result<()> {
+    let fits = (depth <= MAX_DEPTH).then_some(());
+    fits.ok_or_else(|| format!("it is nested more than {MAX_DEPTH} levels deep"))
+}
+
+pub(crate) fn check_length(json: &str, max_bytes: usize) -> Result<()> {
+    let fits = (json.len() <= max_bytes).then_some(());
+    fits.ok_or_else(|| format!("the JSON is longer than {max_bytes} bytes"))
+}
+
 struct Parser<'a> {
     rest: &'a str,
 }
@@ -133,13 +158,10 @@ impl Parser<'_> {
     fn peek(&mut self) -> Option<u8> {
         loop {
             self.rest = self.rest.trim_ascii_start();
+            let block_comment = self.rest.strip_prefix("/*");
             if self.rest.starts_with("//") {
                 self.rest = self.rest.trim_start_matches(|it| it != '\n' && it != '\r');
-            } else if let Some((_, rest)) = self
-                .rest
-                .strip_prefix("/*")
-                .and_then(|it| it.split_once("*/"))
-            {
+            } else if let Some((_, rest)) = block_comment.and_then(|it| it.split_once("*/")) {
                 self.rest = rest;
             } else {
                 return self.rest.bytes().next();
@@ -155,9 +177,8 @@ impl Parser<'_> {
     }
 
     fn expect(&mut self, token: &str) -> Result<()> {
-        self.skip(token)
-            .then_some(())
-            .ok_or_else(|| format!("`{token}` is expected"))
+        let found = self.skip(token).then_some(());
+        found.ok_or_else(|| format!("`{token}` is expected"))
     }
 
     /// Reads a string or a number from the next `length` bytes.
@@ -175,10 +196,8 @@ impl Parser<'_> {
     }
 
     fn value(&mut self, depth: usize) -> Result<Json> {
+        check_depth(depth)?;
         match self.peek() {
-            _ if depth > MAX_DEPTH => {
-                Err(format!("it is nested more than {MAX_DEPTH} levels deep"))
-            }
             Some(b'"') => self.string().map(Json::String),
             _ if self.skip("[") => {
                 let mut items = Vec::new();
@@ -204,11 +223,8 @@ impl Parser<'_> {
             _ if self.skip("true") => Ok(Json::Bool(true)),
             _ if self.skip("false") => Ok(Json::Bool(false)),
             _ => {
-                let length = self
-                    .rest
-                    .bytes()
-                    .take_while(|it| b"+-.0123456789eE".contains(it))
-                    .count();
+                let is_numeric = |it: &u8| b"+-.0123456789eE".contains(it);
+                let length = self.rest.bytes().take_while(is_numeric).count();
                 let digits = self.rest[..length].to_owned();
                 self.scalar(length, "a value")
                     .map(|IgnoredAny| Json::Number(digits))

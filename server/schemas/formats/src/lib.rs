@@ -16,32 +16,6 @@ pub use work::Work;
 /// An error is a sentence for the client that names the cause.
 pub type Result<T> = std::result::Result<T, String>;
 
-/// The language of a schema.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum Format {
-    Avro,
-    Json,
-    Protobuf,
-}
-
-impl Format {
-    pub const ALL: [Self; 3] = [Self::Json, Self::Protobuf, Self::Avro];
-
-    /// Its `schemaType`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Avro => "AVRO",
-            Self::Json => "JSON",
-            Self::Protobuf => "PROTOBUF",
-        }
-    }
-
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|format| format.name() == name)
-    }
-}
-
 /// A referenced schema: the reference's name, and the stored text of its target.
 pub type Import<'a> = (&'a str, &'a str);
 
@@ -66,32 +40,19 @@ enum Parsed {
 }
 
 impl Schema {
+    /// `kind` is the `schemaType`.
     /// `imports` has the direct and indirect references, each once, and each after those that it references itself.
     ///
     /// # Errors
     /// Why the schema is invalid.
-    pub fn parse(
-        format: Format,
-        text: &str,
-        imports: &[Import<'_>],
-        origin: Origin,
-    ) -> Result<Self> {
+    pub fn parse(kind: &str, text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
         let text = text.trim_start_matches('\u{feff}');
-        Ok(Self(match format {
-            Format::Avro => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
-            Format::Json => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
-            Format::Protobuf => {
-                Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into())
-            }
+        Ok(Self(match kind {
+            "AVRO" => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
+            "JSON" => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
+            "PROTOBUF" => Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into()),
+            _ => return Err(format!("the type {kind} is not AVRO, JSON or PROTOBUF")),
         }))
-    }
-
-    pub fn format(&self) -> Format {
-        match self.0 {
-            Parsed::Avro(_) => Format::Avro,
-            Parsed::Json(_) => Format::Json,
-            Parsed::Protobuf(_) => Format::Protobuf,
-        }
     }
 
     /// The text that is stored for this schema. Spellings that print alike are the same schema.
@@ -131,12 +92,7 @@ impl Schema {
             (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
                 reader.incompatibilities(writer, work)
             }
-            _ => {
-                let (reader, writer) = (self.format().name(), writer.format().name());
-                Ok(vec![format!(
-                    "a schema of type {reader} cannot read data of type {writer}"
-                )])
-            }
+            _ => Ok(vec!["the schemas differ in their schemaType".to_owned()]),
         }
     }
 

@@ -23,8 +23,7 @@ impl Work {
     pub fn spend(&mut self, steps: usize) -> Result<()> {
         let left = self.0.checked_sub(steps);
         self.0 = left.unwrap_or(0);
-        left.map(drop).ok_or_else(|| {
-            "the schemas are too complex to be checked within the limit on work".to_owned()
-        })
+        let cause = "the schemas are too complex to be checked within the limit on work";
+        left.map(drop).ok_or_else(|| cause.to_owned())
     }
 }

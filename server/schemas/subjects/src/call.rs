@@ -9,6 +9,8 @@ use crate::topic::{HIGHEST_ID_KEY, Record};
 
 /// An answer of this size is given at once, and however little memory is free.
 pub(crate) const SMALL_ANSWER_BYTES: usize = 64 << 10;
+/// Parameters that are refused, unless they are `false`.
+const LEFT_OUT: [&str; 3] = ["fetchMaxId", "findTags", "ruleType"];
 
 pub struct Call {
     pub(crate) route: Route,
@@ -59,15 +61,15 @@ impl Call {
     }
 
     fn known_length(&self, subjects: &Subjects) -> Option<usize> {
-        let is_fixed = matches!(self.route, Route::ById(_)) && !self.flag("fetchMaxId");
         let version = subjects.linked(self.link.clone()?).next()?;
-        is_fixed.then_some(version.content.schema.len())
+        matches!(self.route, Route::ById(_)).then_some(version.content.schema.len())
     }
 
     /// `max_bytes` is the memory that is free for parsed schemas and the answer.
     pub fn decide(&self, subjects: &Subjects, max_bytes: usize) -> Result<Decision> {
-        if self.get("findTags").or(self.get("ruleType")).is_some() {
-            refuse!(UNPROCESSABLE, "findTags and ruleType are not supported");
+        let is_asked = |key: &&str| !"false".eq_ignore_ascii_case(self.get(key).unwrap_or("false"));
+        if let Some(key) = LEFT_OUT.into_iter().find(is_asked) {
+            refuse!(UNPROCESSABLE, "Highwater does not support '{key}'");
         }
         let sent = self.body.as_deref().map(json::parse).transpose()?;
         let mut request = Request {
@@ -103,17 +105,13 @@ impl Call {
         })
     }
 
-    /// The values of a parameter of the query, without empty ones.
-    pub(crate) fn all(&self, key: &'static str) -> impl Iterator<Item = &str> {
-        let pairs = self.query.iter().filter_map(|it| it.split_once('='));
-        pairs.filter_map(move |(name, value)| (name == key && !value.is_empty()).then_some(value))
+    /// The first value of a parameter of the query that is not empty.
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        let mut pairs = self.query.iter().filter_map(|it| it.split_once('='));
+        pairs.find_map(|(name, value)| (name == key && !value.is_empty()).then_some(value))
     }
 
-    pub(crate) fn get(&self, key: &'static str) -> Option<&str> {
-        self.all(key).next()
-    }
-
-    pub(crate) fn flag(&self, key: &'static str) -> bool {
+    pub(crate) fn flag(&self, key: &str) -> bool {
         "true".eq_ignore_ascii_case(self.get(key).unwrap_or_default())
     }
 }

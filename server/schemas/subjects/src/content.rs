@@ -27,20 +27,21 @@ const RULE_KEYS: [&str; 11] = [
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Content {
+pub struct Content {
     pub schema_type: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<Reference>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub metadata: Option<Metadata>,
+    pub(crate) metadata: Option<Metadata>,
     #[serde(skip_serializing_if = "Value::is_null")]
-    pub rule_set: Value,
+    pub(crate) rule_set: Value,
     pub schema: String,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Reference {
+#[non_exhaustive]
+pub struct Reference {
     pub name: String,
     pub subject: String,
     pub version: i32,

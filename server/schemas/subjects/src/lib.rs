@@ -19,8 +19,9 @@ mod topic;
 mod wire;
 
 pub use call::{Call, Decision};
+pub use content::{Content, Reference};
 pub use error::ApiError;
-pub use state::{Subjects, VersionView};
+pub use state::{Subjects, Version};
 pub use topic::{Record, TOPIC};
 pub use wire::{Decoded, Decoder, Encoder, KEY_HEADER, Undecoded, VALUE_HEADER};
 

@@ -1,6 +1,6 @@
 //! Parses schemas with their references, within one request's limits on work and memory.
 
-use highwater_schema_formats::{Format, Import, Origin, Schema, Work};
+use highwater_schema_formats::{Import, Origin, Schema, Work};
 use md5::{Digest as _, Md5};
 
 use crate::content::Content;
@@ -40,17 +40,14 @@ impl<'a> Parser<'a> {
 
     /// The schema, and an estimate of its memory.
     pub(crate) fn parse(&mut self, content: &Content, origin: Origin) -> Result<(Schema, usize)> {
-        let Some(format) = Format::named(&content.schema_type) else {
-            refuse!(BAD_SCHEMA, "Invalid schema type {}", content.schema_type);
-        };
         let imports = imports(self.subjects, content, &mut self.work)?;
         let texts = imports.iter().map(|it| it.1).chain([&*content.schema]);
         let length: usize = texts.clone().map(str::len).sum();
         self.work.spend(length / BYTES_PER_STEP).map_err(invalid)?;
         let bytes = texts.map(parsed_bytes).sum();
         self.check_memory(bytes)?;
-        let schema = Schema::parse(format, &content.schema, &imports, origin).map_err(invalid)?;
-        Ok((schema, bytes))
+        let schema = Schema::parse(&content.schema_type, &content.schema, &imports, origin);
+        Ok((schema.map_err(invalid)?, bytes))
     }
 
     pub(crate) fn stored(&mut self, version: &Version) -> Result<(Schema, usize)> {

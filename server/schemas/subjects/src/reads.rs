@@ -37,21 +37,8 @@ pub(crate) fn text(request: &mut Request<'_>) -> Result<String> {
 
 pub(crate) fn by_id(request: &mut Request<'_>) -> Result<String> {
     let version @ Version { guid, .. } = request.target()?;
-    let mut rest = request.formatted(version)?.members();
-    if request.call.flag("fetchMaxId") {
-        rest += &format!(r#","maxId":{}"#, request.subjects.highest_id);
-    }
+    let rest = request.formatted(version)?.members();
     Ok(format!(r#"{{{},"guid":"{guid}",{rest}}}"#, place(version)))
-}
-
-/// The latest version that has all the properties in the query.
-pub(crate) fn by_metadata(request: &mut Request<'_>) -> Result<String> {
-    let call = request.call;
-    let name = &request.target()?.subject;
-    let wanted = || call.all("key").zip(call.all("value").map(Some));
-    let mut versions = request.subjects.get(name).visible(call.flag("deleted"));
-    let found = versions.rfind(|it| wanted().all(|(key, value)| it.content.property(key) == value));
-    request.answer(found.ok_or_else(|| ApiError::new(NO_SCHEMA, "Schema not found"))?)
 }
 
 pub(crate) fn subjects_of_id(request: &mut Request<'_>) -> Result<String> {
@@ -64,12 +51,6 @@ pub(crate) fn subjects_of_id(request: &mut Request<'_>) -> Result<String> {
 pub(crate) fn versions_of_id(request: &mut Request<'_>) -> Result<String> {
     let mut versions = request.subjects.linked(Link::Id(request.target()?.id));
     request.list(&mut versions, |it| format!("{{{}}}", place(it)))
-}
-
-/// One id for each context, and there is only the default one.
-pub(crate) fn ids_of_guid(request: &mut Request<'_>) -> Result<String> {
-    let id = request.target()?.id;
-    Ok(format!(r#"[{{"context":".","id":{id}}}]"#))
 }
 
 pub(crate) fn referrers(request: &mut Request<'_>) -> Result<String> {

@@ -91,14 +91,8 @@ impl Request<'_> {
             }
         }
         let mut content = Content::read(&body)?;
-        // A registration without a text changes only the metadata.
         if content.schema.trim().is_empty() {
-            let latest = self.subjects.get(&self.call.subject).latest();
-            let Some(latest) = latest.filter(|_| self.call.is_change()) else {
-                refuse!(BAD_SCHEMA, "Empty schema");
-            };
-            let sent = std::mem::replace(&mut content, Content::clone(&latest.content));
-            content.metadata = sent.metadata;
+            refuse!(BAD_SCHEMA, "Empty schema: metadata alone is not supported");
         }
         content.rule_set.take();
         for reference in content.references.iter_mut().filter(|it| it.version == -1) {

@@ -33,9 +33,7 @@ fn route(method: &str, path: &[&str]) -> Option<Route> {
         ("GET", ["schemas", "ids", _, "schema"]) => ById(reads::text),
         ("GET", ["schemas", "ids", _, "subjects"]) => Read(reads::subjects_of_id),
         ("GET", ["schemas", "ids", _, "versions"]) => Read(reads::versions_of_id),
-        ("GET", ["schemas", "guids", _, "ids"]) => Read(reads::ids_of_guid),
         ("GET", ["subjects"]) => Read(reads::subjects),
-        ("GET", ["subjects", _, "metadata"]) => Read(reads::by_metadata),
         ("GET", ["subjects", _, "versions"]) => Read(reads::versions),
         ("GET", ["subjects", _, "versions", _]) => Read(|it| it.answer(it.target()?)),
         ("GET", ["subjects", _, "versions", _, "schema"]) => Read(reads::text),
@@ -68,10 +66,7 @@ impl Call {
             refuse!(code, "Highwater does not support {method} {path}");
         };
         if query.split('&').count() > MAX_PARAMETERS {
-            refuse!(
-                BAD_REQUEST,
-                "The query has over {MAX_PARAMETERS} parameters"
-            );
+            refuse!(BAD_REQUEST, "The URL has over {MAX_PARAMETERS} parameters");
         }
         let parts = parts.strip_prefix(&["compatibility"]).unwrap_or(&parts);
         let number = parts.get(3).filter(|_| parts[0] == "subjects");

@@ -33,17 +33,17 @@ pub(crate) struct Subject {
 }
 
 #[derive(Clone)]
-pub(crate) struct Version {
+pub struct Version {
     pub subject: Arc<str>,
     pub number: i32,
     pub id: i32,
-    pub guid: uuid::Uuid,
+    pub(crate) guid: uuid::Uuid,
     pub is_deleted: bool,
     pub content: Arc<Content>,
     /// JSON members of its record that only another registry knows.
-    pub unknown: String,
+    pub(crate) unknown: String,
     /// Digests of its text as we would print it, once a look-up has needed them.
-    pub reprints: OnceLock<Vec<[u8; 16]>>,
+    pub(crate) reprints: OnceLock<Vec<[u8; 16]>>,
 }
 
 /// What versions can be found by.
@@ -54,17 +54,6 @@ pub(crate) enum Link {
     /// See [`Content::words`].
     Words(u64),
     ReferenceTo(String, i32),
-}
-
-#[non_exhaustive]
-pub struct VersionView<'a> {
-    pub version: i32,
-    pub id: i32,
-    pub is_deleted: bool,
-    pub schema_type: &'a str,
-    pub text: &'a str,
-    /// Name, subject and version.
-    pub references: Vec<(&'a str, &'a str, i32)>,
 }
 
 impl Subjects {
@@ -80,18 +69,8 @@ impl Subjects {
     }
 
     /// Ascending, with the soft-deleted ones.
-    pub fn versions(&self, subject: &str) -> Vec<VersionView<'_>> {
-        let views = self.get(subject).visible(true).map(|it| VersionView {
-            version: it.number,
-            id: it.id,
-            is_deleted: it.is_deleted,
-            schema_type: &it.content.schema_type,
-            text: &it.content.schema,
-            references: (it.content.references.iter())
-                .map(|it| (&*it.name, &*it.subject, it.version))
-                .collect(),
-        });
-        views.collect()
+    pub fn versions(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Version> {
+        self.get(subject).visible(true)
     }
 
     /// An unknown subject is empty.

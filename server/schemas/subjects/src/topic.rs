@@ -14,17 +14,9 @@ pub const TOPIC: &str = "_schemas";
 /// Confluent's registry writes tombstones for its `NOOP` key. With the members in the other order,
 /// it still skips our record, but its tombstones do not compact the record away.
 pub(crate) const HIGHEST_ID_KEY: &[u8] = br#"{"magic":0,"keytype":"NOOP"}"#;
-const KNOWN: [&str; 9] = [
-    "subject",
-    "version",
-    "id",
-    "schemaType",
-    "schema",
-    "deleted",
-    "references",
-    "metadata",
-    "ruleSet",
-];
+/// The members of a `SCHEMA` record that [`Version`] and [`Content`] have fields for.
+const VERSION_KEYS: [&str; 4] = ["subject", "version", "id", "deleted"];
+const CONTENT_KEYS: [&str; 5] = ["schemaType", "references", "metadata", "ruleSet", "schema"];
 
 /// Key and value.
 pub type Record = (Vec<u8>, Option<Vec<u8>>);
@@ -74,7 +66,8 @@ impl Version {
         };
         let mut version = Self::new(subject, number, id, Content::read(value)?.into());
         version.is_deleted = value["deleted"] == true;
-        version.unknown = json::members(value, &|key| !KNOWN.contains(&key));
+        let is_unknown = |key: &str| !VERSION_KEYS.contains(&key) && !CONTENT_KEYS.contains(&key);
+        version.unknown = json::members(value, &is_unknown);
         Ok(version)
     }
 }

@@ -30,7 +30,6 @@ pub struct Decoder {
 pub struct Decoded {
     pub json: String,
     pub id: i32,
-    pub schema_type: &'static str,
 }
 
 #[derive(Debug)]
@@ -74,7 +73,7 @@ impl Decoder {
     }
 
     fn decode_by(&mut self, version: &Version, data: &[u8], max: usize) -> Result<Decoded, String> {
-        let key = (version.id, version.guid);
+        let key @ (id, _) = (version.id, version.guid);
         if !self.cache.contains_key(&key) {
             let limit = self.max_memory.unwrap_or(MAX_SCHEMA_BYTES);
             let free = limit.saturating_sub(self.cached_bytes);
@@ -88,11 +87,8 @@ impl Decoder {
         }
         let (schema, _) = self.cache[&key].as_ref().map_err(|it| it.message.clone())?;
         let json = schema.decode(data, max);
-        Ok(Decoded {
-            json: json.map_err(|cause| format!("schema {}: {cause}", version.id))?,
-            id: version.id,
-            schema_type: schema.format().name(),
-        })
+        let json = json.map_err(|cause| format!("schema {id}: {cause}"))?;
+        Ok(Decoded { json, id })
     }
 }
 

@@ -3,7 +3,7 @@
 use prost_reflect::{bytes::Buf, prost::encoding::decode_varint};
 
 use super::{Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
-use crate::{Result, json::quoted};
+use crate::{Result, json::check_length, json::float, json::quoted};
 
 /// A null takes no bytes, so a tiny record can hold billions. Its JSON is limited by its own size.
 const BASE_JSON_BYTES: usize = 2 << 20;
@@ -61,8 +61,7 @@ impl<'a> Decoder<'a> {
             }
             _ => *json += &self.scalar(&schema.nodes[id])?,
         }
-        let fits = (json.len() <= self.max_bytes).then_some(());
-        fits.ok_or_else(|| format!("the JSON is longer than {} bytes", self.max_bytes))
+        check_length(json, self.max_bytes)
     }
 
     fn scalar(&mut self, node: &Node) -> Result<String> {
@@ -76,8 +75,8 @@ impl<'a> Decoder<'a> {
             (_, "boolean") => (self.take(1)? == [1]).to_string(),
             (_, "int") => int(self.long()?)?.to_string(),
             (_, "long") => self.long()?.to_string(),
-            (_, "float") => float(format!("{:?}", self.take(4)?.get_f32_le())),
-            (_, "double") => float(format!("{:?}", self.take(8)?.get_f64_le())),
+            (_, "float") => float(&format!("{:?}", self.take(4)?.get_f32_le())),
+            (_, "double") => float(&format!("{:?}", self.take(8)?.get_f64_le())),
             _ => "null".to_owned(),
         })
     }
@@ -117,12 +116,4 @@ impl<'a> Decoder<'a> {
 fn start_item(json: &mut String, key: Option<&str>) {
     json.extend((!json.ends_with(['{', '['])).then_some(','));
     json.extend(key.map(|it| quoted(it) + ":"));
-}
-
-/// JSON has no numbers for NaN and the infinities.
-fn float(text: String) -> String {
-    match text.as_str() {
-        "NaN" | "inf" | "-inf" => quoted(&text.replace("inf", "Infinity")),
-        _ => text,
-    }
 }

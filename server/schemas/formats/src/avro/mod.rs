@@ -17,7 +17,7 @@ mod tests;
 
 use indexmap::{IndexMap, IndexSet};
 
-use crate::{Result, json::MAX_DEPTH, json::Object};
+use crate::json::{Object, check_depth};
 
 /// An index into [`Schema::nodes`].
 type Id = usize;
@@ -103,9 +103,4 @@ fn within(message: String, field: &str) -> String {
         Some(rest) => format!("field `{field:.100}.{rest}"),
         None => format!("field `{field:.100}`: {message}"),
     }
-}
-
-fn check_depth(depth: usize) -> Result<()> {
-    let fits = (depth <= MAX_DEPTH).then_some(());
-    fits.ok_or_else(|| format!("it is nested more than {MAX_DEPTH} levels deep"))
 }

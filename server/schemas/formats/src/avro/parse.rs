@@ -209,9 +209,7 @@ fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
     let space = parts.map_or_else(|| Arc::clone(space), |(space, _)| space.into());
     let short = parts.map_or(written, |(_, short)| short).to_owned();
     if short.len().max(space.len()) > MAX_NAME_BYTES {
-        return Err(format!(
-            "a name or namespace is longer than {MAX_NAME_BYTES} bytes"
-        ));
+        return Err(format!("a name is longer than {MAX_NAME_BYTES} bytes"));
     }
     Ok(Name { short, space })
 }

@@ -99,14 +99,14 @@ impl Printer<'_> {
             ("float" | "double", Some(Json::Number(text))) if self.normalize => java_double(text),
             _ => None,
         };
-        all.extend(double.map(|it| ("default".to_owned(), it)));
+        all.extend(double.map(|it| ("default".to_owned(), Json::Number(it))));
         Ok(ordered(all, "name type doc default order aliases"))
     }
 
     fn properties(&self, sent: &Object) -> Object {
         let mut all = sent.clone();
         all.retain(|key, value| key != "aliases" && (key != "doc" || value.as_str().is_some()));
-        all.values_mut().for_each(reprint_numbers);
+        all.values_mut().for_each(|it| it.respell(java_number));
         if self.normalize {
             all.sort_keys();
             all.values_mut().for_each(Json::sort_keys);
@@ -135,22 +135,16 @@ fn shortened(name: &Name, space: &str) -> String {
 }
 
 /// Java reads a number with a fraction or an exponent as a double, so `1.50` is printed as `1.5`.
-fn reprint_numbers(json: &mut Json) {
-    match json {
-        Json::Number(digits) if !digits.contains(['.', 'e', 'E']) => {}
-        Json::Number(digits) => *json = java_double(digits).unwrap_or_else(|| json.clone()),
-        Json::Array(items) => items.iter_mut().for_each(reprint_numbers),
-        Json::Object(object) => object.values_mut().for_each(reprint_numbers),
-        _ => {}
-    }
+fn java_number(digits: &str) -> Option<String> {
+    java_double(digits).filter(|_| digits.contains(['.', 'e', 'E']))
 }
 
 /// A finite number in the notation of Java's `Double.toString`.
-fn java_double(text: &str) -> Option<Json> {
+fn java_double(text: &str) -> Option<String> {
     let value = text.parse().ok().filter(|it: &f64| it.is_finite())?;
-    Some(Json::Number(match format!("{value:E}") {
+    Some(match format!("{value:E}") {
         _ if value == 0.0 || (1e-3..1e7).contains(&value.abs()) => format!("{value:?}"),
         text if text.contains('.') => text,
         text => text.replace('E', ".0E"),
-    }))
+    })
 }

@@ -14,7 +14,7 @@ mod values;
 
 use std::sync::Mutex;
 
-use crate::{Import, Origin, Result, Work, json::Json};
+use crate::{Import, Origin, Result, Work, json::Json, json::check_length};
 use graph::{Node, Part};
 
 pub(crate) struct Schema {
@@ -27,7 +27,7 @@ pub(crate) struct Schema {
 impl Schema {
     pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
         let mut root = Json::parse(strict_json(text)?)?;
-        values::respell(&mut root, values::Decimal::new);
+        root.respell(|it| Some(values::Decimal::new(it).text()));
         Ok(Self {
             nodes: load::load(&root, imports, origin)?,
             text: root.to_string(),
@@ -64,9 +64,7 @@ pub(crate) fn decode(data: &[u8], max_bytes: usize) -> Result<String> {
         is_in_string ^= next == '"' && !is_escaped;
         is_escaped = next == '\\' && !is_escaped;
         line.extend((is_in_string || !next.is_ascii_whitespace()).then_some(next));
-        if line.len() > max_bytes {
-            return Err(format!("the JSON is longer than {max_bytes} bytes"));
-        }
+        check_length(&line, max_bytes)?;
     }
     Ok(line)
 }

@@ -6,19 +6,9 @@ use crate::{Result, Work, json::Json};
 pub(super) fn canonical(value: &Json, work: &mut Work) -> Result<String> {
     let mut value = value.clone();
     value.sort_keys();
-    respell(&mut value, Decimal::trimmed);
+    value.respell(|it| Some(Decimal::trimmed(it).text()));
     let text = value.to_string();
     work.spend(text.len()).map(|()| text)
-}
-
-/// Prints each number in `value` anew.
-pub(super) fn respell(value: &mut Json, read: fn(&str) -> Decimal) {
-    match value {
-        Json::Number(text) => *text = read(text).text(),
-        Json::Array(items) => items.iter_mut().for_each(|it| respell(it, read)),
-        Json::Object(object) => object.values_mut().for_each(|it| respell(it, read)),
-        _ => {}
-    }
 }
 
 /// Whether `number` keeps the `bound` that a keyword such as `minItems` or `exclusiveMaximum` sets, or equals it.
@@ -84,7 +74,7 @@ impl Decimal {
     }
 
     /// As Confluent stores it: `1.50` stays, `1e-05` becomes `0.00001`, and `1e3` becomes `1E+3`.
-    fn text(self) -> String {
+    pub(super) fn text(self) -> String {
         let is_plain = (-5..=self.digits.len() as i64).contains(&self.point);
         let point = if is_plain { self.point } else { 1 };
         let mut digits = "0".repeat((1 - point).max(0) as usize) + &self.digits;

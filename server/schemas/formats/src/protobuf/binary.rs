@@ -1,6 +1,6 @@
 //! Reads binary messages. prost-reflect needs up to 1 KiB for two bytes, so data is measured first.
 
-use {super::*, prost_reflect::SerializeOptions};
+use {super::*, prost_reflect::SerializeOptions, serde_json::value::Serializer};
 
 const MAX_DEPTH: usize = 100;
 /// The messages in `google.protobuf` that have a special form in JSON.
@@ -64,15 +64,7 @@ impl Reader {
     /// lacks, or a `Timestamp` beyond the year 9999.
     pub(super) fn message(&mut self, message: &Dynamic, depth: usize) -> Result<Json> {
         let kind = message.descriptor();
-        if self.is_json && is_well_known(&kind) {
-            if kind.name() != "Any" {
-                let options = SerializeOptions::new().stringify_64_bit_integers(false);
-                let json = message.serialize_with_options(serde_json::value::Serializer, &options);
-                return Ok(match json {
-                    Ok(json) => Json::Number(json.to_string()),
-                    Err(_) => Json::Object(self.fields(message, depth + 1)?.into()),
-                });
-            }
+        if self.is_json && kind.full_name() == "google.protobuf.Any" {
             let any: types::Any = message.transcode_to().map_err(|it| it.to_string())?;
             let name = any.type_url.rsplit('/').next().unwrap_or_default();
             if let Some(kind) = kind.parent_pool().get_message_by_name(name) {
@@ -84,6 +76,11 @@ impl Reader {
                 }
                 return Ok(Json::Object(fields.into()));
             }
+        } else if self.is_json && is_well_known(&kind) {
+            let options = SerializeOptions::new().stringify_64_bit_integers(false);
+            if let Ok(json) = message.serialize_with_options(Serializer, &options) {
+                return Ok(Json::Number(json.to_string()));
+            }
         }
         Ok(Json::Object(self.fields(message, depth + 1)?.into()))
     }
@@ -91,10 +88,6 @@ impl Reader {
     fn value(&mut self, kind: &Kind, value: &Value, depth: usize) -> Result<Json> {
         let (is_json, symbol) = (self.is_json, |number| kind.as_enum()?.get_value(number));
         let word = |it: &str| if is_json { quoted(it) } else { it.to_owned() };
-        let float = |text: String| match &*text {
-            "inf" | "-inf" | "NaN" if is_json => quoted(&text.replace("inf", "Infinity")),
-            _ => text.to_lowercase(),
-        };
         let text = match value {
             Value::Message(message) => return self.message(message, depth),
             Value::List(items) => {
@@ -121,8 +114,10 @@ impl Reader {
             Value::I64(it) => it.to_string(),
             Value::U32(it) => it.to_string(),
             Value::U64(it) => it.to_string(),
-            Value::F32(it) => float(format!("{it:?}")),
-            Value::F64(it) => float(format!("{it:?}")),
+            Value::F32(it) if is_json => json::float(&format!("{it:?}")),
+            Value::F64(it) if is_json => json::float(&format!("{it:?}")),
+            Value::F32(it) => format!("{it:?}").to_lowercase(),
+            Value::F64(it) => format!("{it:?}").to_lowercase(),
         };
         let indentation = if is_json { 0 } else { 12 * depth };
         self.spend(40 + indentation + 2 * text.len())?;

@@ -24,7 +24,7 @@ use types::field_descriptor_proto::{Label, Type};
 use types::{DescriptorProto as Message, FieldDescriptorProto as Field};
 use types::{FileDescriptorProto as File, UninterpretedOption as WrittenOption};
 
-use crate::json::{Json, Object, quoted};
+use crate::json::{self, Json, Object, check_length, quoted};
 use crate::{Import, Origin, Result, Work};
 use text::{next_token, quote, unquote};
 use {binary::Notation, binary::Reader, link::BUILT_IN, print::Style};

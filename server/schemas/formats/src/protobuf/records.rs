@@ -14,9 +14,8 @@ impl Schema {
         if unknown > 0 && unknown == data.len() {
             return Err(format!("the data has no field of {}", kind.full_name()));
         }
-        let json = Some(reader.message(&message, 0)?.to_string());
-        json.filter(|it| it.len() <= max_bytes)
-            .ok_or_else(|| format!("the JSON is longer than {max_bytes} bytes"))
+        let json = reader.message(&message, 0)?.to_string();
+        check_length(&json, max_bytes).map(|()| json)
     }
 
     pub(crate) fn encode(&self, json: &str, name: Option<&str>) -> Result<Vec<u8>> {

@@ -66,10 +66,8 @@ fn simplified(mut text: &str) -> Result<(String, Vec<String>)> {
         }
         // The parser writes out all digits of a number with an exponent, and copies options to each
         // extension range and an extended name to each field.
-        let is_power = matches!(
-            token.trim_matches(|it| "0123456789fF".contains(it)),
-            "e" | "E"
-        );
+        let letters = token.trim_matches(|it| "0123456789fF".contains(it));
+        let is_power = matches!(letters, "e" | "E");
         let bytes = 250 + 8 * depth + 4 * if is_power { 600 } else { token.len() };
         memory += bytes * if options.is_empty() { 1 } else { ranges };
         if memory > max_memory || (keyword == "extend" && out.len() - start > link::MAX_NAME) {

@@ -63,6 +63,9 @@ fn what_is_left_out_is_refused_by_name() {
         ("PUT /config/a", "alias", 422, "alias"),
         ("PUT /config", "defaultRuleSet", 422, "defaultRuleSet"),
         ("GET /schemas?ruleType=x", "", 422, "ruleType"),
+        ("GET /schemas/ids/1?fetchMaxId=true", "", 422, "fetchMaxId"),
+        ("GET /schemas/guids/x/ids", "", 404, "guids/x/ids"),
+        ("GET /subjects/a/metadata", "", 404, "metadata"),
         ("GET /exporters", "", 404, "exporters"),
         ("POST /associations", "", 404, "associations"),
     ] {
@@ -88,7 +91,9 @@ fn metadata_is_part_of_the_identity_and_is_inherited() {
     let mut it = Registry::default();
     let metadata = json!({"tags": {"p": ["y", "x"]}, "properties": {"k": 2}, "sensitive": ["s"]});
     assert_eq!(it.add("a", &avro(json!("int"))), Ok((1, 1)));
-    assert_eq!(it.add("a", &json!({"metadata": metadata})), Ok((2, 2)));
+    assert_eq!(it.add("a", &json!({"metadata": metadata})), Err(42201));
+    let annotated = and(avro(json!("int")), "metadata", metadata);
+    assert_eq!(it.add("a", &annotated), Ok((2, 2)));
     let guid =
         uuid::Uuid::from_bytes(<md5::Md5 as md5::Digest>::digest("\"int\"\u{1}pxyk2s").into());
     assert_eq!(it.ask(&format!("GET /schemas/guids/{guid}"))["version"], 2);
@@ -96,10 +101,6 @@ fn metadata_is_part_of_the_identity_and_is_inherited() {
     assert_eq!(it.add("a", &long), Ok((3, 3)));
     assert_eq!(it.post("a", &long), Ok((3, 3)));
     assert_eq!(it.add("a", &and(long, "metadata", json!({}))), Ok((4, 4)));
-    assert_eq!(
-        it.ask("GET /subjects/a/metadata?key=k&value=2")["version"],
-        3
-    );
 }
 
 #[test]
@@ -122,7 +123,10 @@ fn references_form_diamonds_and_block_deletes() {
     it.add("L", &side("L")).unwrap();
     let top = referring(avro(json!(["L", "R"])), &[("L", 1), ("R", 1)]);
     it.add("T", &top).unwrap();
-    assert_eq!(it.subjects.versions("L")[0].references, [("B", "B", 1)]);
+    assert_eq!(
+        it.ask("GET /subjects/L/versions/1")["references"],
+        json!([{"name": "B", "subject": "B", "version": 1}])
+    );
     assert_eq!(it.post("L", &avro(wrapper("L", base))), Ok((1, 3)));
     assert_eq!(
         it.ask("GET /subjects/B/versions/1/referencedby"),
@@ -184,7 +188,8 @@ fn config_merges_and_normalizes() {
     it.set_level("", "NONE");
     let body = json!({"schemaType": "JSON", "schema": r#"{"b":1,"a":2}"#});
     it.add("a", &body).unwrap();
-    assert_eq!(it.subjects.versions("a")[0].text, r#"{"a":2,"b":1}"#);
+    let first = it.subjects.versions("a").next().unwrap();
+    assert_eq!(first.content.schema, r#"{"a":2,"b":1}"#);
     assert_eq!(
         it.ask("DELETE /config"),
         and(on, "compatibilityLevel", "NONE")
@@ -232,7 +237,7 @@ fn only_what_cannot_change_is_answered_from_memory() {
         ("1?subject=b&format=", true, true),
         ("1/schema", true, true),
         ("1?format=resolved", true, false),
-        ("1?fetchMaxId=true", false, false),
+        ("1?fetchMaxId=False", true, true),
         ("1/versions", false, false),
         ("2", false, false),
     ] {
@@ -312,15 +317,4 @@ fn a_references_version_may_be_quoted_but_not_missing() {
             wanted
         );
     }
-}
-
-#[test]
-fn a_guid_leads_to_its_id() {
-    let mut it = Registry::default();
-    it.store("a", 1, 7, plain(1));
-    let line = format!(
-        "GET /schemas/guids/{}/ids",
-        it.subjects.owner(7).unwrap().guid
-    );
-    assert_eq!(it.ask(&line), json!([{"context": ".", "id": 7}]));
 }

@@ -67,7 +67,8 @@ fn another_spelling_is_found_and_keeps_its_id() {
     assert_eq!(it.add("b", &theirs), Ok((1, 5)));
     it.ask("DELETE /subjects/a");
     assert_eq!(it.add("a", &ours), Ok((3, 5)));
-    assert_eq!(it.subjects.versions("a")[1].text, theirs["schema"]);
+    let second = it.subjects.versions("a").nth(1).unwrap();
+    assert_eq!(second.content.schema, theirs["schema"]);
 }
 
 #[test]

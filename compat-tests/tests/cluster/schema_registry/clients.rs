@@ -60,8 +60,8 @@ fn the_checks_pass_through_each_of_three_brokers() {
 }
 
 /// The program writes with one broker's registry and reads with another's.
-/// `highwater consume` then has to print the records of the topics in `decoded` as JSON.
-fn assert_round_trips(decoded: &[&str], program: impl Fn() -> Command) {
+/// `highwater consume` then has to print the records as JSON.
+fn assert_round_trips(program: impl Fn() -> Command) {
     for_highwater_cluster(&three_brokers(), |cluster| {
         for topic in TOPICS {
             cluster.create_topic(topic, &[&BROKERS], &[]);
@@ -75,7 +75,7 @@ fn assert_round_trips(decoded: &[&str], program: impl Fn() -> Command) {
             assert_eq!(latest["version"], 1);
             assert_eq!(latest["schemaType"], topic.to_uppercase());
         }
-        for topic in decoded {
+        for topic in TOPICS {
             let printed = tool(cluster, &format!("consume {topic} -e"));
             let mut values = Vec::from_iter(
                 printed
@@ -90,23 +90,21 @@ fn assert_round_trips(decoded: &[&str], program: impl Fn() -> Command) {
 
 #[test]
 fn confluent_kafka_writes_and_reads_each_format() {
-    assert_round_trips(&TOPICS, || {
-        python(&client_sources("confluent-kafka").join("registry.py"))
-    });
+    assert_round_trips(|| python(&client_sources("confluent-kafka").join("registry.py")));
 }
 
 #[test]
 fn confluents_npm_client_writes_and_reads_each_format() {
-    assert_round_trips(&TOPICS, || node("confluent.js"));
+    assert_round_trips(|| node("confluent.js"));
 }
 
 #[test]
 fn the_kafkajs_client_writes_and_reads_each_format() {
     // This client writes Protobuf without the message indexes: see its FINDINGS.md.
-    assert_round_trips(&["avro", "json"], || node("kafkajs.js"));
+    assert_round_trips(|| node("kafkajs.js"));
 }
 
 #[test]
 fn franz_go_writes_and_reads_each_format() {
-    assert_round_trips(&TOPICS, || clients::franz_go_program("registry").unwrap());
+    assert_round_trips(|| clients::franz_go_program("registry").unwrap());
 }

@@ -6,7 +6,13 @@ use super::*;
 
 impl Schema {
     pub(crate) fn decode(&self, mut data: &[u8], max_bytes: usize) -> Result<String> {
-        let name = self.take_path(&mut data);
+        // KafkaJS's serializer writes no path. A payload is empty or begins with a field's tag, which is at least 8.
+        let may_lack_path = data.first().is_none_or(|byte| *byte >= 8);
+        let name = if may_lack_path && self.take_path(&mut { data }).is_none() {
+            self.take_path(&mut &[0][..])
+        } else {
+            self.take_path(&mut data)
+        };
         let kind = self.kind(&name.ok_or("the schema has no message at the record's path")?)?;
         let mut reader = Reader::new(max_bytes.max(MAX_MEMORY / 2), Notation::Json);
         let message = reader.read(&kind, data, 0)?;

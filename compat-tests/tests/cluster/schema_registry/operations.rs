@@ -49,6 +49,8 @@ fn after_delete_records_a_restarted_broker_and_the_others_agree_on_ids() {
         delete_all_records(cluster);
         cluster.start_again(2).unwrap();
 
+        let left = Registry::of(cluster, 1).wait_for_status(200, "GET /subjects", "");
+        assert_eq!(left.json().unwrap(), json!([]));
         assert_eq!(Registry::of(cluster, 2).register("new"), 1);
         for registry in Registry::of_each(cluster) {
             let subjects = registry.wait_for_status(200, "GET /subjects", "");

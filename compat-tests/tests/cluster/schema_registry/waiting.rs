@@ -26,11 +26,15 @@ fn send_registration(registry: Registry, subject: &str, body: &str) -> HttpClien
 }
 
 #[test]
-fn simultaneous_changes_at_a_distance_share_batches() {
+fn simultaneous_changes_at_a_distance_share_batches_that_fit_the_topic() {
     const WRITES: usize = 60;
     let options = three_brokers().with_distance(Duration::from_millis(50));
     for_highwater_cluster(&options, |cluster| {
-        cluster.create_topic(TOPIC, &[&BROKERS], &[COMPACTED]);
+        cluster.create_topic(
+            TOPIC,
+            &[&BROKERS],
+            &[COMPACTED, ("max.message.bytes", "2000")],
+        );
         let registries = Registry::of_each(cluster);
         let mut clients =
             Vec::from_iter((0..WRITES).map(|n| {

@@ -13,10 +13,11 @@ use tokio::time::{Instant, timeout_at};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-pub(crate) const INTERNAL: u32 = 500;
 pub(crate) const TOO_LARGE: u32 = 42209;
 pub(crate) const STORE_FAILED: u32 = 50001;
 const TIMED_OUT: u32 = 50002;
+
+pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Failure {
@@ -52,6 +53,10 @@ impl Failure {
             Some(_) => Self::unusable(cause()),
         })
     }
+}
+
+pub(crate) fn internal(cause: impl Display) -> ApiError {
+    ApiError::new(500, cause)
 }
 
 /// The time that a request has left, and what has held it up last.

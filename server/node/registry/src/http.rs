@@ -118,12 +118,9 @@ impl Shared {
     fn permit(&self, head: &Parts, is_change: bool) -> Result<(), ApiError> {
         let (topic, headers) = (&self.registry.topic, &head.headers);
         // By DNS rebinding, a web site can have the same origin as this port. It then still lacks the login.
-        let may_be_rebound = || {
-            headers.contains_key(ORIGIN)
-                && !is_own_host(headers, "localhost")
-                && !topic.broker.config.current().http_security.needs_login()
-        };
-        if is_change && (!is_same_origin(headers) || may_be_rebound()) {
+        let may_be_rebound = headers.contains_key(ORIGIN) && !is_own_host(headers, "localhost");
+        let has_login = || topic.broker.config.current().http_security.needs_login();
+        if is_change && (!is_same_origin(headers) || may_be_rebound && !has_login()) {
             let message = "Changes from a web page of another origin are not allowed";
             return Err(ApiError::new(403, message));
         }

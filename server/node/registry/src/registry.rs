@@ -8,7 +8,7 @@ use highwater_host::task;
 use highwater_subjects::{ApiError, Call, Subjects};
 use tokio::sync::Semaphore;
 
-use crate::failure::{Deadline, INTERNAL};
+use crate::failure::{Deadline, internal};
 use crate::replica::{Replica, Snapshot};
 use crate::topic::Topic;
 
@@ -73,16 +73,13 @@ impl Registry {
         rule: impl FnOnce(usize) -> T + Send + 'static,
         deadline: &Deadline,
     ) -> Result<T, ApiError> {
-        let permit = deadline
-            .wait(Arc::clone(&self.deciding).acquire_owned())
-            .await?;
+        let permit = Arc::clone(&self.deciding).acquire_owned();
+        let permit = deadline.wait(permit).await?;
         let (memory, sharers) = (Arc::clone(&self.replica.account.memory), self.max_deciding);
         let decided = task::spawn_blocking(move || {
             let _permit = permit;
             rule(memory.measure_free() / sharers)
         });
-        decided
-            .await
-            .map_err(|error| ApiError::new(INTERNAL, error))
+        decided.await.map_err(internal)
     }
 }

@@ -20,7 +20,7 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
-use crate::failure::{Failure, RETRY_BACKOFF};
+use crate::failure::{Failure, RETRY_BACKOFF, Result};
 use crate::topic::{EARLIEST, LATEST, Leader, Position, Topic};
 
 /// How long the fetch waits that watches for other brokers' writes.
@@ -43,7 +43,7 @@ pub(crate) struct Replica {
     wanted: Notify,
     rounds_begun: AtomicU64,
     /// The number and the outcome of the round that has ended last.
-    last_round: watch::Sender<(u64, Result<(), Failure>)>,
+    last_round: watch::Sender<(u64, Result<()>)>,
 }
 
 impl Replica {
@@ -60,7 +60,7 @@ impl Replica {
     }
 
     /// A state that has everything that was committed before this call.
-    pub(crate) async fn catch_up(&self) -> Result<Arc<Snapshot>, Failure> {
+    pub(crate) async fn catch_up(&self) -> Result<Arc<Snapshot>> {
         let begun = self.rounds_begun.load(Ordering::SeqCst);
         self.wanted.notify_one();
         let mut rounds = self.last_round.subscribe();
@@ -99,14 +99,7 @@ impl Replica {
     async fn watch(&self) {
         let mut backoff = RETRY_BACKOFF;
         loop {
-            let changed = async {
-                match self.catch_up().await?.position {
-                    Some(position) => _ = self.watcher.fetch(position, WATCH_TIME).await?,
-                    None => self.watcher.until_replaced(None).await,
-                }
-                Ok::<_, Failure>(())
-            };
-            if let Err(failure) = changed.await {
+            if let Err(failure) = self.until_changed().await {
                 tracing::debug!(?failure, "cannot follow {TOPIC}");
                 sleep(backoff).await;
                 backoff = (2 * backoff).min(WATCH_TIME);
@@ -116,31 +109,38 @@ impl Replica {
         }
     }
 
+    async fn until_changed(&self) -> Result<()> {
+        match self.catch_up().await?.position {
+            Some(position) => _ = self.watcher.fetch(position, WATCH_TIME).await?,
+            None => self.watcher.until_replaced(None).await,
+        }
+        Ok(())
+    }
+
     /// Reads on from the latest state, or else from the start of the topic.
-    async fn read(&self) -> Result<Snapshot, Failure> {
+    async fn read(&self) -> Result<Snapshot> {
         let Some(leader) = self.reader.leader().await? else {
             return Ok(Snapshot::default());
         };
-        let end = self.reader.offset(leader, LATEST).await?;
+        let ask = |timestamp| self.reader.offset(leader, timestamp);
+        let (offset, end) = tokio::try_join!(ask(EARLIEST), ask(LATEST))?;
         let latest = self.latest.load_full();
-        if let Some(position) = latest
-            .position
-            .filter(|it| it.leader.topic_id == leader.topic_id)
+        if let Some(position) = latest.position
+            && position.leader.topic_id == leader.topic_id
         {
             let replay = Replay {
                 subjects: latest.subjects.clone(),
                 position,
                 is_from_start: false,
             };
-            if let Some(snapshot) = self.read_on(replay, leader, end).await? {
+            // After DeleteRecords, this broker must not keep ids that a restarted one gives to other schemas.
+            if position.log_start_offset == offset
+                && let Some(snapshot) = self.read_on(replay, leader, end).await?
+            {
                 return Ok(snapshot);
             }
-            tracing::warn!(
-                offset = position.offset,
-                "{TOPIC} has lost records, or was compacted past the registry's offset: reading it again"
-            );
+            tracing::warn!("reading {TOPIC} again after a truncation or compaction");
         }
-        let offset = self.reader.offset(leader, EARLIEST).await?;
         let position = Position {
             leader,
             offset,
@@ -163,7 +163,7 @@ impl Replica {
         mut replay: Replay,
         leader: Leader,
         end: i64,
-    ) -> Result<Option<Snapshot>, Failure> {
+    ) -> Result<Option<Snapshot>> {
         while replay.position.offset < end || replay.position.leader != leader {
             replay.position.leader = leader;
             let (from, memory) = (replay.position, Arc::clone(&self.account.memory));
@@ -171,21 +171,16 @@ impl Replica {
                 return Ok(None);
             };
             let applied = task::spawn_blocking(move || replay.apply(fetched, &memory)).await;
-            replay = match applied.map_err(Failure::unusable)?? {
-                Some(next) if next.position == from && from.offset < end => {
-                    return Err(Failure::Retriable(format!(
-                        "its leader returns no records at offset {}",
-                        from.offset
-                    )));
-                }
-                Some(next) => next,
-                None => return Ok(None),
+            let Some(next) = applied.map_err(Failure::unusable)?? else {
+                return Ok(None);
             };
+            if next.position == from && from.offset < end {
+                return Err(Failure::retriable("its leader returns no records"));
+            }
+            replay = next;
         }
-        Ok(Some(Snapshot {
-            subjects: replay.subjects,
-            position: Some(replay.position),
-        }))
+        let (subjects, position) = (replay.subjects, Some(replay.position));
+        Ok(Some(Snapshot { subjects, position }))
     }
 }
 
@@ -199,15 +194,7 @@ struct Replay {
 impl Replay {
     /// Returns `None` if compaction has removed records that follow an earlier state, since one may have been a
     /// tombstone. A damaged batch is an error: skipping it could give its ids to other schemas.
-    fn apply(
-        mut self,
-        fetched: PartitionData,
-        memory: &NodeMemory,
-    ) -> Result<Option<Self>, Failure> {
-        // Otherwise this broker would keep ids that a restarted one gives to other schemas.
-        if fetched.log_start_offset != self.position.log_start_offset {
-            return Ok(None);
-        }
+    fn apply(mut self, fetched: PartitionData, memory: &NodeMemory) -> Result<Option<Self>> {
         let batches = &fetched.records.unwrap_or_default();
         let aborted = fetched.aborted_transactions.iter().flatten();
         let mut aborted =
@@ -216,9 +203,8 @@ impl Replay {
         // The last batch of a fetch may be incomplete.
         for (header, batch) in Batches::new(batches).map_while(Result::ok) {
             let next_offset = header.last_offset() + 1;
-            if !self.is_from_start
-                && next_offset - self.position.offset != i64::from(header.records_count)
-            {
+            let has_gap = next_offset - self.position.offset != i64::from(header.records_count);
+            if has_gap && !self.is_from_start {
                 return Ok(None);
             }
             let batch = batches.slice_ref(batch);
@@ -232,7 +218,7 @@ impl Replay {
         Ok(Some(self))
     }
 
-    fn apply_batch(&mut self, batch: &Bytes, max_bytes: usize) -> Result<(), Failure> {
+    fn apply_batch(&mut self, batch: &Bytes, max_bytes: usize) -> Result<()> {
         let from = self.position.offset;
         let damaged =
             |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
@@ -241,16 +227,10 @@ impl Replay {
         while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
             let key = record.key.unwrap_or_default();
             if let Err(reason) = self.subjects.replay(&key, record.value.as_deref()) {
-                tracing::warn!(
-                    offset = record.offset,
-                    reason,
-                    "skipping a record of {TOPIC}"
-                );
+                tracing::warn!(reason, "skipping offset {} of {TOPIC}", record.offset);
             }
             if self.subjects.bytes() > max_bytes {
-                return Err(Failure::unusable(
-                    "its schemas do not fit into this node's memory",
-                ));
+                return Err(Failure::unusable("its schemas do not fit into memory"));
             }
         }
         Ok(())

@@ -22,9 +22,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest, ListOffsetsRequest, TopicName};
 use kafka_protocol::protocol::Request;
 
-use crate::failure::Failure;
-
-type Result<T> = std::result::Result<T, Failure>;
+use crate::failure::{Failure, Result};
 
 pub(crate) const LATEST: i64 = -1;
 pub(crate) const EARLIEST: i64 = -2;
@@ -176,7 +174,7 @@ impl Topic {
     pub(crate) async fn fetch(
         &self,
         from: Position,
-        max_wait: Duration,
+        wait: Duration,
     ) -> Result<Option<PartitionData>> {
         let partition = FetchPartition::default()
             .with_current_leader_epoch(from.leader.epoch.0)
@@ -187,16 +185,15 @@ impl Topic {
             .with_topic_id(from.leader.topic_id.0)
             .with_partitions(vec![partition]);
         let request = FetchRequest::default()
-            .with_max_wait_ms(max_wait.as_millis() as i32)
+            .with_max_wait_ms(wait.as_millis() as i32)
             .with_min_bytes(1)
             .with_isolation_level(READ_COMMITTED)
             .with_topics(vec![topic]);
         let response = self.call(from.leader, BY_TOPIC_ID, request).await?;
         Failure::check(response.error_code)?;
         let partition = first(first(response.responses)?.partitions)?;
-        if partition.diverging_epoch.end_offset >= 0
-            || partition.error_code == ResponseError::OffsetOutOfRange.code()
-        {
+        let is_outside = partition.error_code == ResponseError::OffsetOutOfRange.code();
+        if is_outside || partition.diverging_epoch.end_offset >= 0 {
             return Ok(None);
         }
         Failure::check(partition.error_code).map(|()| Some(partition))

@@ -15,7 +15,7 @@ use highwater_storage::record_batch::{Batches, RecordBatchBuilder, RecordReader}
 use highwater_subjects::{ApiError, Call, Record};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::failure::{Deadline, Failure, INTERNAL, STORE_FAILED, TOO_LARGE};
+use crate::failure::{Deadline, Failure, STORE_FAILED, TOO_LARGE, internal};
 use crate::registry::Registry;
 use crate::replica::Snapshot;
 use crate::topic::{Position, Topic};
@@ -52,9 +52,9 @@ impl Writer {
 
     pub(crate) async fn write(&self, call: &Arc<Call>, deadline: Deadline) -> Answer {
         let stopped = || ApiError::new(STORE_FAILED, "The broker is stopping");
-        let (call, (reply, answer)) = (Arc::downgrade(call), oneshot::channel());
+        let (reply, answer) = oneshot::channel();
         let write = Write {
-            call,
+            call: Arc::downgrade(call),
             deadline,
             reply,
         };
@@ -64,7 +64,7 @@ impl Writer {
 }
 
 async fn run(registry: Arc<Registry>, mut writes: mpsc::Receiver<Write>) {
-    let mut waiting = VecDeque::new();
+    let (mut waiting, mut max_calls) = (VecDeque::new(), MAX_CALLS);
     loop {
         let arrived = std::iter::from_fn(|| writes.try_recv().ok());
         waiting.extend(arrived.take(MAX_CALLS - waiting.len()));
@@ -75,14 +75,26 @@ async fn run(registry: Arc<Registry>, mut writes: mpsc::Receiver<Write>) {
                 Some(write) => waiting.push_back(write),
                 None => return,
             }
+            max_calls = MAX_CALLS;
             continue;
         };
-        let mut answers = commit(&registry, &calls, deadline).await;
-        if calls.len() > 1 && answers.as_ref().is_err_and(|error| error.code == TOO_LARGE) {
-            answers = commit(&registry, &calls[..1], deadline).await;
-        }
-        // A failure is that of the oldest call. The others have time left.
-        let answers = answers.unwrap_or_else(|error| vec![Err(error)]);
+        calls.truncate(max_calls);
+        let mut in_doubt = 0;
+        let answers = match commit(&registry, &calls, deadline, &mut in_doubt).await {
+            Ok(answers) => answers,
+            Err(error) if error.code == TOO_LARGE && calls.len() > 1 => {
+                max_calls = calls.len() / 2;
+                continue;
+            }
+            // The later calls have time left, but those that may have taken effect cannot be decided again.
+            Err(error) => {
+                let cause = deadline.cause.take();
+                for write in &mut waiting {
+                    write.deadline.cause.clone_from(&cause);
+                }
+                vec![Err(error); in_doubt.max(1)]
+            }
+        };
         for (write, answer) in waiting.drain(..answers.len()).zip(answers) {
             // The client may have gone.
             let _ = write.reply.send(answer);
@@ -105,15 +117,12 @@ impl Plan {
         let (began, mut shared_bytes, mut added_bytes) = (clock::now(), 0, 0);
         for call in calls {
             let decision = call.decide(&subjects, max_bytes).and_then(|decision| {
-                if decision.added_bytes > 0 {
-                    let admitted = account.admit(
-                        "The change",
-                        added_bytes + decision.added_bytes,
-                        Growth::New,
-                    );
+                let total = added_bytes + decision.added_bytes;
+                if total > added_bytes {
+                    let admitted = account.admit("The change", total, Growth::New);
                     admitted.map_err(|reason| ApiError::new(STORE_FAILED, reason))?;
                 }
-                added_bytes += decision.added_bytes;
+                added_bytes = total;
                 shared_bytes +=
                     decision.body.len() + decision.records.iter().map(size).sum::<usize>();
                 Ok(decision)
@@ -140,9 +149,8 @@ impl Plan {
             let Some((leader, position)) = topic.leader().await?.zip(self.position) else {
                 return Ok(false);
             };
-            let fetched = topic
-                .fetch(Position { leader, ..position }, Duration::ZERO)
-                .await?;
+            let from = Position { leader, ..position };
+            let fetched = topic.fetch(from, Duration::ZERO).await?;
             let batches = fetched.and_then(|it| it.records).unwrap_or_default();
             begins_with(&batches, &self.records)
         };
@@ -154,21 +162,23 @@ impl Plan {
     }
 }
 
-/// Plans and appends until a plan is committed or needs no records, and returns its answers.
+/// Plans and appends until a plan is committed or needs no records, and returns its answers. `in_doubt` counts the
+/// calls whose records were sent with an unknown outcome.
 async fn commit(
     registry: &Registry,
     calls: &[Arc<Call>],
     deadline: &mut Deadline,
+    in_doubt: &mut usize,
 ) -> Result<Vec<Answer>, ApiError> {
     let Registry { replica, topic, .. } = registry;
     let (mut snapshot, mut last) = (replica.latest.load_full(), None::<Plan>);
-    let (mut conflicts, mut slowest, mut is_in_doubt) = (0, Duration::ZERO, false);
+    let (mut conflicts, mut slowest) = (0, Duration::ZERO);
     loop {
         let began = clock::now();
         let plan = match last {
             Some(plan) if plan.position == snapshot.position => plan,
             // Decided again, a delete would fail because of its own effect.
-            Some(plan) if is_in_doubt && plan.is_written(topic, deadline).await? => {
+            Some(plan) if *in_doubt > 0 && plan.is_written(topic, deadline).await? => {
                 return Ok(plan.answers);
             }
             _ => {
@@ -184,7 +194,11 @@ async fn commit(
             let turn = (conflicts >= CONFLICTS_BEFORE_TURN).then_some(MIN_TURN + 2 * slowest);
             let turn = turn.unwrap_or_default().min(MAX_TURN);
             let append = topic.append(position, batch_of(&plan.records)?, turn);
-            match deadline.attempt(append).await? {
+            let appended = deadline.attempt(append).await;
+            if !matches!(appended, Ok(Some(_))) {
+                *in_doubt = plan.answers.len();
+            }
+            match appended? {
                 Some(true) => {
                     // This is for look-ups from memory and the next plan. The change is committed even if it fails.
                     let _ = deadline.wait(replica.catch_up()).await;
@@ -195,7 +209,7 @@ async fn commit(
                     deadline.cause = Some("earlier writes are not committed yet".to_owned());
                     tokio::time::sleep(CONFLICT_BACKOFF * conflicts.min(25)).await;
                 }
-                None => is_in_doubt = true,
+                None => {}
             }
         } else {
             deadline.attempt(topic.create()).await?;
@@ -215,9 +229,7 @@ fn batch_of(records: &[Record]) -> Result<Bytes, ApiError> {
     for (key, value) in records {
         batch.append(now_ms, Some(key), value.as_deref());
     }
-    batch
-        .build()
-        .map_err(|error| ApiError::new(INTERNAL, error))
+    batch.build().map_err(internal)
 }
 
 fn begins_with(batches: &Bytes, records: &[Record]) -> Result<bool, Failure> {
@@ -226,13 +238,11 @@ fn begins_with(batches: &Bytes, records: &[Record]) -> Result<bool, Failure> {
     };
     let batch = batches.slice_ref(batch);
     let mut reader = RecordReader::new(&batch).map_err(Failure::unusable)?;
-    for record @ (key, value) in records {
-        let read = reader
-            .next_record(size(record) + 1)
-            .map_err(Failure::unusable)?;
-        if !read.is_some_and(|it| {
-            it.key.as_deref() == Some(key) && it.value.as_deref() == value.as_deref()
-        }) {
+    for record in records {
+        let read = reader.next_record(size(record) + 1);
+        let read = read.map_err(Failure::unusable)?;
+        let read = read.and_then(|it| Some((it.key?.to_vec(), it.value.map(Vec::from))));
+        if read.as_ref() != Some(record) {
             return Ok(false);
         }
     }

@@ -23,8 +23,7 @@ const SERVER: &str = r"(?s)^(?:(echo [^|]*)\| )?((?:[A-Z_]+=[^ ]+ )*)(highwater(
 const PATIENCE: Duration = Duration::from_secs(120);
 /// The manual's ports. Each is replaced by the one at its place in a range of free ports.
 const PORTS: [&str; 12] = [
-    "9092", "9093", "9094", "9095", "9096", "9097", "9098", "9099", "9100", "9101", "9644",
-    "8081",
+    "9092", "9093", "9094", "9095", "9096", "9097", "9098", "9099", "9100", "9101", "9644", "8081",
 ];
 
 pub(crate) struct Terminal {

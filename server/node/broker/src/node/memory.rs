@@ -39,7 +39,13 @@ impl Broker {
             parts.share.usage(),
         ];
         let schemas = parts.memory.schemas.get().map(Account::usage);
-        parts.records.memory.usage().chain(kinds).chain(schemas).collect()
+        parts
+            .records
+            .memory
+            .usage()
+            .chain(kinds)
+            .chain(schemas)
+            .collect()
     }
 
     /// The budgets of requests and responses. Under load they fill and empty all the time.

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use rpds::{RedBlackTreeMapSync as Map, RedBlackTreeSetSync as Set};
+use rpds::{HashTrieMapSync, RedBlackTreeMapSync as Map, RedBlackTreeSetSync as Set};
 
 use crate::content::Content;
 use crate::error::*;
@@ -16,7 +16,8 @@ pub(crate) const GLOBAL: &str = "";
 #[derive(Clone, Default)]
 pub struct Subjects {
     pub(crate) subjects: Map<Arc<str>, Subject>,
-    index: Set<(Link, Arc<str>, i32)>,
+    /// The subjects and numbers of versions.
+    index: HashTrieMapSync<Link, Set<(Arc<str>, i32)>>,
     pub(crate) highest_id: i32,
     /// The id in the topic's `NOOP` record.
     pub(crate) saved_id: i32,
@@ -47,7 +48,7 @@ pub struct Version {
 }
 
 /// What versions can be found by.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Link {
     Id(i32),
     Guid(uuid::Uuid),
@@ -100,9 +101,8 @@ impl Subjects {
 
     /// Sorted by subject and version, with the soft-deleted ones.
     pub(crate) fn linked(&self, link: Link) -> impl Iterator<Item = &Version> {
-        let from = self.index.range((link.clone(), Arc::default(), 0)..);
-        from.take_while(move |(next, ..)| *next == link)
-            .filter_map(|(_, subject, number)| self.get(subject).versions.get(number))
+        let places = self.index.get(&link).into_iter().flatten();
+        places.filter_map(|(subject, number)| self.get(subject).versions.get(number))
     }
 
     /// The version whose content is served for `id`.
@@ -128,9 +128,15 @@ impl Subjects {
 
     /// Adds, replaces or removes a version. Equal contents are stored and counted once.
     pub(crate) fn put(&mut self, name: &Arc<str>, number: i32, new: Option<Version>) {
+        let place = (name.clone(), number);
         if let Some(old) = self.get(name).versions.get(&number).cloned() {
             self.edit(name).versions.remove_mut(&number);
-            old.links().for_each(|it| _ = self.index.remove_mut(&it));
+            for link in old.links() {
+                match self.index.get(&link).map(|places| places.remove(&place)) {
+                    Some(others) if !others.is_empty() => self.index.insert_mut(link, others),
+                    _ => _ = self.index.remove_mut(&link),
+                }
+            }
             self.bytes -= old.bytes(self.with_content(&old.content, old.guid).is_some());
         }
         if let Some(mut new) = new {
@@ -138,7 +144,12 @@ impl Subjects {
             new.content = twin.map_or(new.content, |twin| twin.content.clone());
             self.bytes += new.bytes(twin.is_some());
             self.highest_id = self.highest_id.max(new.id);
-            new.links().for_each(|it| self.index.insert_mut(it));
+            // Most links lead to one version, and share that set.
+            let alone = Set::default().insert(place.clone());
+            for link in new.links() {
+                let joined = self.index.get(&link).map(|it| it.insert(place.clone()));
+                self.index.insert_mut(link, joined.unwrap_or(alone.clone()));
+            }
             self.edit(name).versions.insert_mut(number, new);
         }
     }
@@ -173,16 +184,15 @@ impl Version {
         format!("version {} of subject '{}'", self.number, self.subject)
     }
 
-    fn links(&self) -> impl Iterator<Item = (Link, Arc<str>, i32)> {
+    fn links(&self) -> impl Iterator<Item = Link> {
         (self.content.references.iter())
             .map(|it| Link::ReferenceTo(it.subject.clone(), it.version))
             .chain([Link::Id(self.id), Link::Guid(self.guid)])
             .chain([Link::Words(self.content.words())])
-            .map(|link| (link, self.subject.clone(), self.number))
     }
 
     fn bytes(&self, is_shared: bool) -> usize {
-        let own = 700 + self.unknown.len() + 200 * self.content.references.len();
+        let own = 900 + self.unknown.len() + 200 * self.content.references.len();
         own + if is_shared { 0 } else { self.content.bytes() }
     }
 }

@@ -26,6 +26,7 @@ const LOGGERS: &[&str] = &[
     "highwater_network",
     "highwater_peer",
     "highwater_records",
+    "highwater_registry",
     "highwater_replication",
     "highwater_sasl",
     "highwater_share_coordinator",

@@ -3,23 +3,20 @@
 use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
-use highwater_console::{Console, Decode, Schemas};
+use highwater_console::{Decode, Schemas};
 use highwater_subjects::{Decoder, Subjects, Version};
 use serde_json::{Value, json};
 
 use crate::failure::Deadline;
 use crate::registry::Registry;
 
-pub(crate) fn attach(registry: &Arc<Registry>, console: &Console) {
-    console.show_schemas(Arc::new(Shown(Arc::downgrade(registry))));
-}
-
 /// Weak, because a console may outlive the registry and must not keep its broker alive.
-struct Shown(Weak<Registry>);
+pub(crate) struct Shown(pub(crate) Weak<Registry>);
 
 impl Shown {
     fn cached(&self) -> Subjects {
-        self.0.upgrade().map(|it| it.cached()).unwrap_or_default()
+        let latest = |it: Arc<Registry>| it.replica.latest.load().subjects.clone();
+        self.0.upgrade().map(latest).unwrap_or_default()
     }
 }
 

@@ -46,9 +46,7 @@ impl Failure {
                 TOO_LARGE,
                 format!("The change is larger than max.message.bytes of the topic {TOPIC} allows"),
             )),
-            Some(InvalidRequiredAcks) => {
-                Self::unusable("its leader has to be upgraded to a release with a schema registry")
-            }
+            Some(InvalidRequiredAcks) => Self::unusable("its leader has to be upgraded first"),
             Some(error) if error.is_retriable() => Self::Retriable(cause()),
             Some(_) => Self::unusable(cause()),
         })
@@ -67,10 +65,8 @@ pub(crate) struct Deadline {
 
 impl Deadline {
     pub(crate) fn begin() -> Self {
-        Self {
-            at: clock::now() + REQUEST_TIMEOUT,
-            cause: None,
-        }
+        let at = clock::now() + REQUEST_TIMEOUT;
+        Self { at, cause: None }
     }
 
     pub(crate) async fn wait<T>(&self, step: impl Future<Output = T>) -> Result<T, ApiError> {
@@ -88,7 +84,7 @@ impl Deadline {
     /// Runs `step` once. After a retriable failure, it pauses and returns `None`.
     pub(crate) async fn attempt<T>(
         &mut self,
-        step: impl Future<Output = Result<T, Failure>>,
+        step: impl Future<Output = Result<T>>,
     ) -> Result<Option<T>, ApiError> {
         match self.wait(step).await? {
             Ok(done) => Ok(Some(done)),

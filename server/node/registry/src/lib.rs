@@ -101,7 +101,7 @@ impl BoundRegistry {
         let server = WebServer::start_kept_alive(self.sockets, api, security, connections)
             .map_err(with_own_setting)?;
         if let Some(console) = console {
-            console::attach(&registry, console);
+            console.show_schemas(Arc::new(console::Shown(Arc::downgrade(&registry))));
         }
         let replaying = task::spawn(async move { registry.replica.run().await });
         let tasks = [replaying, task::spawn(writing)];

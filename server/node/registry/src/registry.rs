@@ -5,7 +5,7 @@ use std::sync::Arc;
 use highwater_broker::broker::Broker;
 use highwater_host::memory::Account;
 use highwater_host::task;
-use highwater_subjects::{ApiError, Call, Subjects};
+use highwater_subjects::{ApiError, Call};
 use tokio::sync::Semaphore;
 
 use crate::failure::{Deadline, internal};
@@ -31,11 +31,6 @@ impl Registry {
             deciding: Arc::new(Semaphore::new(max_deciding)),
             max_deciding,
         }
-    }
-
-    /// The state as far as it has been replayed.
-    pub(crate) fn cached(&self) -> Subjects {
-        self.replica.latest.load().subjects.clone()
     }
 
     /// The state with every change that has been acknowledged.

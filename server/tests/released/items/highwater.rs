@@ -1938,3 +1938,6 @@ const _: () = { fn f(x: &highwater::test_cluster::When) { if let highwater::test
 const _: () = { fn f(x: Box<highwater::test_cluster::When>) -> Box<impl ?Sized + std::clone::Clone + std::cmp::Eq + std::cmp::PartialEq + std::fmt::Debug + std::marker::Copy + std::marker::Send + std::marker::Sync + std::marker::Unpin> { x } };
 const _: () = { fn f(x: Box<kafka_protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest>) -> Box<impl ?Sized + highwater::peer::controller_channel::ControllerRequest> { x } };
 const _: () = { fn f(x: Box<kafka_protocol::messages::elect_leaders_request::ElectLeadersRequest>) -> Box<impl ?Sized + highwater::peer::controller_channel::ControllerRequest> { x } };
+const _: () = { fn f() { let _: fn(&highwater::EmbeddedBroker) -> std::option::Option<&str> = <highwater::EmbeddedBroker>::schema_registry_url; } };
+const _: () = { fn f() { let _: fn(&highwater::EmbeddedCluster) -> &[std::string::String] = <highwater::EmbeddedCluster>::schema_registry_urls; } };
+const _: () = { fn f(x: &highwater::test_cluster::ClusterState) { let _: Is<std::vec::Vec<std::string::String>> = type_of(&x.schema_registry_urls); } };

@@ -145,20 +145,10 @@ fn a_script_stops_its_background_job_while_that_still_reads_its_settings() {
 #[expect(unsafe_code)]
 fn ctrl_c_reaches_no_background_job() {
     use std::io::{Read as _, Write as _};
-    use std::os::fd::FromRawFd as _;
     use std::os::unix::process::CommandExt as _;
-    use std::ptr::{null, null_mut};
 
     for (action, cause) in [(libc::SIG_IGN, "SIGTERM"), (libc::SIG_DFL, "SIGINT")] {
-        let (mut master, mut slave) = (0, 0);
-        // SAFETY: the call writes two new descriptors, which nothing else owns.
-        let [mut keyboard, terminal] = unsafe {
-            assert_eq!(
-                libc::openpty(&mut master, &mut slave, null_mut(), null(), null()),
-                0
-            );
-            [master, slave].map(|descriptor| std::fs::File::from_raw_fd(descriptor))
-        };
+        let [mut keyboard, terminal] = super::process::open_terminal();
         let dir = tempfile::tempdir().unwrap();
         let mut command = alone(dir.path());
         start_with(command.stdin(terminal), libc::SIGINT, action);

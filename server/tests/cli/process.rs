@@ -39,6 +39,24 @@ pub(crate) fn start_with(command: &mut Command, signal: libc::c_int, action: lib
     }
 }
 
+/// A pseudo-terminal: the user's side, and the program's side.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code)]
+pub(crate) fn open_terminal() -> [std::fs::File; 2] {
+    use std::os::fd::FromRawFd as _;
+    use std::ptr::{null, null_mut};
+
+    let (mut master, mut slave) = (0, 0);
+    // SAFETY: the call writes two new descriptors, which nothing else owns.
+    unsafe {
+        assert_eq!(
+            libc::openpty(&mut master, &mut slave, null_mut(), null(), null()),
+            0
+        );
+        [master, slave].map(|descriptor| std::fs::File::from_raw_fd(descriptor))
+    }
+}
+
 /// Runs the binary to its end.
 pub(crate) fn run(arguments: &[&str]) -> Output {
     highwater(arguments).output().expect("the binary runs")

@@ -12,6 +12,9 @@ use super::short_forms::Broker;
 const BUILT_IN: &str = "--override schema.registry.listeners=127.0.0.1:0";
 const ORDER: &str =
     r#"{"type":"record","name":"Order","fields":[{"name":"total","type":"int","default":0}]}"#;
+const ACLS: &str = "--override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+                    --override allow.everyone.if.no.acl.found=true";
+const PRINCIPAL: &str = "--override schema.registry.principal=User:registry";
 /// `{"total":7}` by the schema with id 1.
 const SEVEN: &str = "\0\0\0\0\x01\x0e\n";
 
@@ -31,6 +34,14 @@ fn register(broker: &Broker, subject: &str, id: i32, format: &str, schema: &str)
         "produce _schemas -K \\t",
         format!("{key}\t{value}").as_bytes(),
     );
+}
+
+/// An ACL for Alter alone leaves no other permission on the topic, except Describe.
+fn deny_reading_schemas(broker: &Broker) {
+    let server = broker.running.address("://");
+    broker.run(&format!(
+        "acls --bootstrap-server {server} --add --allow-principal User:ANONYMOUS --operation Alter --topic _schemas"
+    ));
 }
 
 #[test]
@@ -160,10 +171,7 @@ fn with_an_external_registry_a_pipe_gets_bytes_unless_it_asks() {
 
 #[test]
 fn a_missing_permission_is_reported_once() {
-    let broker = broker(&format!(
-        "{BUILT_IN} --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
-         --override allow.everyone.if.no.acl.found=true --override schema.registry.principal=User:registry"
-    ));
+    let broker = broker(&format!("{BUILT_IN} {ACLS} {PRINCIPAL}"));
     broker.run_with("produce t --raw", SEVEN.repeat(3).as_bytes());
     let server = broker.running.address("://");
     // An ACL for Alter alone leaves no other permission on the resource, except Describe.
@@ -246,10 +254,7 @@ fn plain_numbers_cost_few_requests_and_messages_and_text_costs_none() {
 
 #[test]
 fn a_record_is_not_committed_while_the_schemas_are_unreadable() {
-    let broker = Broker::start(&format!(
-        "--topic t {BUILT_IN} --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
-         --override allow.everyone.if.no.acl.found=true --override schema.registry.principal=User:registry"
-    ));
+    let broker = Broker::start(&format!("--topic t {BUILT_IN} {ACLS} {PRINCIPAL}"));
     broker.run_with(
         "produce t --raw",
         format!("text\n{SEVEN}{SEVEN}").as_bytes(),
@@ -262,12 +267,53 @@ fn a_record_is_not_committed_while_the_schemas_are_unreadable() {
     );
     broker.run("topics create _schemas --config cleanup.policy=compact");
     register(&broker, "order", 1, "AVRO", ORDER);
-    let server = broker.running.address("://");
-    broker.run(&format!(
-"acls --bootstrap-server {server} --add --allow-principal User:ANONYMOUS --operation Alter --topic _schemas"
-));
+    deny_reading_schemas(&broker);
     broker.assert_fails("consume t -e -g z --filter total", "Not authorized");
     assert_eq!(broker.run("consume t -e -g z --no-decode"), SEVEN.repeat(2));
+}
+
+#[test]
+fn a_failed_decoding_commits_no_record_of_the_other_partitions() {
+    let broker = Broker::start("--topic t:3");
+    for partition in 0..3 {
+        let line = format!("produce t --raw -p {partition}");
+        broker.run_with(&line, SEVEN.repeat(5).as_bytes());
+    }
+    broker.assert_fails("consume t -e -g z --decode", "Cannot read the schemas");
+    assert_eq!(broker.run("consume t -e -g z"), SEVEN.repeat(15));
+}
+
+#[test]
+fn before_the_first_schema_produce_misses_the_subject() {
+    let broker = Broker::start(&format!("--topic t {BUILT_IN}"));
+    broker.assert_fails("produce t --schema order", "Subject 'order' not found");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_terminal_gets_a_filters_matches_although_acls_deny_the_schemas() {
+    let broker = broker(ACLS);
+    broker.run_with(
+        "produce t --raw -K :",
+        b"\0\0\0\0\0\0\0\x01:hello\n\0\0\0\0\x07\0\0\x01:hello\n",
+    );
+    deny_reading_schemas(&broker);
+    let [_screen, terminal] = super::process::open_terminal();
+    let server = broker.running.address("://");
+    let mut command = highwater(&[
+        "consume",
+        "t",
+        "-e",
+        "--filter=hello",
+        "--json",
+        "-b",
+        &server,
+    ]);
+    let output = command.stdout(terminal).output().unwrap();
+    let said = stderr(&output);
+    assert!(output.status.success(), "{said}");
+    assert_eq!(said.matches("is not decoded").count(), 1, "{said}");
+    assert!(said.contains("a total of 2 messages"), "{said}");
 }
 
 #[test]

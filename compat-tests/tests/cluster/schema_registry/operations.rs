@@ -1,6 +1,7 @@
 //! What operators and other producers do to `_schemas`: its settings, DeleteRecords and transactions.
 
 use compat_tests::cluster::{Cluster, for_highwater_cluster};
+use compat_tests::own_tools;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Batch, Record, TxnProducer, code, produce_request, topic_name};
 use kafka_protocol::messages::DeleteRecordsRequest;
@@ -96,6 +97,12 @@ fn only_committed_transactions_take_effect() {
         write_in_transaction(cluster, "aborted", 7, false);
         write_in_transaction(cluster, "committed", 2, true);
         assert_eq!(registry.register("b"), 3);
+        let produce = |subject| {
+            let words = ["t", "--schema", subject, "-b", &cluster.bootstrap()];
+            own_tools::run("produce", &words, b"{}").unwrap()
+        };
+        assert_eq!(produce("committed").status, 0);
+        assert!(produce("aborted").err.contains("'aborted' not found"));
         assert_eq!(registry.get("/subjects"), json!(["a", "b", "committed"]));
 
         cluster.stop(1).unwrap();

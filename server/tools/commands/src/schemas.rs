@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Error, Result, ensure};
 use highwater_cluster_client::admin::{ClientProperties, KafkaError, ResourceType, TopicPartition};
 use highwater_cluster_client::consumer::{Consumer, ConsumerConfig, Start, Subscription};
 use highwater_subjects::{KEY_HEADER, Subjects, TOPIC, VALUE_HEADER};
@@ -13,6 +13,7 @@ use crate::error::warn;
 /// The parts of a record that can have a schema, each with the header that can name it.
 pub(crate) const FIELDS: [(&str, &str); 2] = [("key", KEY_HEADER), ("value", VALUE_HEADER)];
 pub(crate) const UNREADABLE: &str = "Cannot read the schemas in the topic _schemas";
+pub(crate) const NO_TOPIC: &str = "UnknownTopicOrPartitionException";
 /// The longest wait for a broker: enough for a failover, and less than a consumer group's session timeout.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -24,7 +25,8 @@ pub(crate) struct Schemas {
 
 impl Schemas {
     pub(crate) fn new(servers: &str, properties: &ClientProperties) -> Result<Self, KafkaError> {
-        let config = ConsumerConfig::of(&ClientProperties::default())?;
+        let committed = ClientProperties::load_with(None, &[("isolation.level", "read_committed")]);
+        let config = ConsumerConfig::of(&committed?)?;
         let partition = Subscription::Partition(TopicPartition::new(TOPIC, 0), Start::Earliest);
         Ok(Schemas {
             consumer: Consumer::connect(servers, properties, "schema-reader", config, partition)?,
@@ -75,4 +77,9 @@ impl Schemas {
         ensure!(consumer.is_at_end(), "timed out");
         Ok(self.next_offset > start)
     }
+}
+
+/// Whether `error` is the Kafka exception with this name.
+pub(crate) fn has_class(error: &Error, class: &str) -> bool {
+    matches!(error.downcast_ref::<KafkaError>(), Some(it) if it.class == class)
 }

@@ -231,9 +231,10 @@ impl Consumer {
         self.ends.iter().flat_map(BTreeMap::keys)
     }
 
-    /// Sets the fetch positions to `offsets`. Only for a consumer without a group.
+    /// Sets the fetch positions to `offsets`. Other partitions keep their buffered records, which a commit must not pass.
     pub fn seek(&mut self, offsets: &Offsets) {
-        self.received.clear();
+        self.received
+            .retain(|it| !offsets.contains_key(&it.partition));
         for (partition, offset) in offsets {
             let position = self.positions.entry(partition.clone()).or_default();
             position.begin_at(*offset);

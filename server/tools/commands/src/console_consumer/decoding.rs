@@ -7,19 +7,18 @@ use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, stdout};
 
 use anyhow::{Context as _, Error, Result, bail};
-use highwater_cluster_client::{admin::ClientProperties, admin::KafkaError, consumer::Received};
+use highwater_cluster_client::{admin::ClientProperties, consumer::Received};
 use highwater_record_formats::search::{Search, Searcher};
 use highwater_storage::record_batch::FieldKind;
 use highwater_subjects::{Decoded, Decoder};
 
 use super::formatter::SchemaIds;
-use crate::schemas::{FIELDS, Schemas, UNREADABLE};
+use crate::schemas::{FIELDS, NO_TOPIC, Schemas, UNREADABLE, has_class};
 use crate::{error::warn, printable};
 
 const MAX_JSON_BYTES: usize = 256 << 20;
 /// How many different reasons are reported for keys, and how many for values.
 const MAX_REASONS: usize = 10;
-const NO_TOPIC: &str = "UnknownTopicOrPartitionException";
 const HINT: &str = "add --decode for JSON. Cannot tell if the cluster runs the schema registry";
 
 /// The bootstrap servers and the client's properties.
@@ -97,9 +96,9 @@ impl<'a> Decoding<'a> {
         Ok(ids)
     }
 
-    /// A record's own fault is a `String`. A client that may not ask about the registry gets bytes.
+    /// A record's own fault is a `String`. A client that may not find out whether there is a registry gets bytes.
     fn is_fatal(&self, error: &Error) -> bool {
-        let is_usual = self.is_topic_missing || has_class(error, "ClusterAuthorizationException");
+        let is_usual = self.is_topic_missing || self.is_on == Some(false) && is_denial(error);
         !error.is::<String>() && (self.is_demanded || self.search.is_some() && !is_usual)
     }
 
@@ -124,6 +123,10 @@ impl<'a> Decoding<'a> {
         if is_unknown && std::mem::take(&mut self.is_stale) {
             let read = Box::pin(schemas.catch_up()).await;
             self.is_topic_missing = matches!(&read, Err(it) if has_class(it, NO_TOPIC));
+            // A terminal gets JSON unasked, and ACLs deny `_schemas` whether or not it exists.
+            if stdout().is_terminal() && read.as_ref().is_err_and(is_denial) {
+                self.is_on = Some(false);
+            }
             if read.context(UNREADABLE)? {
                 self.decoder = Decoder::new(schemas.subjects.clone());
                 decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
@@ -133,8 +136,8 @@ impl<'a> Decoding<'a> {
     }
 }
 
-fn has_class(error: &Error, class: &str) -> bool {
-    matches!(error.downcast_ref::<KafkaError>(), Some(it) if it.class == class)
+fn is_denial(it: &Error) -> bool {
+    has_class(it, "ClusterAuthorizationException") || has_class(it, "TopicAuthorizationException")
 }
 
 /// Whether all of `data` is the number or UUID that is searched for, and so has no schema.

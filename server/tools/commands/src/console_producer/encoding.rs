@@ -1,13 +1,13 @@
 //! Encodes the JSON keys and values of `produce` by the schemas of subjects.
 
-use anyhow::{Error, Result, anyhow, ensure};
+use anyhow::{Error, Result, anyhow, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::producer::Record;
 use highwater_host::text::decode_text;
 use highwater_subjects::Encoder;
 
 use super::Work;
-use crate::schemas::{FIELDS, Schemas, UNREADABLE};
+use crate::schemas::{FIELDS, NO_TOPIC, Schemas, UNREADABLE, has_class};
 
 /// For the key and for the value.
 type Encoders = [Option<Encoder>; 2];
@@ -37,7 +37,11 @@ pub(super) async fn encoders(of: SchemaOptions, work: &Work) -> Result<Encoders>
         return Ok([None, None]);
     }
     let mut schemas = Schemas::new(&work.arguments.bootstrap_server, &work.properties)?;
-    (Box::pin(schemas.catch_up()).await).map_err(|it| anyhow!("{UNREADABLE}: {it}"))?;
+    // Until the first schema is registered, there is no topic, and so no subject is found.
+    let read = Box::pin(schemas.catch_up()).await;
+    if let Some(error) = read.err().filter(|it| !has_class(it, NO_TOPIC)) {
+        bail!("{UNREADABLE}: {error}");
+    }
     let encoder = |subject: Option<String>, version, message: Option<String>| {
         let new = |name| Encoder::new(&schemas.subjects, name, version, message.as_deref());
         subject.as_deref().map(new).transpose().map_err(Error::msg)

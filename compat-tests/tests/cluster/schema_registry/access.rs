@@ -5,11 +5,12 @@ use compat_tests::cluster::{
     Cluster, ClusterOptions, for_highwater_cluster, for_stopped_highwater_cluster,
 };
 use compat_tests::http::HttpClient;
+use compat_tests::raw::{Batch, Record, code, produce_request};
 use compat_tests::security::{Tls, stores};
 use serde_json::json;
 
 use super::support::{
-    LISTENERS, MEDIA_TYPE, Registry, assert_refused, free_address, labelled, one_broker,
+    LISTENERS, MEDIA_TYPE, Registry, TOPIC, assert_refused, free_address, labelled, one_broker,
     registration, three_brokers, tool,
 };
 
@@ -68,6 +69,34 @@ fn with_an_authorizer_the_registry_does_not_start_without_a_principal() {
     for_stopped_highwater_cluster(&with_authorizer(one_broker()), |cluster| {
         let error = format!("{:#}", cluster.start_again(1).unwrap_err());
         assert!(error.contains(PRINCIPAL), "{error}");
+    });
+}
+
+#[test]
+fn only_a_broker_may_append_with_a_condition() {
+    let options = with_authorizer(one_broker())
+        .unset("super.users")
+        .set("allow.everyone.if.no.acl.found", true)
+        .set(PRINCIPAL, "User:registry");
+    for_highwater_cluster(&options, |cluster| {
+        let registry = Registry::of(cluster, 1);
+        registry.register("a");
+        tool(
+            cluster,
+            "acls --add --allow-principal User:ANONYMOUS --operation Alter --cluster",
+        );
+        // Offset, leader epoch and writer are 0, and the turn that it asks for would block the registry for 65 s.
+        let condition = [&[0; 16][..], &[0xff; 2]].concat();
+        let batch = Batch::of(vec![Record::new("{}", "{}")]).encode();
+        let request = produce_request(TOPIC, vec![(0, batch)])
+            .with_acks(-2)
+            .with_unknown_tagged_field(0x4857, condition.into());
+        let reply = cluster.connect(1).unwrap().call(9, &request).unwrap();
+        assert_eq!(
+            reply.responses[0].partition_responses[0].error_code,
+            code::CLUSTER_AUTHORIZATION_FAILED
+        );
+        assert_eq!(registry.register("b"), 2);
     });
 }
 

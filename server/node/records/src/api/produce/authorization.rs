@@ -5,6 +5,7 @@ use highwater_network::RequestContext;
 use kafka_protocol::messages::ProduceRequest;
 
 use super::admission::TOPIC_IDS_FROM;
+use super::conditional::{authorize, condition_of};
 use super::refusal::Checks;
 use crate::api::partitions::check_topic_id;
 use crate::api::pending::EntryIndex;
@@ -20,13 +21,14 @@ pub(super) fn denials(
     if !part.authorizer.is_enabled() {
         return denials;
     }
+    let as_broker = condition_of(request).map_or(Ok(()), |_| authorize(&part.authorizer, ctx));
     for (topic, data) in request.topic_data.iter().enumerate() {
         let checked = if ctx.api_version >= TOPIC_IDS_FROM {
             check_topic_id(part, ctx, data.topic_id)
         } else {
             part.authorizer.check(ctx, Resource::Topic(&data.name))
         };
-        if let Err(error) = checked {
+        if let Err(error) = as_broker.and(checked) {
             let entries = 0..data.partition_data.len();
             denials.extend(
                 entries.map(|partition| (EntryIndex { topic, partition }, Err(error.into()))),

@@ -1,14 +1,16 @@
 //! How one broker asks another for a [conditional append](highwater_replication::state::conditional).
 //!
 //! The condition is a tagged field of a Produce request. A broker of an earlier release would skip that field and
-//! append anyway, so the request also has a value of `acks` that such a broker rejects. It means `acks=all`. The
-//! request needs no permission beyond Write on the topic, since it can do nothing that a plain produce cannot.
+//! append anyway, so the request also has a value of `acks` that such a broker rejects. It means `acks=all`.
+//! Only brokers may send it, because a writer that waits for its turn holds up the others.
 
 use bytes::{Buf as _, BufMut as _};
+use highwater_authorizer::{Authorizer, Purpose, Resource};
+use highwater_network::RequestContext;
 pub use highwater_replication::state::conditional::Condition;
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::ProduceRequest;
+use kafka_protocol::messages::{ApiKey, ProduceRequest};
 
 const ACKS: i16 = -2;
 const CONDITION_TAG: i32 = 0x4857;
@@ -26,6 +28,16 @@ pub fn request(condition: &Condition) -> ProduceRequest {
     ProduceRequest::default()
         .with_acks(ACKS)
         .with_unknown_tagged_field(CONDITION_TAG, field.into())
+}
+
+/// Requires what a follower's fetch needs, which is ClusterAction.
+pub(super) fn authorize(
+    authorizer: &Authorizer,
+    ctx: &RequestContext,
+) -> Result<(), ResponseError> {
+    let mut ctx = ctx.clone();
+    ctx.api_key = ApiKey::Fetch as i16;
+    authorizer.require(&ctx, Purpose::AsReplica, Resource::Cluster)
 }
 
 pub(super) fn condition_of(request: &ProduceRequest) -> Option<Condition> {

@@ -263,6 +263,16 @@ fn decoding_is_complete_within_its_limits_and_needs_read_on_the_schemas() {
 }
 
 #[test]
+fn the_console_does_not_delete_the_registrys_topic() {
+    with_registry(1, |served| {
+        served.register_order(&[]);
+        let topic = json!({"name": "_schemas", "id": ""}).to_string();
+        let refusal = response(send(served.console, "POST /console/delete-topic", &topic));
+        assert!(refusal.contains("This topic is internal"), "{refusal}");
+    });
+}
+
+#[test]
 fn cached_schemas_are_used_while_their_topic_has_no_leader() {
     with_registry(3, |served| {
         served.register_order(&[]);

@@ -130,7 +130,8 @@ impl ShownTopic {
     fn permit(&self, caller: &Caller<'_>, api: ApiKey) -> Result<TopicId> {
         caller.permit(api, Resource::Topic(&self.name))?;
         let id = caller.topic(&self.name)?.id;
-        if is_internal(&self.name) {
+        let has_registry = caller.console.schemas.get().is_some();
+        if is_internal(&self.name) || has_registry && self.name == crate::schemas::TOPIC {
             return Err(Failure::invalid(
                 "This topic is internal, and no internal topic can be changed or deleted in the console.",
             ));

@@ -9,6 +9,7 @@ use crate::{BrokerConfig, StaticConfig};
 /// The key that switches the registry on.
 pub const REGISTRY_LISTENERS: &str = "schema.registry.listeners";
 const PRINCIPAL: &str = "schema.registry.principal";
+const MAX_BYTES: &str = "schema.registry.max.bytes";
 
 /// The values of `schema.registry.*`.
 #[derive(Debug, Clone)]
@@ -29,7 +30,7 @@ impl SchemaRegistryConfig {
             listeners: http_addresses(layers, REGISTRY_LISTENERS)?,
             https: https_places(layers, REGISTRY_LISTENERS)?,
             principal: principal.filter(|text| !text.is_empty()),
-            max_bytes: usize::try_from(layers.get::<i64>("schema.registry.max.bytes")?).ok(),
+            max_bytes: usize::try_from(layers.get::<i64>(MAX_BYTES)?).ok(),
         })
     }
 
@@ -37,8 +38,14 @@ impl SchemaRegistryConfig {
     pub(crate) fn judge(&self, config: &BrokerConfig, findings: &mut Findings) {
         let principal = self.principal.as_deref();
         if self.listeners.is_empty() {
-            let idle = |_| format!("{PRINCIPAL} has no effect without {REGISTRY_LISTENERS}");
-            findings.warnings.extend(principal.map(idle));
+            let given = [
+                principal.and(Some(PRINCIPAL)),
+                self.max_bytes.and(Some(MAX_BYTES)),
+            ];
+            let idle = |key| format!("{key} has no effect without {REGISTRY_LISTENERS}");
+            findings
+                .warnings
+                .extend(given.into_iter().flatten().map(idle));
         } else if config.quorum.roles.broker {
             let refusal =
                 principal_refusal(config, "registry", REGISTRY_LISTENERS, PRINCIPAL, principal);

@@ -19,8 +19,10 @@ fn it_is_off_by_default_and_with_empty_values() {
         assert_eq!((registry.listeners, warnings), (vec![], vec![]));
         assert_eq!((registry.principal, registry.max_bytes), (None, None));
     }
-    let (_, warnings) = start("schema.registry.principal=User:r").unwrap();
-    assert!(warnings[0].contains("no effect without schema.registry.listeners"));
+    for idle in ["principal=User:r", "max.bytes=7"] {
+        let (_, warnings) = start(&format!("schema.registry.{idle}")).unwrap();
+        assert!(warnings[0].contains("no effect without schema.registry.listeners"));
+    }
 }
 
 #[test]

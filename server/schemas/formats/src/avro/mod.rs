@@ -32,6 +32,8 @@ pub(crate) struct Schema {
     nodes: Vec<Node>,
     first_own: Id,
     root: Id,
+    /// The root of each reference.
+    referenced: Vec<Id>,
 }
 
 #[derive(Default)]

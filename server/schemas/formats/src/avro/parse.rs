@@ -15,25 +15,24 @@ const MAX_UNDEFINED: usize = 10_000;
 impl Schema {
     pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
         let json = Json::parse(text)?;
-        let documents: Vec<_> = imports.iter().map(|it| Json::parse(it.1)).collect();
-        let mut parser = Parser::default();
+        let (mut parser, mut referenced) = (Parser::default(), Vec::new());
         for keyword in PRIMITIVES {
             parser.add(keyword, Kind::Primitive, &Json::Null);
         }
-        for ((name, _), document) in imports.iter().zip(&documents) {
-            let document = document.as_ref().map_err(String::clone);
-            let parsed = document.and_then(|it| parser.document(it));
-            parsed.map_err(|cause| format!("in the reference `{name:.100}`: {cause}"))?;
+        for (name, text) in imports {
+            let root = Json::parse(text).and_then(|it| parser.document(&it));
+            referenced.push(root.map_err(|it| format!("in the reference `{name:.100}`: {it}"))?);
         }
         parser.is_new = origin == Origin::New;
         let schema = Self {
             first_own: parser.nodes.len(),
             root: parser.document(&json)?,
             nodes: parser.nodes,
+            referenced,
         };
-        // A type is printed at its first use, so forward references can deepen the nesting.
-        if parser.has_forward_reference {
-            Json::parse(&schema.print(schema.first_own, false)?)?;
+        // A type is printed at its first use, so one that is defined later or in a reference can deepen the nesting.
+        if parser.has_forward_reference || !imports.is_empty() {
+            Json::parse(&schema.print(&schema.referenced, false)?)?;
         }
         if parser.is_new {
             schema.check_defaults()?;
@@ -43,16 +42,16 @@ impl Schema {
 }
 
 #[derive(Default)]
-struct Parser<'a> {
+struct Parser {
     nodes: Vec<Node>,
     ids: IndexMap<Name, Id>,
-    definitions: IndexMap<Id, &'a Json>,
+    defined: IndexSet<Id>,
     is_new: bool,
     has_forward_reference: bool,
 }
 
-impl<'a> Parser<'a> {
-    fn document(&mut self, json: &'a Json) -> Result<Id> {
+impl Parser {
+    fn document(&mut self, json: &Json) -> Result<Id> {
         let start = self.nodes.len();
         let root = self.any(json, &Arc::default())?;
         let undefined = self.nodes[start..].iter().find(|it| it.keyword.is_empty());
@@ -78,7 +77,7 @@ impl<'a> Parser<'a> {
         id
     }
 
-    fn any(&mut self, json: &'a Json, space: &Arc<str>) -> Result<Id> {
+    fn any(&mut self, json: &Json, space: &Arc<str>) -> Result<Id> {
         let keyword = match json {
             Json::String(name) => return self.reference(name, space),
             Json::Array(branches) => return self.union(branches, space),
@@ -101,14 +100,14 @@ impl<'a> Parser<'a> {
         }
         let (name, global) = (qualify(written, space)?, qualify(written, &Arc::default())?);
         let known = self.ids.get(&name).or(self.ids.get(&global)).copied();
-        if self.ids.len() > self.definitions.len() + MAX_UNDEFINED {
+        if self.ids.len() > self.defined.len() + MAX_UNDEFINED {
             return Err(format!("over {MAX_UNDEFINED} types are not defined yet"));
         }
         self.has_forward_reference |= known.is_none();
         Ok(known.unwrap_or_else(|| self.declare(&name)))
     }
 
-    fn union(&mut self, branches: &'a [Json], space: &Arc<str>) -> Result<Id> {
+    fn union(&mut self, branches: &[Json], space: &Arc<str>) -> Result<Id> {
         let (mut ids, mut seen) = (Vec::new(), IndexSet::new());
         for branch in branches {
             let id = self.any(branch, space)?;
@@ -122,20 +121,15 @@ impl<'a> Parser<'a> {
         Ok(self.add("union", Kind::Union(ids), &Json::Null))
     }
 
-    fn named(&mut self, keyword: &str, json: &'a Json, space: &Arc<str>) -> Result<Id> {
+    fn named(&mut self, keyword: &str, json: &Json, space: &Arc<str>) -> Result<Id> {
         let space = text(json, "namespace").map_or_else(|_| Arc::clone(space), Arc::from);
         let name = qualify(text(json, "name")?, &space)?;
-        let (id, full) = (self.declare(&name), name.full());
+        let (first, full) = (self.declare(&name), name.full());
         full.split('.').try_for_each(|it| self.check_name(it))?;
-        let earlier = self.definitions.insert(id, json);
-        if earlier.is_some() || PRIMITIVES.contains(&full.as_str()) {
-            // Java accepts a repeated enum or fixed. Two references may also share a record.
-            let is_same = |key| earlier.and_then(|it| it.get(key)) == json.get(key);
-            let may_repeat = !self.is_new || matches!(keyword, "enum" | "fixed");
-            let keys = ["type", "fields", "symbols", "size", "logicalType", "scale"];
-            let id = (may_repeat && keys.into_iter().all(is_same)).then_some(id);
-            return id.ok_or_else(|| format!("the type `{full}` is already defined"));
-        }
+        // Java accepts a definition that repeats an earlier one. It is read into a spare node, to compare the two.
+        let is_first = !PRIMITIVES.contains(&full.as_str()) && self.defined.insert(first);
+        let spare = (!is_first).then(|| self.add("", Kind::Primitive, &Json::Null));
+        let id = spare.unwrap_or(first);
         self.nodes[id].kind = match keyword {
             "enum" => self.enumeration(json)?,
             "fixed" => match member(json, "size")?.to_string().parse::<i32>() {
@@ -149,7 +143,31 @@ impl<'a> Parser<'a> {
         node.properties = without(json, "name namespace fields symbols items values");
         let aliases = aliases(json)?.into_iter();
         node.aliases = Result::from_iter(aliases.map(|it| qualify(it, &name.space)))?;
-        Ok(id)
+        let id = (is_first || self.is_alike(first, id)).then_some(first);
+        id.ok_or_else(|| format!("the type `{full}` is already defined"))
+    }
+
+    /// Whether two definitions differ at most in docs and aliases. The named types in them must be the same ones.
+    fn is_alike(&self, a: Id, b: Id) -> bool {
+        let is_unnamed = |id: &Id| self.nodes[*id].name.is_none();
+        let same_type =
+            |a: &Id, b: &Id| a == b || is_unnamed(a) && is_unnamed(b) && self.is_alike(*a, *b);
+        let (a, b) = (&self.nodes[a], &self.nodes[b]);
+        let mut fields = a.fields.values().zip(b.fields.values());
+        a.keyword == b.keyword
+            && same_properties(&a.properties, &b.properties)
+            && a.fields.keys().eq(b.fields.keys())
+            && fields.all(|(a, b)| {
+                same_type(&a.id, &b.id) && same_properties(&a.properties, &b.properties)
+            })
+            && match (&a.kind, &b.kind) {
+                (Kind::ArrayOrMap(a), Kind::ArrayOrMap(b)) => same_type(a, b),
+                (Kind::Union(a), Kind::Union(b)) => {
+                    a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same_type(a, b))
+                }
+                (Kind::Enum(a), Kind::Enum(b)) => a.iter().eq(b),
+                _ => true,
+            }
     }
 
     fn enumeration(&self, json: &Json) -> Result<Kind> {
@@ -167,7 +185,7 @@ impl<'a> Parser<'a> {
         Ok(Kind::Enum(symbols))
     }
 
-    fn record(&mut self, id: Id, json: &'a Json, space: &Arc<str>) -> Result<Kind> {
+    fn record(&mut self, id: Id, json: &Json, space: &Arc<str>) -> Result<Kind> {
         for json in list(json, "fields")? {
             let name = text(json, "name")?;
             self.check_name(name)?;
@@ -179,7 +197,7 @@ impl<'a> Parser<'a> {
         Ok(Kind::Record)
     }
 
-    fn field(&mut self, json: &'a Json, space: &Arc<str>) -> Result<Field> {
+    fn field(&mut self, json: &Json, space: &Arc<str>) -> Result<Field> {
         let mut properties = without(json, "name type order");
         if json.get("order").is_some() {
             let order = text(json, "order")?.to_ascii_lowercase();
@@ -212,6 +230,11 @@ fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
         return Err(format!("a name is longer than {MAX_NAME_BYTES} bytes"));
     }
     Ok(Name { short, space })
+}
+
+fn same_properties(a: &Object, b: &Object) -> bool {
+    let mut keys = a.keys().chain(b.keys());
+    keys.all(|key| key == "doc" || key == "aliases" || a.get(key) == b.get(key))
 }
 
 fn without(json: &Json, keys: &str) -> Object {

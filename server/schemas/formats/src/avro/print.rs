@@ -7,19 +7,19 @@ use crate::{Result, json::Json, json::Object};
 
 impl Schema {
     pub(crate) fn text(&self, normalize: bool) -> String {
-        let text = self.print(self.first_own, normalize);
+        let text = self.print(&self.referenced, normalize);
         text.expect("parsing has checked the depth")
     }
 
     pub(crate) fn resolved_text(&self, normalize: bool) -> Option<String> {
-        self.print(0, normalize).ok()
+        self.print(&[], normalize).ok()
     }
 
-    /// The named types before `first` appear only by name.
-    pub(super) fn print(&self, first: Id, normalize: bool) -> Result<String> {
+    /// The `known` types appear only by name. Like Java, this writes out the types that are nested in a reference.
+    pub(super) fn print(&self, known: &[Id], normalize: bool) -> Result<String> {
         let mut printer = Printer {
             schema: self,
-            defined: (0..first).collect(),
+            defined: known.iter().copied().collect(),
             normalize,
         };
         Ok(printer.any(self.root, "", 0)?.to_string())
@@ -66,6 +66,7 @@ impl Printer<'_> {
         let mut all = self.properties(&node.properties);
         all.insert("type".to_owned(), Json::String(node.keyword.clone()));
         all.shift_remove("size");
+        all.retain(|key, value| !(self.normalize && key == "doc" && value.as_str() == Some("")));
         all.insert(key.to_owned(), value);
         if let Some(name) = &node.name {
             all.insert("name".to_owned(), Json::String(name.short.clone()));
@@ -94,7 +95,14 @@ impl Printer<'_> {
         let mut aliases = field.aliases.clone();
         aliases.sort_by_key(|it| self.normalize.then(|| it.clone()));
         all.insert("aliases".to_owned(), strings(aliases));
-        let double = match (&*self.schema.nodes[field.id].keyword, all.get("default")) {
+        let first_branch = match &self.schema.nodes[field.id].kind {
+            Kind::Union(branches) if self.normalize => *branches.first().unwrap_or(&field.id),
+            _ => field.id,
+        };
+        let double = match (
+            &*self.schema.nodes[first_branch].keyword,
+            all.get("default"),
+        ) {
             ("float" | "double", Some(Json::String(text))) => java_double(text),
             ("float" | "double", Some(Json::Number(text))) if self.normalize => java_double(text),
             _ => None,

@@ -123,6 +123,11 @@ fn normalising_sorts_properties_and_aliases() {
             "'double','default':1.0,'aliases':['b','c'],'y':0,'z':{'a':2,'b':1}",
         ),
         (
+            "['double','null'],'default':0",
+            "['double','null'],'default':0.0",
+        ),
+        (&FIXED.replace('}', ",'doc':''}"), FIXED),
+        (
             "{'type':'int','a':1,'logicalType':'date'}",
             "{'type':'int','logicalType':'date','a':1}",
         ),
@@ -188,6 +193,53 @@ fn referenced_types_are_written_out_only_in_the_resolved_text() {
     assert_eq!(schema.text(false), q("['L','R']"));
     let resolved = format!("[{},{right}]", record("L", &[("f", FIXED)]));
     assert_eq!(schema.resolved_text(false), Some(q(&resolved)));
+}
+
+#[test]
+fn a_definition_may_be_repeated_but_not_changed() {
+    let inner = |kind: &str| {
+        record(
+            "I",
+            &[
+                ("e", kind),
+                ("list", "['null',{'type':'array','items':'I'}]"),
+            ],
+        )
+    };
+    let outer = |second: &str| record("R", &[("a", &inner(ENUM)), ("b", second)]);
+    for same in [inner(ENUM), inner("'E','doc':'other'")] {
+        assert_eq!(parse(&outer(&same)).text(false), q(&outer("'I'")));
+    }
+    for other in [
+        inner("'int'"),
+        inner("'E','default':'A'"),
+        inner(&ENUM.replace('B', "C")),
+        inner("'E'").replace("array','items", "map','values"),
+        inner("'E'").replace("'null',", ""),
+        inner("'E'").replace("'list'", "'next'"),
+        FIXED.replace("'F'", "'I'"),
+    ] {
+        assert_has(&refusal(&outer(&other)), "is already defined");
+    }
+    let sizes = record("R", &[("a", FIXED), ("b", &FIXED.replace('2', "3"))]);
+    assert_has(&refusal(&sizes), "`F` is already defined");
+}
+
+#[test]
+fn a_type_that_is_nested_in_a_reference_is_written_out() {
+    let inner = record("I", &[("e", "'E'")]);
+    let reference = q(&record("C", &[("e", ENUM), ("i", &inner)]));
+    let stored = q(&record(
+        "R",
+        &[("c", "'C'"), ("i", &record("I", &[("e", ENUM)]))],
+    ));
+    for sent in [
+        q(&record("R", &[("c", "'C'"), ("i", "'I'")])),
+        stored.clone(),
+    ] {
+        let schema = Schema::parse(&sent, &[("C", &reference)], Origin::New).unwrap();
+        assert_eq!(schema.text(false), stored);
+    }
 }
 
 #[test]

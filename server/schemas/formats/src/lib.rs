@@ -55,6 +55,14 @@ impl Schema {
         }))
     }
 
+    /// The steps of [`Work`] that parsing took, apart from those that are proportional to the length of the texts.
+    pub fn steps(&self) -> usize {
+        match &self.0 {
+            Parsed::Json(schema) => schema.steps,
+            _ => 0,
+        }
+    }
+
     /// The text that is stored for this schema. Spellings that print alike are the same schema.
     pub fn text(&self, normalize: bool) -> String {
         match &self.0 {

@@ -18,6 +18,11 @@ impl Work {
         Self(steps)
     }
 
+    /// The steps that a default budget has lost.
+    pub(crate) fn spent(&self) -> usize {
+        Self::default().0 - self.0
+    }
+
     /// # Errors
     /// When fewer steps are left.
     pub fn spend(&mut self, steps: usize) -> Result<()> {

@@ -47,7 +47,9 @@ impl<'a> Parser<'a> {
         let bytes = texts.map(parsed_bytes).sum();
         self.check_memory(bytes)?;
         let schema = Schema::parse(&content.schema_type, &content.schema, &imports, origin);
-        Ok((schema.map_err(invalid)?, bytes))
+        let schema = schema.map_err(invalid)?;
+        self.work.spend(schema.steps()).map_err(invalid)?;
+        Ok((schema, bytes))
     }
 
     pub(crate) fn stored(&mut self, version: &Version) -> Result<(Schema, usize)> {

@@ -1,5 +1,5 @@
 //! Whether a reader's schema only loosens a writer's, by Confluent's rules. They go keyword by keyword, and do not look
-//! into `if`, `contains`, `propertyNames`, `unevaluated…`, or changes of `patternProperties`.
+//! into `if`, `contains`, `propertyNames`, or changes of `patternProperties`.
 //!
 //! A pair of subschemas that is met again, or is too deep for the stack and put off, is assumed to be compatible.
 //! Failures are final, and the comparison is repeated until a round finds no new one.
@@ -13,6 +13,14 @@ use crate::{Result, Work};
 const MAX_DEPTH: usize = 100;
 const MAX_PAIRS: usize = 100_000;
 const DEPENDENCIES: [&str; 3] = ["dependencies", "dependentRequired", "dependentSchemas"];
+/// The keywords for the listed members, and the two for the rest, of which the first wins.
+type Keys = [&'static str; 3];
+const OF_OBJECT: Keys = [
+    "properties",
+    "additionalProperties",
+    "unevaluatedProperties",
+];
+const OF_ARRAY: Keys = ["prefixItems", "additionalItems", "unevaluatedItems"];
 const STRICTER: &str = "is new, stricter or different in the reader";
 const ADDED: &str = "is added by the reader, but the writer is open and allows any value there";
 const REMOVED: &str = "is missing from the reader, which is closed";
@@ -123,8 +131,8 @@ impl<'a> Comparison<'a> {
             require(holds, (reader.node, name, STRICTER))?;
         }
         match reader.kind {
-            "object" => self.members(writer, reader, ["properties", "additionalProperties"]),
-            "array" => self.members(writer, reader, ["prefixItems", "additionalItems"]),
+            "object" => self.members(writer, reader, OF_OBJECT),
+            "array" => self.members(writer, reader, OF_ARRAY),
             _ => Ok(()),
         }
     }
@@ -140,16 +148,20 @@ impl<'a> Comparison<'a> {
             ("not", Some(old), Some(new)) => {
                 require(failure(self.visit(new, old))?.is_none(), stricter)
             }
-            ("items" | "additionalItems" | "additionalProperties", old, Some(new)) => match old {
-                Some(old) if old.kind != "true" => self.visit(old, new),
-                _ => require(new.kind == "true", stricter),
-            },
+            (_, old, Some(new))
+                if name == "items" || [OF_OBJECT, OF_ARRAY].concat().contains(&name) =>
+            {
+                match old {
+                    Some(old) if old.kind != "true" => self.visit(old, new),
+                    _ => require(new.kind == "true", stricter),
+                }
+            }
             _ => Ok(()),
         }
     }
 
-    /// Compares properties, or the items of tuples. `keywords` are those for the listed members and for the rest.
-    fn members(&mut self, writer: Part<'a>, reader: Part<'a>, keywords: [&str; 2]) -> Outcome<'a> {
+    /// Compares properties, or the items of tuples.
+    fn members(&mut self, writer: Part<'a>, reader: Part<'a>, keywords: Keys) -> Outcome<'a> {
         for (name, new) in reader.members(keywords[0]) {
             let Some(old) = self.member(writer, keywords, name)? else {
                 let is_any = matches!(target(new).kind, "any" | "true");
@@ -173,9 +185,10 @@ impl<'a> Comparison<'a> {
     }
 
     /// The schema of a member; `None` if it is not listed and `of` is open. With patterns, it never counts as open.
-    fn member(&mut self, of: Part<'a>, keys: [&str; 2], name: &str) -> Result<Option<Part<'a>>> {
+    fn member(&mut self, of: Part<'a>, keys: Keys, name: &str) -> Result<Option<Part<'a>>> {
         let listed = of.member(keys[0], name);
-        let mut rest = of.schema(keys[1]).filter(|it| it.kind != "true");
+        let rest = of.schema(keys[1]).or(of.schema(keys[2]));
+        let mut rest = rest.filter(|it| it.kind != "true");
         let patterns = of.members("patternProperties");
         for (pattern, schema) in patterns.take_while(|_| listed.is_none() && of.kind == "object") {
             if self.patterns.is_match(pattern, name, &mut self.work)? {

@@ -34,7 +34,7 @@ const KEYWORDS: &[(&str, u16, u16, Kind, &str)] = &[
     ("items additionalItems", 4, 2020, "array", "schema"),
     ("prefixItems", 4, 2020, "array", "array of schemas"),
     ("contains", 6, 2020, "array", "schema"),
-    ("minContains maxContains", 2019, 2020, "any", "integer"),
+    ("minContains maxContains", 2019, 2020, "array", "integer"),
     ("unevaluatedItems", 2019, 2020, "array", "schema"),
     ("minProperties maxProperties", 4, 2020, "object", "integer"),
     ("required", 4, 2020, "object", "array of strings"),
@@ -47,6 +47,7 @@ const KEYWORDS: &[(&str, u16, u16, Kind, &str)] = &[
     ("unevaluatedProperties", 2019, 2020, "object", "schema"),
 ];
 const EXCLUSIVE: &str = "exclusiveMinimum exclusiveMaximum";
+static ONE: std::sync::LazyLock<Json> = std::sync::LazyLock::new(|| Json::Number("1".to_owned()));
 
 #[derive(Default)]
 struct Loader<'a> {
@@ -56,12 +57,16 @@ struct Loader<'a> {
     /// The subschema that is being read.
     node: Node,
     is_new: bool,
-    work: Work,
+    digests: values::Digests,
     pattern_work: Work,
 }
 
-/// The first node is the root.
-pub(super) fn load(root: &Json, imports: &[Import<'_>], origin: Origin) -> Result<Vec<Node>> {
+/// The nodes, of which the first is the root, and the steps of work that they took.
+pub(super) fn load(
+    root: &Json,
+    imports: &[Import<'_>],
+    origin: Origin,
+) -> Result<(Vec<Node>, usize)> {
     let (root, mut documents) = (with_draft(root, 7), Vec::new());
     for (name, text) in imports {
         let invalid = |cause| format!("the reference {name:?} is {cause}");
@@ -79,7 +84,7 @@ pub(super) fn load(root: &Json, imports: &[Import<'_>], origin: Origin) -> Resul
         loader.node.keywords.shrink_to_fit();
         nodes.push(std::mem::take(&mut loader.node));
     }
-    Ok(nodes)
+    Ok((nodes, loader.index.work.spent()))
 }
 
 impl<'a> Loader<'a> {
@@ -118,6 +123,9 @@ impl<'a> Loader<'a> {
                 _ => name,
             };
             self.keyword(source, name, value)?;
+        }
+        if object.contains_key("contains") && !object.contains_key("minContains") {
+            self.keyword(source, "minContains", &ONE)?;
         }
         Ok(self.kind())
     }
@@ -180,7 +188,7 @@ impl<'a> Loader<'a> {
             }
             ("constant", _, items) | ("array", _, items @ Some(_)) => {
                 for item in items.unwrap_or(one) {
-                    (to.entries).insert(values::canonical(item, &mut self.work)?, None);
+                    (to.entries).insert(values::canonical(item, &mut self.index.work)?, None);
                 }
             }
             ("array of strings", _, Some(items)) => {
@@ -191,7 +199,7 @@ impl<'a> Loader<'a> {
                 // Equal branches share a node, so that a comparison can count them once.
                 let mut distinct = std::collections::HashMap::new();
                 for (at, item) in items.iter().enumerate() {
-                    let first = distinct.entry(values::canonical(item, &mut self.work)?);
+                    let first = distinct.entry(values::digest(item, &mut self.digests));
                     let id = self.add((*first.or_insert(item), draft), name, &format!("/{at}"))?;
                     to.entries.insert(at.to_string(), Some(id));
                 }

@@ -20,6 +20,7 @@ use graph::{Node, Part};
 pub(crate) struct Schema {
     text: String,
     nodes: Vec<Node>,
+    pub(crate) steps: usize,
     /// Keeps its compiled patterns from one record to the next.
     validator: Mutex<validation::Validator>,
 }
@@ -28,8 +29,10 @@ impl Schema {
     pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
         let mut root = Json::parse(strict_json(text)?)?;
         root.respell(|it| Some(values::Decimal::new(it).text()));
+        let (nodes, steps) = load::load(&root, imports, origin)?;
         Ok(Self {
-            nodes: load::load(&root, imports, origin)?,
+            nodes,
+            steps,
             text: root.to_string(),
             validator: Mutex::default(),
         })

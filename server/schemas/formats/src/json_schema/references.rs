@@ -15,7 +15,7 @@ pub(super) struct Index<'a> {
     anchors: HashMap<(*const Json, String), &'a Json>,
     /// For each object with a reference: the base URI, the enclosing resource and the document.
     scopes: HashMap<*const Json, (Rc<str>, [Source<'a>; 2])>,
-    work: Work,
+    pub work: Work,
 }
 
 /// The draft that a meta-schema's URL stands for.
@@ -71,7 +71,8 @@ impl<'a> Index<'a> {
         Ok(())
     }
 
-    /// Where the standard finds nothing, a fragment may start at the document, and a URI may be an import's plain name.
+    /// Where the standard finds nothing, a fragment may start at the document or say `$defs` for `definitions`, and a
+    /// URI may be an import's plain name.
     pub(super) fn resolve(&mut self, holder: &Json, reference: &str) -> Result<Option<Source<'a>>> {
         let (base, roots) = &self.scopes[&from_ref(holder)];
         let (uri, fragment) = split(reference);
@@ -82,7 +83,9 @@ impl<'a> Index<'a> {
         let fragment = percent_encoding::percent_decode_str(fragment).decode_utf8_lossy();
         Ok(roots.into_iter().flatten().find_map(|&(root, draft)| {
             let anchored = self.anchors.get(&(from_ref(root), fragment.to_string()));
-            Some((follow(root, &fragment).or(anchored.copied())?, draft))
+            let found = follow(root, &fragment).or(anchored.copied());
+            let renamed = || follow(root, &fragment.replacen("/$defs/", "/definitions/", 1));
+            Some((found.or_else(renamed)?, draft))
         }))
     }
 }

@@ -274,6 +274,20 @@ fn large_schemas_take_linear_work() {
 }
 
 #[test]
+fn nested_unions_cost_no_work_and_overlapping_constants_do() {
+    let nested = |key: &str| {
+        (0..100).fold(
+            json!({"x": vec![0; 100]}),
+            |inner, _| json!({key: [inner, true]}),
+        )
+    };
+    assert_eq!(parse(nested("anyOf")).unwrap().steps, 0);
+    let each = (0..100).map(|depth| json!({"$ref": format!("#/x{}", "/enum/0".repeat(depth))}));
+    let overlapping = parse(json!({"anyOf": Vec::from_iter(each), "x": nested("enum")}));
+    assert!(overlapping.unwrap().steps > 100 * 200);
+}
+
+#[test]
 fn unions_that_refer_to_each_other_are_compared() {
     let products = |last: &str| {
         let all = Vec::from_iter((0..40).map(|at| json!({"$ref": format!("#/x/{at}")})));

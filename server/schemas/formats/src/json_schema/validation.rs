@@ -63,7 +63,7 @@ impl<'a> Validator {
             ("$dynamicRef" | "$recursiveRef", ..) => return refuse("is not supported"),
             ("type", ..) => node.types.iter().any(|it| has_type(value, it)),
             ("enum" | "const", ..) => keyword.entries.contains_key(&canonical(value, work)?),
-            _ if !has_type(value, keyword.kind) => true,
+            _ if !has_type(value, keyword.kind) || name.ends_with("Contains") => true,
             _ if name.starts_with("unevaluated") => return refuse("is not supported"),
             ("required", ..) => {
                 let absent = keyword.entries.keys().find(|it| value.get(it).is_none());

@@ -1,6 +1,30 @@
 //! The equality of JSON values, and exact arithmetic on their numbers: in floating point, 0.3 is no multiple of 0.1.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
 use crate::{Result, Work, json::Json};
+
+pub(super) type Digests = std::collections::HashMap<*const Json, u64>;
+
+/// A hash that is the same for equal values. Those of objects are kept, so nested unions take linear time.
+pub(super) fn digest(value: &Json, known: &mut Digests) -> u64 {
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
+    match (value, known.get(&std::ptr::from_ref(value))) {
+        (_, Some(found)) => *found,
+        (Json::Array(items), _) => {
+            hasher.hash_one(Vec::from_iter(items.iter().map(|it| digest(it, known))))
+        }
+        (Json::Object(object), _) => {
+            let members = object
+                .iter()
+                .map(|(key, it)| hasher.hash_one((key, digest(it, known))));
+            let sum = members.fold(0, u64::wrapping_add);
+            *known.entry(value).or_insert(sum)
+        }
+        (Json::Number(digits), _) => hasher.hash_one(Decimal::trimmed(digits).text()),
+        (other, _) => hasher.hash_one(other.to_string()),
+    }
+}
 
 /// A text that is the same for equal values, whatever the order of their keys and the spelling of their numbers.
 pub(super) fn canonical(value: &Json, work: &mut Work) -> Result<String> {

@@ -27,7 +27,24 @@ pub(super) fn reasons(reader: &[File], writer: &[File], work: &mut Work) -> Resu
         let (Some(&new), Some(&old)) = (new_types.get(new_name), old_types.get(name)) else {
             continue;
         };
-        work.spend(10 * (new.1.field.len() + old.1.field.len()))?;
+        work.spend(10 * (new.1.field.len() + old.1.field.len() + old.1.nested_type.len()))?;
+        // The schema's own nested messages are among the pairs already, but not those of a reference.
+        let nested = old
+            .1
+            .nested_type
+            .iter()
+            .filter(|it| map_entry(it).is_none());
+        for nested in nested
+            .map(Message::name)
+            .filter(|_| !own.contains_key(name))
+        {
+            let found = [(&new_types, new_name), (&old_types, name)]
+                .map(|(all, scope)| all.get_key_value(&format!("{scope}.{nested}")));
+            match found {
+                [Some(new), Some(old)] => _ = pairs.insert([new.0, old.0]),
+                _ => reasons.push(format!("the message {}.{nested} is removed", &name[1..])),
+            }
+        }
         let (new, old) = (fields(new, &new_types), fields(old, &old_types));
         let common = new.iter().filter_map(|it| Some([it.1, old.get(it.0)?]));
         let alike = common.filter(|[new, old]| new.group == old.group);

@@ -197,6 +197,8 @@ fn a_refusal_names_the_cause() {
         ("/* \n */ message {", "line 2"),
         ("message M {} /* ", "invalid token"),
         ("// nothing", "empty"),
+        ("message M {} message M {}", "M is defined twice"),
+        ("message M {} enum M { A = 0; }", "M is defined twice"),
         ("message M { optional N a = 1; }", "unknown type N"),
         ("service S { rpc A (B) returns (B); }", "unknown type B"),
         ("edition = \"2023\";", "editions"),
@@ -272,6 +274,20 @@ fn references_take_part_in_compatibility_and_records() {
             .unwrap_err()
             .contains("another file")
     );
+}
+
+#[test]
+fn the_nested_messages_of_a_used_reference_are_compared() {
+    let schema = |nested: &str| {
+        let import = format!("message D {{ {nested} }}");
+        let text = "import 'd'; message M { optional D d = 1; }";
+        Schema::parse(text, &[("d", &import)], Origin::New).unwrap()
+    };
+    let old = schema("message I { optional int32 a = 1; }");
+    let changed = reasons(&schema("message I { optional string a = 1; }"), &old);
+    assert!(changed[0].contains("D.I.a (1) changes"), "{changed:?}");
+    assert_eq!(reasons(&schema(""), &old), ["the message D.I is removed"]);
+    assert!(reasons(&old, &schema("")).is_empty());
 }
 
 #[test]

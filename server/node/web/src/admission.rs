@@ -2,7 +2,8 @@
 //! send nothing keep nobody else out.
 //!
 //! A server that keeps connections alive has a larger room, and serves them right there. Each request moves its
-//! connection to the back, so the one that is displaced has been idle for longest.
+//! connection to the back, so the one that is displaced is that whose last request began earliest. A request in
+//! progress is not spared, or stalled uploads could fill the room.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -51,6 +51,9 @@ impl Request<'_> {
 
     pub(crate) fn check_references(&self, content: &Content) -> Result<()> {
         for it in &content.references {
+            if it.name.is_empty() {
+                refuse!(BAD_SCHEMA, "Invalid schema: a reference needs a name");
+            }
             let target = self.subjects.find(&it.subject, Some(it.version), false);
             target.map_err(|error| invalid(format!("reference {}: {}", it.name, error.message)))?;
         }

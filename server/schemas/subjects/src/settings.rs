@@ -43,11 +43,14 @@ impl Setting {
         base
     }
 
+    /// As in Confluent's registry, a subject with a config of its own inherits no key of the global one.
     pub(crate) fn in_effect(self, subjects: &Subjects, name: &str) -> Value {
-        let global = match self {
-            Self::Config => self.over(json!({"compatibilityLevel": "BACKWARD"}), subjects, GLOBAL),
-            Self::Mode => self.over(json!({"mode": READWRITE}), subjects, GLOBAL),
-        };
+        if self == Self::Config {
+            let is_unset = subjects.get(name).settings[self as usize].is_empty();
+            let source = if is_unset { GLOBAL } else { name };
+            return self.over(json!({"compatibilityLevel": "BACKWARD"}), subjects, source);
+        }
+        let global = self.over(json!({"mode": READWRITE}), subjects, GLOBAL);
         let global_wins = global["mode"] == READONLY_OVERRIDE;
         self.over(global, subjects, if global_wins { GLOBAL } else { name })
     }

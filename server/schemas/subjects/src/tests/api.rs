@@ -111,6 +111,41 @@ fn a_chosen_version_must_be_the_next() {
     assert_eq!(it.add("a", &plain(2)), Ok((2, 2)));
     assert_eq!(it.add("a", &plain(1)), Ok((1, 1)));
     assert_eq!(it.add("a", &and(plain(1), "version", 3)), Ok((3, 3)));
+    for _ in 0..2 {
+        assert_eq!(it.add("a", &and(plain(2), "version", -1)), Ok((4, 4)));
+    }
+}
+
+#[test]
+fn a_subjects_references_to_itself_do_not_block_its_delete() {
+    let mut it = Registry::default();
+    it.set_level("B", "NONE");
+    it.add("B", &avro(wrapper("B", json!("int")))).unwrap();
+    let second = referring(avro(wrapper("C", json!("B"))), &[("B", 1)]);
+    it.add("B", &second).unwrap();
+    let mut nameless = second;
+    nameless["references"][0]["name"].take();
+    assert_eq!(it.add("other", &nameless), Err(42201));
+    assert_eq!(it.ask("DELETE /subjects/B/versions/1"), 42206);
+    assert_eq!(it.ask("DELETE /subjects/B"), json!([1, 2]));
+    assert_eq!(it.ask("DELETE /subjects/B?permanent=true"), json!([1, 2]));
+}
+
+#[test]
+fn a_subjects_config_replaces_the_global_one_as_a_whole() {
+    let mut it = Registry::default();
+    it.with(
+        "PUT /config",
+        &json!({"normalize": true, "compatibility": "NONE"}),
+    );
+    it.set_level("a", "FULL");
+    it.with("PUT /config/b", &json!({"normalize": false}));
+    assert_eq!(
+        it.ask("GET /config/a"),
+        json!({"compatibilityLevel": "FULL"})
+    );
+    assert_eq!(it.subjects.compatibility("b"), "BACKWARD");
+    assert_eq!(it.subjects.compatibility("c"), "NONE");
 }
 
 #[test]

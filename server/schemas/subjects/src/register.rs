@@ -31,21 +31,17 @@ pub(crate) fn look_up(request: &mut Request<'_>) -> Result<String> {
 pub(crate) fn register(request: &mut Request<'_>) -> Result<String> {
     let Request { call, subjects, .. } = *request;
     let id = field(request.body, "id")?.filter(|id: &i32| *id >= 0);
-    let asked = field(request.body, "version")?.unwrap_or(0);
-    let number = Some(asked).filter(|number| *number > 0);
+    let asked: Option<i32> = field(request.body, "version")?;
+    // Version -1 asks that the schema be the latest version, even if an older one has it.
+    let (number, as_latest) = (asked.filter(|number| *number > 0), asked == Some(-1));
     let subject = subjects.get(&call.subject);
     let mode = subjects.mode(&call.subject);
     let sent = request.stored_form()?;
     let mut content = heir(&sent, subject.latest().filter(|_| mode != IMPORT));
     let mut versions: Vec<_> = subject.visible(false).collect();
-    // Version -1 asks that the schema be the latest version, even if an older one has it.
-    versions.drain(
-        ..if asked == -1 {
-            versions.len().saturating_sub(1)
-        } else {
-            0
-        },
-    );
+    if as_latest {
+        versions = Vec::from_iter(subject.latest());
+    }
     versions.retain(|it| id.unwrap_or(it.id) == it.id && number.unwrap_or(it.number) == it.number);
     if let Some(existing) = request.find(&[&sent, &content], &versions)? {
         return request.answer(existing);
@@ -61,12 +57,13 @@ pub(crate) fn register(request: &mut Request<'_>) -> Result<String> {
         _ => request.check_writable()?,
     }
     let next = request.new_number(number, id)?;
-    if id.is_none() && (number.is_some() || asked == -1 || content.property(VERSION_KEY).is_some())
-    {
+    if id.is_none() && (number.is_some() || as_latest || content.property(VERSION_KEY).is_some()) {
         let properties = &mut content.metadata.get_or_insert_default().properties;
         properties.insert(VERSION_KEY.into(), next.to_string());
     }
     let (id, content) = request.identify(content, id)?;
+    // A stored text that does not parse would block all later versions.
+    request.parser.parse(&content, Origin::Stored)?;
     let version = Version::new(&call.subject, next, id, content);
     request.records.push(version.record(false));
     request.remove_superseded(&version);

@@ -1,6 +1,6 @@
 //! Reads and validates a schema. As in Java, a name may be used before its definition.
 
-use std::sync::Arc;
+use std::{iter::zip, sync::Arc};
 
 use indexmap::{IndexMap, IndexSet};
 
@@ -147,27 +147,24 @@ impl Parser {
         id.ok_or_else(|| format!("the type `{full}` is already defined"))
     }
 
-    /// Whether two definitions differ at most in docs and aliases. The named types in them must be the same ones.
+    /// Whether two definitions differ at most in docs, aliases and an enum's default. Named parts must be identical.
     fn is_alike(&self, a: Id, b: Id) -> bool {
-        let is_unnamed = |id: &Id| self.nodes[*id].name.is_none();
-        let same_type =
-            |a: &Id, b: &Id| a == b || is_unnamed(a) && is_unnamed(b) && self.is_alike(*a, *b);
         let (a, b) = (&self.nodes[a], &self.nodes[b]);
-        let mut fields = a.fields.values().zip(b.fields.values());
-        a.keyword == b.keyword
-            && same_properties(&a.properties, &b.properties)
-            && a.fields.keys().eq(b.fields.keys())
-            && fields.all(|(a, b)| {
-                same_type(&a.id, &b.id) && same_properties(&a.properties, &b.properties)
-            })
-            && match (&a.kind, &b.kind) {
-                (Kind::ArrayOrMap(a), Kind::ArrayOrMap(b)) => same_type(a, b),
-                (Kind::Union(a), Kind::Union(b)) => {
-                    a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same_type(a, b))
-                }
-                (Kind::Enum(a), Kind::Enum(b)) => a.iter().eq(b),
-                _ => true,
-            }
+        let ignored = ["doc", "aliases", "default"];
+        let is_unnamed = |id: Id| self.nodes[id].name.is_none();
+        let same_type = |(a, b)| a == b || is_unnamed(a) && is_unnamed(b) && self.is_alike(a, b);
+        let same_field = |(a, b): (&Field, &Field)| {
+            same_type((a.id, b.id)) && same_properties(&a.properties, &b.properties, &ignored[..2])
+        };
+        let same_parts = match (&a.kind, &b.kind) {
+            (Kind::ArrayOrMap(a), Kind::ArrayOrMap(b)) => same_type((*a, *b)),
+            (Kind::Union(a), Kind::Union(b)) if a.len() != b.len() => false,
+            (Kind::Union(a), Kind::Union(b)) => zip(a, b).all(|(a, b)| same_type((*a, *b))),
+            (Kind::Enum(a), Kind::Enum(b)) => a.iter().eq(b),
+            _ => zip(a.fields.values(), b.fields.values()).all(same_field),
+        };
+        let same_names = a.keyword == b.keyword && a.fields.keys().eq(b.fields.keys());
+        same_names && same_parts && same_properties(&a.properties, &b.properties, &ignored)
     }
 
     fn enumeration(&self, json: &Json) -> Result<Kind> {
@@ -232,9 +229,13 @@ fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
     Ok(Name { short, space })
 }
 
-fn same_properties(a: &Object, b: &Object) -> bool {
+/// Numbers are compared by value, because normalising turns the default `0` of a double into `0.0`.
+fn same_properties(a: &Object, b: &Object, ignored: &[&str]) -> bool {
     let mut keys = a.keys().chain(b.keys());
-    keys.all(|key| key == "doc" || key == "aliases" || a.get(key) == b.get(key))
+    keys.all(|key| match (a.get(key), b.get(key)) {
+        (Some(Json::Number(a)), Some(Json::Number(b))) => a.parse::<f64>() == b.parse(),
+        (a, b) => a == b || ignored.contains(&key.as_str()),
+    })
 }
 
 fn without(json: &Json, keys: &str) -> Object {

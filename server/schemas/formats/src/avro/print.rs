@@ -95,14 +95,12 @@ impl Printer<'_> {
         let mut aliases = field.aliases.clone();
         aliases.sort_by_key(|it| self.normalize.then(|| it.clone()));
         all.insert("aliases".to_owned(), strings(aliases));
-        let first_branch = match &self.schema.nodes[field.id].kind {
-            Kind::Union(branches) if self.normalize => *branches.first().unwrap_or(&field.id),
+        let nodes = &self.schema.nodes;
+        let first_branch = match (&nodes[field.id].kind, all.get("default")) {
+            (Kind::Union(ids), Some(Json::Number(_))) => *ids.first().unwrap_or(&field.id),
             _ => field.id,
         };
-        let double = match (
-            &*self.schema.nodes[first_branch].keyword,
-            all.get("default"),
-        ) {
+        let double = match (&*nodes[first_branch].keyword, all.get("default")) {
             ("float" | "double", Some(Json::String(text))) => java_double(text),
             ("float" | "double", Some(Json::Number(text))) if self.normalize => java_double(text),
             _ => None,

@@ -126,6 +126,10 @@ fn normalising_sorts_properties_and_aliases() {
             "['double','null'],'default':0",
             "['double','null'],'default':0.0",
         ),
+        (
+            "['float','string'],'default':'007'",
+            "['float','string'],'default':'007'",
+        ),
         (&FIXED.replace('}', ",'doc':''}"), FIXED),
         (
             "{'type':'int','a':1,'logicalType':'date'}",
@@ -207,7 +211,11 @@ fn a_definition_may_be_repeated_but_not_changed() {
         )
     };
     let outer = |second: &str| record("R", &[("a", &inner(ENUM)), ("b", second)]);
-    for same in [inner(ENUM), inner("'E','doc':'other'")] {
+    for same in [
+        inner(ENUM),
+        inner("'E','doc':'other'"),
+        inner(&ENUM.replace(']', "],'default':'A'")),
+    ] {
         assert_eq!(parse(&outer(&same)).text(false), q(&outer("'I'")));
     }
     for other in [
@@ -240,6 +248,18 @@ fn a_type_that_is_nested_in_a_reference_is_written_out() {
         let schema = Schema::parse(&sent, &[("C", &reference)], Origin::New).unwrap();
         assert_eq!(schema.text(false), stored);
     }
+}
+
+#[test]
+fn the_normal_form_of_a_referenced_type_repeats_its_definition() {
+    let reference = q(&record(
+        "C",
+        &[("i", &record("I", &[("d", "'double','default':0")]))],
+    ));
+    let parse = |text: &str| Schema::parse(text, &[("C", &reference)], Origin::New).unwrap();
+    let normal = parse(&q(&one("'I'"))).text(true);
+    assert_has(&normal, r#""default":0.0"#);
+    assert_eq!(parse(&normal).text(true), normal);
 }
 
 #[test]

@@ -38,14 +38,10 @@ impl SchemaRegistryConfig {
     pub(crate) fn judge(&self, config: &BrokerConfig, findings: &mut Findings) {
         let principal = self.principal.as_deref();
         if self.listeners.is_empty() {
-            let given = [
-                principal.and(Some(PRINCIPAL)),
-                self.max_bytes.and(Some(MAX_BYTES)),
-            ];
             let idle = |key| format!("{key} has no effect without {REGISTRY_LISTENERS}");
-            findings
-                .warnings
-                .extend(given.into_iter().flatten().map(idle));
+            let warnings = &mut findings.warnings;
+            warnings.extend(principal.map(|_| idle(PRINCIPAL)));
+            warnings.extend(self.max_bytes.map(|_| idle(MAX_BYTES)));
         } else if config.quorum.roles.broker {
             let refusal =
                 principal_refusal(config, "registry", REGISTRY_LISTENERS, PRINCIPAL, principal);

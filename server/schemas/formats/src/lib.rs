@@ -55,7 +55,7 @@ impl Schema {
         }))
     }
 
-    /// The steps of [`Work`] that parsing took, apart from those that are proportional to the length of the texts.
+    /// The steps of [`Work`] that parsing spent on constants and URIs, which overlapping subschemas can multiply.
     pub fn steps(&self) -> usize {
         match &self.0 {
             Parsed::Json(schema) => schema.steps,

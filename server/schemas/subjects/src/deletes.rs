@@ -93,11 +93,9 @@ impl Request<'_> {
     fn check_deletable(&self, versions: &[&Version], code_if_live: u32) -> Result<()> {
         let permanent = self.call.flag("permanent");
         self.check_writable()?;
-        let goes_too =
-            |it: &Version| code_if_live == SUBJECT_LIVE && it.subject == self.call.subject;
-        self.check_referrers(versions, &|it| {
-            (permanent || !it.is_deleted) && !goes_too(it)
-        })?;
+        let whole_subject = (code_if_live == SUBJECT_LIVE).then_some(&self.call.subject);
+        let stays = |it: &Version| Some(&it.subject) != whole_subject;
+        self.check_referrers(versions, &|it| stays(it) && (permanent || !it.is_deleted))?;
         match versions.iter().find(|it| permanent && !it.is_deleted) {
             Some(live) => refuse!(code_if_live, "Soft-delete {} first", live.label()),
             None => Ok(()),

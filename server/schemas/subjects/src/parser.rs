@@ -48,7 +48,9 @@ impl<'a> Parser<'a> {
         self.check_memory(bytes)?;
         let schema = Schema::parse(&content.schema_type, &content.schema, &imports, origin);
         let schema = schema.map_err(invalid)?;
-        self.work.spend(schema.steps()).map_err(invalid)?;
+        // Reading each byte once is paid for already.
+        let excess = schema.steps().saturating_sub(length);
+        self.work.spend(excess).map_err(invalid)?;
         Ok((schema, bytes))
     }
 

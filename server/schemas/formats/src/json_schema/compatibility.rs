@@ -144,18 +144,16 @@ impl<'a> Comparison<'a> {
             let old = old(name).or_else(|| DEPENDENCIES.into_iter().find_map(old));
             self.visit(old.ok_or(Stop::Failed(stricter))?, new)?;
         }
+        let is_for_members =
+            name == "items" || OF_OBJECT.contains(&name) || OF_ARRAY.contains(&name);
         match (name, writer.schema(name), reader.schema(name)) {
             ("not", Some(old), Some(new)) => {
                 require(failure(self.visit(new, old))?.is_none(), stricter)
             }
-            (_, old, Some(new))
-                if name == "items" || [OF_OBJECT, OF_ARRAY].concat().contains(&name) =>
-            {
-                match old {
-                    Some(old) if old.kind != "true" => self.visit(old, new),
-                    _ => require(new.kind == "true", stricter),
-                }
-            }
+            (_, old, Some(new)) if is_for_members => match old {
+                Some(old) if old.kind != "true" => self.visit(old, new),
+                _ => require(new.kind == "true", stricter),
+            },
             _ => Ok(()),
         }
     }

@@ -15,10 +15,8 @@ pub(super) fn digest(value: &Json, known: &mut Digests) -> u64 {
             hasher.hash_one(Vec::from_iter(items.iter().map(|it| digest(it, known))))
         }
         (Json::Object(object), _) => {
-            let members = object
-                .iter()
-                .map(|(key, it)| hasher.hash_one((key, digest(it, known))));
-            let sum = members.fold(0, u64::wrapping_add);
+            let member = |(key, it)| hasher.hash_one((key, digest(it, known)));
+            let sum = object.iter().map(member).fold(0, u64::wrapping_add);
             *known.entry(value).or_insert(sum)
         }
         (Json::Number(digits), _) => hasher.hash_one(Decimal::trimmed(digits).text()),

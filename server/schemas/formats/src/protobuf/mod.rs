@@ -58,14 +58,11 @@ impl Schema {
         let text = print::file(&files[0], Style::Written)?;
         files[0].source_code_info = None;
         let (unknown, pool) = (link::resolve(&mut files, &BUILT_IN)?, OnceLock::new());
-        let enums = files[0].enum_type.iter().map(|it| it.name());
-        let (mut names, mut seen) = (
-            files[0].message_type.iter().map(Message::name).chain(enums),
-            HashSet::new(),
-        );
-        let repeated = names
-            .find(|it| !seen.insert(*it))
-            .map(|it| format!("{it} is defined twice"));
+        let (own, mut seen) = (&files[0], HashSet::new());
+        let enums = own.enum_type.iter().map(|it| it.name());
+        let mut names = own.message_type.iter().map(Message::name).chain(enums);
+        let repeated = names.find(|it| !seen.insert(*it));
+        let repeated = repeated.map(|name| format!("{name} is defined twice"));
         let empty = text.is_empty().then(|| "the schema is empty".to_owned());
         match unknown.or(repeated).or(empty) {
             Some(cause) if origin == Origin::New => Err(cause),

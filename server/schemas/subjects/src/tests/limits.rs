@@ -127,3 +127,20 @@ fn a_decoder_keeps_to_its_memory_and_makes_room() {
         }
     }
 }
+
+#[test]
+fn constants_cost_extra_work_only_if_they_are_read_repeatedly() {
+    let parse = |schema: Value| {
+        let body = json!({"schemaType": "JSON", "schema": schema.to_string()});
+        let subjects = Subjects::default();
+        let mut parser = parser::Parser::new(&subjects, "a", 1 << 30);
+        parser.work = highwater_schema_formats::Work::new(5000);
+        let origin = highwater_schema_formats::Origin::Stored;
+        parser.parse(&Content::read(&body).unwrap(), origin).is_ok()
+    };
+    let codes = json!({"enum": Vec::from_iter((0..1000).map(|it| format!("urn:code:{it}")))});
+    assert!(parse(codes.clone()));
+    let inner = |it| json!({"$ref": format!("#/x{}", "/enum/0".repeat(it))});
+    let overlapping = json!({"anyOf": ([0, 1, 2].map(inner)), "x": {"enum": [{"enum": [codes]}]}});
+    assert!(!parse(overlapping));
+}

@@ -162,6 +162,11 @@ const scenarios = {
         await until(page, `${lesson}: step ${step} can be done`, () => document.getElementById('next').getAttribute('aria-disabled') === 'false');
         const label = await page.$eval('#next', button => button.textContent);
         check(label.startsWith('Next: '), `${lesson}: ${label}`);
+        if (lesson === 'high-watermark' && step === 1) {
+          // The follower's fetch expires just before the records arrive, so the answer that is held is empty.
+          await control(page, {do: 'cut', from: 1, to: 3, cut: true});
+          await new Promise(resolve => setTimeout(resolve, 3000));
+        }
         await checkAboveTheFold(page, '#produce-1', '#steps .current b', '#next');
         await click(page, '#next');
         await until(page, `${lesson}: ${label}`, done => document.querySelectorAll('#steps .done').length === done

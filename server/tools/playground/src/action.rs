@@ -34,6 +34,12 @@ pub(crate) enum Action {
         to: i32,
         cut: bool,
     },
+    /// Lets a held follower catch up, and holds the fetch that would tell the leader so. Only lessons use this.
+    #[serde(skip)]
+    CatchUpUnseen {
+        leader: i32,
+        follower: i32,
+    },
     /// Cuts a broker off from all other nodes, in both directions.
     Isolate {
         broker: i32,

@@ -27,6 +27,8 @@ const MAX_ON_THEIR_WAY: usize = 64;
 const STEP_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long the cluster may take to be ready for a lesson.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Long enough to see a follower's append before its next fetch reaches the leader.
+const FETCH_DELAY: Duration = Duration::from_secs(5);
 /// How often a step's check is repeated.
 const LOOK: Duration = Duration::from_millis(100);
 
@@ -81,16 +83,11 @@ impl World {
                 self.set_frozen(broker, false)
             }
             Action::Cut { from, to, cut } => {
-                let what = if cut { "held" } else { "let through" };
-                self.say(format!(
-                    "What {} sends to {} is {what}.",
-                    name(from),
-                    name(to)
-                ));
-                self.cluster
-                    .network
-                    .change(|links| links.set_cut((from, to), cut));
+                self.set_cut(from, to, cut);
                 Ok(())
+            }
+            Action::CatchUpUnseen { leader, follower } => {
+                self.catch_up_unseen(leader, follower).await
             }
             Action::Isolate { broker } => {
                 self.say(format!("Broker {broker} is cut off from all other nodes."));
@@ -201,6 +198,38 @@ impl World {
             || state.lag_ms.values().next().copied().unwrap_or(LAG_MS),
             |progress| progress.lesson.lag_ms,
         )
+    }
+
+    fn set_cut(&self, from: i32, to: i32, cut: bool) {
+        let what = if cut { "held" } else { "let through" };
+        self.say(format!(
+            "What {} sends to {} is {what}.",
+            name(from),
+            name(to)
+        ));
+        self.cluster
+            .network
+            .change(|links| links.set_cut((from, to), cut));
+    }
+
+    /// The answer that was held may have no records, or the follower may have given up on its connection. So its
+    /// fetches still get through, but so slowly that the one which follows the records can be held on its way.
+    async fn catch_up_unseen(&self, leader: i32, follower: i32) -> Result<(), String> {
+        let (topic, network) = (self.topic()?, &self.cluster.network);
+        network.change(|links| links.set_delay((follower, leader), FETCH_DELAY));
+        self.set_cut(leader, follower, false);
+        let is_over = || {
+            let state = self.state.lock();
+            let end = |id| state.view.broker(id).and_then(|it| it.log_end_offset);
+            state.topic != topic || end(follower).is_some() && end(follower) == end(leader)
+        };
+        let caught_up = self.until(STEP_TIMEOUT, is_over).await;
+        // Another lesson may have begun, and needs whole links.
+        if caught_up.is_ok() && self.state.lock().topic == topic {
+            self.set_cut(follower, leader, true);
+        }
+        network.change(|links| links.set_delay((follower, leader), Duration::ZERO));
+        caught_up.map_err(|()| format!("broker {follower} at the leader's LEO"))
     }
 
     fn set_rate(&self, per_second: u32) {

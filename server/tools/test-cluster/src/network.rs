@@ -90,7 +90,8 @@ impl Links {
         };
     }
 
-    pub(crate) fn set_delay(&mut self, direction: Direction, delay: Duration) {
+    /// Delays one direction of a link. A cut also holds back what is still on its way.
+    pub fn set_delay(&mut self, direction: Direction, delay: Duration) {
         self.delays.insert(direction, delay);
     }
 

@@ -51,7 +51,12 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 3 gets the answer that was held, and writes both records. Its next fetch is held instead. Now all \
                    three logs have everything, and still the high watermark is 0: the leader learns a follower's LEO only \
                    from the offset that its next fetch asks for.",
-            acts: || vec![hold(3, 1), let_through(1, 3)],
+            acts: || {
+                vec![Action::CatchUpUnseen {
+                    leader: 1,
+                    follower: 3,
+                }]
+            },
             check: |seen| {
                 let is_so = ends(seen) == [Some(RECORDS); 3] && hw(seen) == Some(0);
                 when(

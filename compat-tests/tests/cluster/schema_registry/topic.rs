@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::support::{
     BROKERS, COMPACTED, LISTENERS, Registry, TOPIC, assert_refused, fixture, free_address,
-    labelled, labelled_text, one_broker, output, registration, three_brokers, tool,
+    labelled, labelled_text, one_broker, output, registration, small_broker, three_brokers, tool,
 };
 use crate::support::{LONG, produce, set_topic_config, sizes_on_disk};
 
@@ -136,8 +136,8 @@ fn an_unreadable_record_is_skipped() {
     });
 }
 
-fn produce_confluents_topic(cluster: &Cluster, codec: &str) {
-    let records = fs::read_to_string(fixture("confluent-topic.tsv")).unwrap();
+/// Writes lines of a key, a tab and a value to the topic.
+fn produce_lines(cluster: &Cluster, codec: &str, lines: &str) {
     let mut kcat = Command::new("kcat");
     kcat.args(["-P", "-b", &cluster.bootstrap(), "-t", TOPIC, "-z", codec]);
     // With -Z, an empty value becomes a tombstone.
@@ -150,7 +150,36 @@ fn produce_confluents_topic(cluster: &Cluster, codec: &str) {
         "-X",
         "linger.ms=100",
     ]);
-    output(kcat, &records.replace("\tnull\n", "\t\n"));
+    output(kcat, lines);
+}
+
+#[test]
+fn a_highly_compressed_topic_is_served_whole_or_refused_if_it_exceeds_the_memory() {
+    let text = |id: usize| labelled_text(&format!("{id}{}", "x".repeat(100_000)));
+    let line = |id: usize| {
+        let key = json!({"keytype": "SCHEMA", "subject": "s", "version": id, "magic": 1});
+        format!("{key}\t{}\n", json!({"id": id, "schema": text(id)}))
+    };
+    for_highwater_cluster(&small_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        cluster.create_topic(TOPIC, &[&[1]], &[COMPACTED]);
+        // These 30 MB fit into one fetch.
+        produce_lines(cluster, "zstd", &String::from_iter((1..=300).map(line)));
+        cluster.stop(1).unwrap();
+        cluster.start_again(1).unwrap();
+        let versions = Registry::of(cluster, 1).get("/subjects/s/versions");
+        assert_eq!(versions, Value::from_iter(1..=300));
+        assert!(registry.get("/schemas/ids/300")["schema"] == text(300));
+
+        produce_lines(cluster, "zstd", &String::from_iter((301..=2600).map(line)));
+        assert_refused(&registry.call("GET /subjects", ""), 50001, "memory");
+        assert!(registry.get("/schemas/ids/1")["schema"] == text(1));
+    });
+}
+
+fn produce_confluents_topic(cluster: &Cluster, codec: &str) {
+    let records = fs::read_to_string(fixture("confluent-topic.tsv")).unwrap();
+    produce_lines(cluster, codec, &records.replace("\tnull\n", "\t\n"));
     let is_compressed = sizes_on_disk(cluster, 1, TOPIC) < records.len() as i64;
     assert_eq!(is_compressed, codec != "none", "{codec}");
 }

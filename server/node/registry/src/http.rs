@@ -124,6 +124,9 @@ impl Shared {
             let message = "Changes from a web page of another origin are not allowed";
             return Err(ApiError::new(403, message));
         }
+        if !topic.broker.authorizer.is_enabled() {
+            return Ok(());
+        }
         let (api, operation) = if is_change {
             (ApiKey::Produce, "Write")
         } else {

@@ -15,7 +15,7 @@ use highwater_host::{clock, task};
 use highwater_storage::record_batch::{
     AbortedTransactions, BatchFate, Batches, RecordReader, verify_crc,
 };
-use highwater_subjects::{Subjects, TOPIC};
+use highwater_subjects::{Change, Subjects, TOPIC};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
@@ -27,6 +27,8 @@ use crate::topic::{EARLIEST, LATEST, Leader, Position, Topic};
 const WATCH_TIME: Duration = Duration::from_secs(10);
 /// A key or value is cut off here, and is then unreadable.
 const MAX_FIELD_BYTES: usize = 16 << 20;
+/// The memory that the changes in a fetch may take however little is free, so that deletes can still be replayed.
+const READ_BYTES: usize = 16 << 20;
 
 /// The state at one position. There is no position while there is no topic.
 #[derive(Default)]
@@ -128,14 +130,10 @@ impl Replica {
         if let Some(position) = latest.position
             && position.leader.topic_id == leader.topic_id
         {
-            let replay = Replay {
-                subjects: latest.subjects.clone(),
-                position,
-                is_from_start: false,
-            };
+            let earlier = Some(&latest.subjects);
             // After DeleteRecords, this broker must not keep ids that a restarted one gives to other schemas.
             if position.log_start_offset == offset
-                && let Some(snapshot) = self.read_on(replay, leader, end).await?
+                && let Some(snapshot) = self.read_on(earlier, position, leader, end).await?
             {
                 return Ok(snapshot);
             }
@@ -147,92 +145,122 @@ impl Replica {
             log_start_offset: offset,
             last_epoch: -1,
         };
-        let replay = Replay {
-            subjects: Subjects::default(),
-            position,
-            is_from_start: true,
-        };
-        let snapshot = self.read_on(replay, leader, end).await?;
+        let snapshot = self.read_on(None, position, leader, end).await?;
         snapshot.ok_or_else(|| Failure::retriable("it was truncated while it was read"))
     }
 
-    /// Replays up to `end`. Returns `None` if the log does not continue the state. A new leader is asked at least once,
-    /// since it may have other records up to the same offset.
+    /// Replays up to `end`, on top of an `earlier` state if there is one. Returns `None` if the log does not continue
+    /// that state. A new leader is asked at least once, since it may have other records up to the same offset.
     async fn read_on(
         &self,
-        mut replay: Replay,
+        earlier: Option<&Subjects>,
+        mut position: Position,
         leader: Leader,
         end: i64,
     ) -> Result<Option<Snapshot>> {
-        while replay.position.offset < end || replay.position.leader != leader {
-            replay.position.leader = leader;
-            let (from, memory) = (replay.position, Arc::clone(&self.account.memory));
-            let Some(fetched) = self.reader.fetch(from, Duration::ZERO).await? else {
-                return Ok(None);
-            };
-            let applied = task::spawn_blocking(move || replay.apply(fetched, &memory)).await;
-            let Some(next) = applied.map_err(Failure::unusable)?? else {
-                return Ok(None);
-            };
-            if next.position == from && from.offset < end {
+        let (mut subjects, mut changes) = (earlier.cloned().unwrap_or_default(), Vec::new());
+        while position.offset < end || position.leader != leader {
+            position.leader = leader;
+            // One thread applies the previous fetch while another reads the next.
+            let reading = self.read_fetch(position, earlier.is_none());
+            let (applied, read) = tokio::try_join!(self.apply(subjects, changes), reading)?;
+            let Some(read) = read else { return Ok(None) };
+            if read.position == position && position.offset < end {
                 return Err(Failure::retriable("its leader returns no records"));
             }
-            replay = next;
+            (subjects, changes, position) = (applied, read.changes, read.position);
         }
-        let (subjects, position) = (replay.subjects, Some(replay.position));
+        let (subjects, position) = (self.apply(subjects, changes).await?, Some(position));
         Ok(Some(Snapshot { subjects, position }))
+    }
+
+    async fn apply(&self, mut subjects: Subjects, changes: Vec<Change>) -> Result<Subjects> {
+        if changes.is_empty() {
+            return Ok(subjects);
+        }
+        let memory = Arc::clone(&self.account.memory);
+        let applied = task::spawn_blocking(move || {
+            let max_bytes = subjects.bytes() + memory.measure_free() / 2;
+            changes.into_iter().for_each(|it| subjects.apply(it));
+            (subjects.bytes() <= max_bytes).then_some(subjects)
+        });
+        let fitting = applied.await.map_err(Failure::unusable)?;
+        fitting.ok_or_else(too_large)
+    }
+
+    async fn read_fetch(&self, position: Position, allows_gaps: bool) -> Result<Option<Read>> {
+        let Some(fetched) = self.reader.fetch(position, Duration::ZERO).await? else {
+            return Ok(None);
+        };
+        let memory = Arc::clone(&self.account.memory);
+        let read = task::spawn_blocking(move || Read::of(fetched, position, allows_gaps, &memory));
+        read.await.map_err(Failure::unusable)?
     }
 }
 
-/// A state that is being built.
-struct Replay {
-    subjects: Subjects,
+/// The changes in one fetch, and the position after them.
+struct Read {
+    changes: Vec<Change>,
     position: Position,
-    is_from_start: bool,
 }
 
-impl Replay {
-    /// Returns `None` if compaction has removed records that follow an earlier state, since one may have been a
-    /// tombstone. A damaged batch is an error: skipping it could give its ids to other schemas.
-    fn apply(mut self, fetched: PartitionData, memory: &NodeMemory) -> Result<Option<Self>> {
+impl Read {
+    /// Returns `None` at a gap that is not allowed: compaction may have removed a tombstone that an earlier state needs.
+    /// A damaged batch is an error, because skipping it could give its ids to other schemas.
+    fn of(
+        fetched: PartitionData,
+        mut position: Position,
+        allows_gaps: bool,
+        memory: &NodeMemory,
+    ) -> Result<Option<Self>> {
         let batches = &fetched.records.unwrap_or_default();
         let aborted = fetched.aborted_transactions.iter().flatten();
         let mut aborted =
             AbortedTransactions::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
-        let max_bytes = self.subjects.bytes() + memory.measure_free() / 2;
+        let (mut changes, mut room) = (Vec::new(), READ_BYTES + memory.measure_free() / 4);
+        // Compressed batches can hold far more than their size, so the rest of such a fetch is fetched again.
+        let enough = room - READ_BYTES / 4;
         // The last batch of a fetch may be incomplete.
         for (header, batch) in Batches::new(batches).map_while(Result::ok) {
             let next_offset = header.last_offset() + 1;
-            let has_gap = next_offset - self.position.offset != i64::from(header.records_count);
-            if has_gap && !self.is_from_start {
+            if next_offset - position.offset != i64::from(header.records_count) && !allows_gaps {
                 return Ok(None);
             }
             let batch = batches.slice_ref(batch);
             let fate = aborted.judge(&header, &batch).map_err(Failure::unusable)?;
             if matches!(fate, BatchFate::Plain | BatchFate::Committed) {
-                self.apply_batch(&batch, max_bytes)?;
+                read_batch(&batch, position.offset, &mut changes, &mut room)?;
             }
-            self.position.offset = next_offset;
-            self.position.last_epoch = header.partition_leader_epoch;
+            (position.offset, position.last_epoch) = (next_offset, header.partition_leader_epoch);
+            if room < enough {
+                break;
+            }
         }
-        Ok(Some(self))
+        Ok(Some(Self { changes, position }))
     }
+}
 
-    fn apply_batch(&mut self, batch: &Bytes, max_bytes: usize) -> Result<()> {
-        let from = self.position.offset;
-        let damaged =
-            |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
-        verify_crc(batch).map_err(damaged)?;
-        let mut reader = RecordReader::new(batch).map_err(damaged)?;
-        while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
-            let key = record.key.unwrap_or_default();
-            if let Err(reason) = self.subjects.replay(&key, record.value.as_deref()) {
-                tracing::warn!(reason, "skipping offset {} of {TOPIC}", record.offset);
+/// Adds the batch at the offset `from` to `changes`, and takes their memory from `room`.
+fn read_batch(batch: &Bytes, from: i64, changes: &mut Vec<Change>, room: &mut usize) -> Result<()> {
+    let damaged =
+        |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
+    verify_crc(batch).map_err(damaged)?;
+    let mut reader = RecordReader::new(batch).map_err(damaged)?;
+    while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
+        let offset = record.offset;
+        let [key, value] = [record.key, record.value].map(Option::unwrap_or_default);
+        match Change::read(&key, &value) {
+            Ok(change) => {
+                let left = room.checked_sub(change.bytes());
+                *room = left.ok_or_else(too_large)?;
+                changes.push(change);
             }
-            if self.subjects.bytes() > max_bytes {
-                return Err(Failure::unusable("its schemas do not fit into memory"));
-            }
+            Err(it) => tracing::warn!(reason = it.message, "skipping offset {offset} of {TOPIC}"),
         }
-        Ok(())
     }
+    Ok(())
+}
+
+fn too_large() -> Failure {
+    Failure::unusable("its schemas do not fit into memory")
 }

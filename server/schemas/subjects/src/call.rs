@@ -5,7 +5,7 @@ use crate::json;
 use crate::parser::Parser;
 use crate::routes::Route;
 use crate::state::{Link, Subjects};
-use crate::topic::{HIGHEST_ID_KEY, Record};
+use crate::topic::{Change, HIGHEST_ID_KEY, Record};
 
 /// An answer of this size is given at once, and however little memory is free.
 pub(crate) const SMALL_ANSWER_BYTES: usize = 64 << 10;
@@ -87,7 +87,7 @@ impl Call {
         let mut records = request.records;
         let mut after = subjects.clone();
         for (key, value) in &records {
-            after.apply(key, value.as_deref().unwrap_or_default())?;
+            after.apply(Change::read(key, value.as_deref().unwrap_or_default())?);
         }
         // Compaction forgets an id that no version has, so the highest one is saved first.
         let id = after.highest_id;

@@ -75,8 +75,11 @@ impl Content {
 
     /// As JSON without the outer braces.
     pub(crate) fn members(&self) -> String {
-        let object = print(self);
-        object[1..object.len() - 1].to_owned()
+        let mut object = Vec::with_capacity(100 + self.schema.len() * 5 / 4);
+        serde_json::to_writer(&mut object, self).expect("all keys are strings");
+        object.pop();
+        object.remove(0);
+        String::from_utf8(object).expect("JSON is UTF-8")
     }
 
     /// An estimate of its memory.

@@ -22,7 +22,7 @@ pub use call::{Call, Decision};
 pub use content::{Content, Reference};
 pub use error::ApiError;
 pub use state::{Subjects, Version};
-pub use topic::{Record, TOPIC};
+pub use topic::{Change, Record, TOPIC};
 pub use wire::{Decoded, Decoder, Encoder, KEY_HEADER, Undecoded, VALUE_HEADER};
 
 #[cfg(test)]

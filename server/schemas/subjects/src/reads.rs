@@ -1,5 +1,7 @@
 //! The routes that read schemas, and list subjects and versions.
 
+use std::borrow::Cow;
+
 use crate::call::{Call, Request, SMALL_ANSWER_BYTES};
 use crate::content::Content;
 use crate::error::*;
@@ -32,13 +34,14 @@ pub(crate) fn versions(request: &mut Request<'_>) -> Result<String> {
 }
 
 pub(crate) fn text(request: &mut Request<'_>) -> Result<String> {
-    Ok(request.formatted(request.target()?)?.schema)
+    Ok(request.formatted(request.target()?)?.into_owned().schema)
 }
 
 pub(crate) fn by_id(request: &mut Request<'_>) -> Result<String> {
     let version @ Version { guid, .. } = request.target()?;
     let rest = request.formatted(version)?.members();
-    Ok(format!(r#"{{{},"guid":"{guid}",{rest}}}"#, place(version)))
+    let head = format!(r#"{{{},"guid":"{guid}","#, place(version));
+    Ok([&head, &rest, "}"].concat())
 }
 
 pub(crate) fn subjects_of_id(request: &mut Request<'_>) -> Result<String> {
@@ -82,11 +85,11 @@ impl<'a> Request<'a> {
     }
 
     pub(crate) fn answer(&mut self, version: &Version) -> Result<String> {
-        Ok(entry(version, &self.formatted(version)?))
+        Ok(entry(version, &*self.formatted(version)?))
     }
 
-    fn formatted(&mut self, version: &Version) -> Result<Content> {
-        let content = Content::clone(&version.content);
+    fn formatted<'v>(&mut self, version: &'v Version) -> Result<Cow<'v, Content>> {
+        let mut content = Cow::Borrowed(&*version.content);
         let text = match (content.schema_type.as_str(), self.call.get("format")) {
             ("PROTOBUF", Some("serialized")) => self.parser.stored(version)?.0.serialized(),
             ("PROTOBUF", Some("ignore_extensions")) => None,
@@ -94,7 +97,8 @@ impl<'a> Request<'a> {
             _ => return Ok(content),
         };
         let schema = text.ok_or_else(|| ApiError::new(BAD_SCHEMA, "Unsupported 'format'"))?;
-        Ok(Content { schema, ..content })
+        content.to_mut().schema = schema;
+        Ok(content)
     }
 
     /// The page of `versions` that the query asks for.

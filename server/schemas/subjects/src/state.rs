@@ -12,12 +12,14 @@ use crate::topic::Entry;
 /// The name under which the global config and mode are kept.
 pub(crate) const GLOBAL: &str = "";
 
+/// Versions by their subjects and numbers.
+type Linked = Map<(Arc<str>, i32), Arc<Version>>;
+
 /// The state at one offset of the topic. A clone takes constant time.
 #[derive(Clone, Default)]
 pub struct Subjects {
     pub(crate) subjects: Map<Arc<str>, Subject>,
-    /// The subjects and numbers of versions.
-    index: HashTrieMapSync<Link, Set<(Arc<str>, i32)>>,
+    index: HashTrieMapSync<Link, Linked>,
     pub(crate) highest_id: i32,
     /// The id in the topic's `NOOP` record.
     pub(crate) saved_id: i32,
@@ -26,7 +28,7 @@ pub struct Subjects {
 
 #[derive(Clone, Default)]
 pub(crate) struct Subject {
-    pub versions: Map<i32, Version>,
+    pub versions: Map<i32, Arc<Version>>,
     /// The values of its `CONFIG` and `MODE` records, which are empty if there is none.
     pub settings: [Vec<u8>; 2],
     /// Every key that has a value in the topic, as its writer spelled it.
@@ -39,6 +41,8 @@ pub struct Version {
     pub number: i32,
     pub id: i32,
     pub(crate) guid: uuid::Uuid,
+    /// See [`Content::words`].
+    words: u64,
     pub is_deleted: bool,
     pub content: Arc<Content>,
     /// JSON members of its record that only another registry knows.
@@ -101,8 +105,8 @@ impl Subjects {
 
     /// Sorted by subject and version, with the soft-deleted ones.
     pub(crate) fn linked(&self, link: Link) -> impl Iterator<Item = &Version> {
-        let places = self.index.get(&link).into_iter().flatten();
-        places.filter_map(|(subject, number)| self.get(subject).versions.get(number))
+        let linked = self.index.get(&link).into_iter().flatten();
+        linked.map(|(_, version)| &**version)
     }
 
     /// The version whose content is served for `id`.
@@ -144,10 +148,12 @@ impl Subjects {
             new.content = twin.map_or(new.content, |twin| twin.content.clone());
             self.bytes += new.bytes(twin.is_some());
             self.highest_id = self.highest_id.max(new.id);
-            // Most links lead to one version, and share that set.
-            let alone = Set::default().insert(place.clone());
+            // Most links lead to one version, and share that map.
+            let new = Arc::new(new);
+            let join = |others: &Linked| others.insert(place.clone(), Arc::clone(&new));
+            let alone = join(&Linked::default());
             for link in new.links() {
-                let joined = self.index.get(&link).map(|it| it.insert(place.clone()));
+                let joined = self.index.get(&link).map(join);
                 self.index.insert_mut(link, joined.unwrap_or(alone.clone()));
             }
             self.edit(name).versions.insert_mut(number, new);
@@ -157,7 +163,7 @@ impl Subjects {
 
 impl Subject {
     pub(crate) fn visible(&self, deleted: bool) -> impl DoubleEndedIterator<Item = &Version> {
-        let all = self.versions.values();
+        let all = self.versions.values().map(Arc::as_ref);
         all.filter(move |version| deleted || !version.is_deleted)
     }
 
@@ -173,6 +179,7 @@ impl Version {
             number,
             id,
             guid: content.guid(),
+            words: content.words(),
             is_deleted: false,
             content,
             unknown: String::new(),
@@ -188,10 +195,10 @@ impl Version {
         (self.content.references.iter())
             .map(|it| Link::ReferenceTo(it.subject.clone(), it.version))
             .chain([Link::Id(self.id), Link::Guid(self.guid)])
-            .chain([Link::Words(self.content.words())])
+            .chain([Link::Words(self.words)])
     }
 
-    fn bytes(&self, is_shared: bool) -> usize {
+    pub(crate) fn bytes(&self, is_shared: bool) -> usize {
         let own = 900 + self.unknown.len() + 200 * self.content.references.len();
         own + if is_shared { 0 } else { self.content.bytes() }
     }

@@ -72,39 +72,114 @@ impl Version {
     }
 }
 
-impl Subjects {
-    /// Applies the next record of the topic. An error says why the record was skipped.
-    pub fn replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), String> {
-        self.apply(key, value.unwrap_or_default())
-            .map_err(|error| error.message)
-    }
+/// What a record does. Reading it takes most of a replay's time, and needs no state, so another thread can do that.
+pub struct Change {
+    key: Vec<u8>,
+    name: Arc<str>,
+    effect: Effect,
+}
 
-    /// An empty `value` is a tombstone. Nothing changes unless the whole record is readable.
-    pub(crate) fn apply(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
-        if key == HIGHEST_ID_KEY && !value.is_empty() {
-            self.saved_id = field(&json::parse(value)?, "highestId")?.unwrap_or(0);
-            self.highest_id = self.highest_id.max(self.saved_id);
-        }
+enum Effect {
+    Skip,
+    HighestId(i32),
+    Tombstone(Entry),
+    Version(Version),
+    DeleteUpTo(i32),
+    Clear,
+    Setting(Setting, Vec<u8>),
+}
+
+impl Change {
+    /// An empty `value` is a tombstone. An error says why the record has to be skipped.
+    pub fn read(key: &[u8], value: &[u8]) -> Result<Self> {
         let fields = &json::parse(key)?;
         let entry = match (fields["keytype"].as_str(), field(fields, "magic")?) {
             (None, _) | (_, Some(2_u8..)) => refuse!(BAD_REQUEST, "the key has an unknown format"),
-            (Some("SCHEMA"), _) => Entry::Version(field(fields, "version")?.unwrap_or(0)),
-            (Some("DELETE_SUBJECT"), _) => Entry::Delete,
-            (Some("CLEAR_SUBJECT"), _) => Entry::Clear,
-            (Some("CONFIG"), _) => Entry::Setting(Setting::Config),
-            (Some("MODE"), _) => Entry::Setting(Setting::Mode),
-            _ => return Ok(()),
+            (Some("SCHEMA"), _) => Some(Entry::Version(field(fields, "version")?.unwrap_or(0))),
+            (Some("DELETE_SUBJECT"), _) => Some(Entry::Delete),
+            (Some("CLEAR_SUBJECT"), _) => Some(Entry::Clear),
+            (Some("CONFIG"), _) => Some(Entry::Setting(Setting::Config)),
+            (Some("MODE"), _) => Some(Entry::Setting(Setting::Mode)),
+            _ => None,
         };
-        let name = without_context(fields["subject"].as_str().unwrap_or(GLOBAL))?.into();
-        self.change(&name, entry, value)?;
-        self.track_key(&name, entry, key, !value.is_empty());
-        Ok(())
+        let name = entry.and(fields["subject"].as_str()).unwrap_or(GLOBAL);
+        let (key, name) = (key.to_vec(), without_context(name)?.into());
+        let is_read = !value.is_empty() && (entry.is_some() || key == HIGHEST_ID_KEY);
+        let effect = match (entry, &is_read.then(|| json::parse(value)).transpose()?) {
+            (_, None) => entry.map_or(Effect::Skip, Effect::Tombstone),
+            (None, Some(it)) => Effect::HighestId(field(it, "highestId")?.unwrap_or(0)),
+            (Some(Entry::Version(n)), Some(it)) => Effect::Version(Version::read(&name, n, it)?),
+            (Some(Entry::Delete), Some(it)) => {
+                Effect::DeleteUpTo(field(it, "version")?.unwrap_or(i32::MAX))
+            }
+            (Some(Entry::Clear), _) => Effect::Clear,
+            (Some(Entry::Setting(it)), _) => Effect::Setting(it, value.to_vec()),
+        };
+        Ok(Self { key, name, effect })
+    }
+
+    /// An estimate of its memory.
+    pub fn bytes(&self) -> usize {
+        let own = size_of::<Self>() + 2 * self.key.len();
+        match &self.effect {
+            Effect::Version(version) => own + version.bytes(false),
+            Effect::Setting(_, value) => own + value.len(),
+            _ => own,
+        }
+    }
+}
+
+impl Subjects {
+    /// Applies the next record of the topic. An error says why the record was skipped.
+    pub fn replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), String> {
+        let change = Change::read(key, value.unwrap_or_default());
+        change.map(|it| self.apply(it)).map_err(|it| it.message)
+    }
+
+    pub fn apply(&mut self, Change { key, name, effect }: Change) {
+        let has_value = !matches!(effect, Effect::Tombstone(_));
+        let entry = match effect {
+            Effect::Skip => return,
+            Effect::HighestId(id) => {
+                (self.saved_id, self.highest_id) = (id, self.highest_id.max(id));
+                return;
+            }
+            Effect::Version(version) => self.set_version(&name, version.number, Some(version)),
+            Effect::Tombstone(Entry::Version(number)) => self.set_version(&name, number, None),
+            Effect::Setting(setting, value) => self.set(&name, setting, value),
+            Effect::Tombstone(Entry::Setting(setting)) => self.set(&name, setting, Vec::new()),
+            Effect::Tombstone(entry) => entry,
+            Effect::DeleteUpTo(last) => {
+                for mut version in self.get(&name).clone().visible(false).cloned() {
+                    version.is_deleted = version.number <= last;
+                    self.put(&name, version.number, Some(version));
+                }
+                Entry::Delete
+            }
+            Effect::Clear => {
+                for version in self.clone().in_scope(&name).filter(|it| it.is_deleted) {
+                    self.put(&version.subject, version.number, None);
+                }
+                Entry::Clear
+            }
+        };
+        self.track_key(&name, (entry, key), has_value);
+    }
+
+    fn set_version(&mut self, name: &Arc<str>, number: i32, version: Option<Version>) -> Entry {
+        self.put(name, number, version);
+        Entry::Version(number)
+    }
+
+    fn set(&mut self, name: &Arc<str>, setting: Setting, value: Vec<u8>) -> Entry {
+        self.bytes = self.bytes + value.len() - self.get(name).settings[setting as usize].len();
+        self.edit(name).settings[setting as usize] = value;
+        Entry::Setting(setting)
     }
 
     /// Remembers which keys will need a tombstone. A subject ends with its last key.
-    fn track_key(&mut self, name: &Arc<str>, entry: Entry, key: &[u8], has_value: bool) {
-        let bytes = 300 + 2 * key.len();
-        let key = (entry, key.to_vec());
+    fn track_key(&mut self, name: &Arc<str>, key: (Entry, Vec<u8>), has_value: bool) {
+        let bytes = 300 + 2 * key.1.len();
         let keys = &mut self.edit(name).keys;
         let freed = if keys.remove_mut(&key) { bytes } else { 0 };
         if has_value {
@@ -114,31 +189,5 @@ impl Subjects {
             self.subjects.remove_mut(name);
         }
         self.bytes -= freed;
-    }
-
-    fn change(&mut self, name: &Arc<str>, entry: Entry, value: &[u8]) -> Result<()> {
-        let fields = (!value.is_empty()).then(|| json::parse(value));
-        match (entry, &fields.transpose()?) {
-            (Entry::Version(n), Some(it)) => self.put(name, n, Some(Version::read(name, n, it)?)),
-            (Entry::Version(n), None) => self.put(name, n, None),
-            (Entry::Delete, Some(it)) => {
-                let last = field(it, "version")?.unwrap_or(i32::MAX);
-                for mut version in self.get(name).clone().visible(false).cloned() {
-                    version.is_deleted = version.number <= last;
-                    self.edit(name).versions.insert_mut(version.number, version);
-                }
-            }
-            (Entry::Clear, Some(_)) => {
-                for version in self.clone().in_scope(name).filter(|it| it.is_deleted) {
-                    self.put(&version.subject, version.number, None);
-                }
-            }
-            (Entry::Delete | Entry::Clear, None) => {}
-            (Entry::Setting(it), _) => {
-                self.bytes = self.bytes + value.len() - self.get(name).settings[it as usize].len();
-                self.edit(name).settings[it as usize] = value.to_vec();
-            }
-        }
-        Ok(())
     }
 }

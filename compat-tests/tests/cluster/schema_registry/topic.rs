@@ -171,6 +171,10 @@ fn a_highly_compressed_topic_is_served_whole_or_refused_if_it_exceeds_the_memory
         assert_eq!(versions, Value::from_iter(1..=300));
         assert!(registry.get("/schemas/ids/300")["schema"] == text(300));
 
+        // Records that overwrite each other take no memory, however many there are.
+        produce_lines(cluster, "zstd", &line(1).repeat(1000));
+        assert_eq!(registry.get("/subjects"), json!(["s"]));
+
         produce_lines(cluster, "zstd", &String::from_iter((301..=2600).map(line)));
         assert_refused(&registry.call("GET /subjects", ""), 50001, "memory");
         assert!(registry.get("/schemas/ids/1")["schema"] == text(1));

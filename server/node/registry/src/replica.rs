@@ -17,7 +17,7 @@ use highwater_storage::record_batch::{
 };
 use highwater_subjects::{Change, Subjects, TOPIC};
 use kafka_protocol::messages::fetch_response::PartitionData;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
 
 use crate::failure::{Failure, RETRY_BACKOFF, Result};
@@ -27,8 +27,8 @@ use crate::topic::{EARLIEST, LATEST, Leader, Position, Topic};
 const WATCH_TIME: Duration = Duration::from_secs(10);
 /// A key or value is cut off here, and is then unreadable.
 const MAX_FIELD_BYTES: usize = 16 << 20;
-/// The memory that the changes in a fetch may take however little is free, so that deletes can still be replayed.
-const READ_BYTES: usize = 16 << 20;
+/// The bytes of records whose changes are handed over at once. A compressed batch can hold far more.
+const CHUNK_BYTES: usize = 128 << 10;
 
 /// The state at one position. There is no position while there is no topic.
 #[derive(Default)]
@@ -158,109 +158,128 @@ impl Replica {
         leader: Leader,
         end: i64,
     ) -> Result<Option<Snapshot>> {
-        let (mut subjects, mut changes) = (earlier.cloned().unwrap_or_default(), Vec::new());
-        while position.offset < end || position.leader != leader {
+        let mut subjects = earlier.cloned().unwrap_or_default();
+        if position.offset < end || position.leader != leader {
             position.leader = leader;
-            // One thread applies the previous fetch while another reads the next.
-            let reading = self.read_fetch(position, earlier.is_none());
-            let (applied, read) = tokio::try_join!(self.apply(subjects, changes), reading)?;
-            let Some(read) = read else { return Ok(None) };
-            if read.position == position && position.offset < end {
-                return Err(Failure::retriable("its leader returns no records"));
-            }
-            (subjects, changes, position) = (applied, read.changes, read.position);
+            // One thread reads the records while another applies them.
+            let ((sender, chunks), memory) = (mpsc::channel(2), Arc::clone(&self.account.memory));
+            let applying = task::spawn_blocking(move || apply(subjects, chunks, &memory));
+            let read = self
+                .send_changes(sender, position, end, earlier.is_none())
+                .await;
+            subjects = applying.await.map_err(Failure::unusable)??;
+            let Some(reached) = read? else {
+                return Ok(None);
+            };
+            position = reached;
         }
-        let (subjects, position) = (self.apply(subjects, changes).await?, Some(position));
+        let position = Some(position);
         Ok(Some(Snapshot { subjects, position }))
     }
 
-    async fn apply(&self, mut subjects: Subjects, changes: Vec<Change>) -> Result<Subjects> {
-        if changes.is_empty() {
-            return Ok(subjects);
+    /// Fetches at least once, and returns the position that it has reached.
+    async fn send_changes(
+        &self,
+        sender: mpsc::Sender<Vec<Change>>,
+        mut position: Position,
+        end: i64,
+        is_from_start: bool,
+    ) -> Result<Option<Position>> {
+        while let Some(fetched) = self.reader.fetch(position, Duration::ZERO).await? {
+            let reading = Reading {
+                sender: sender.clone(),
+                chunk: Vec::new(),
+                chunk_bytes: 0,
+            };
+            let read =
+                task::spawn_blocking(move || reading.fetch(fetched, position, is_from_start));
+            match read.await.map_err(Failure::unusable)?? {
+                Some(next) if next.offset >= end => return Ok(Some(next)),
+                Some(next) if next != position => position = next,
+                Some(_) => return Err(Failure::retriable("its leader returns no records")),
+                None => break,
+            }
         }
-        let memory = Arc::clone(&self.account.memory);
-        let applied = task::spawn_blocking(move || {
-            let max_bytes = subjects.bytes() + memory.measure_free() / 2;
-            changes.into_iter().for_each(|it| subjects.apply(it));
-            (subjects.bytes() <= max_bytes).then_some(subjects)
-        });
-        let fitting = applied.await.map_err(Failure::unusable)?;
-        fitting.ok_or_else(too_large)
-    }
-
-    async fn read_fetch(&self, position: Position, allows_gaps: bool) -> Result<Option<Read>> {
-        let Some(fetched) = self.reader.fetch(position, Duration::ZERO).await? else {
-            return Ok(None);
-        };
-        let memory = Arc::clone(&self.account.memory);
-        let read = task::spawn_blocking(move || Read::of(fetched, position, allows_gaps, &memory));
-        read.await.map_err(Failure::unusable)?
+        Ok(None)
     }
 }
 
-/// The changes in one fetch, and the position after them.
-struct Read {
-    changes: Vec<Change>,
-    position: Position,
+fn apply(
+    mut subjects: Subjects,
+    mut chunks: mpsc::Receiver<Vec<Change>>,
+    memory: &NodeMemory,
+) -> Result<Subjects> {
+    while let Some(chunk) = chunks.blocking_recv() {
+        let max_bytes = subjects.bytes() + memory.measure_free() / 2;
+        chunk.into_iter().for_each(|it| subjects.apply(it));
+        if subjects.bytes() > max_bytes {
+            return Err(Failure::unusable("its schemas do not fit into memory"));
+        }
+    }
+    Ok(subjects)
 }
 
-impl Read {
-    /// Returns `None` at a gap that is not allowed: compaction may have removed a tombstone that an earlier state needs.
-    /// A damaged batch is an error, because skipping it could give its ids to other schemas.
-    fn of(
+/// Turns the records of one fetch into changes.
+struct Reading {
+    sender: mpsc::Sender<Vec<Change>>,
+    chunk: Vec<Change>,
+    chunk_bytes: usize,
+}
+
+impl Reading {
+    /// Returns `None` if compaction has removed records that follow an earlier state, since one may have been a
+    /// tombstone. A damaged batch is an error: skipping it could give its ids to other schemas.
+    fn fetch(
+        mut self,
         fetched: PartitionData,
         mut position: Position,
-        allows_gaps: bool,
-        memory: &NodeMemory,
-    ) -> Result<Option<Self>> {
+        is_from_start: bool,
+    ) -> Result<Option<Position>> {
         let batches = &fetched.records.unwrap_or_default();
         let aborted = fetched.aborted_transactions.iter().flatten();
         let mut aborted =
             AbortedTransactions::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
-        let (mut changes, mut room) = (Vec::new(), READ_BYTES + memory.measure_free() / 4);
-        // Compressed batches can hold far more than their size, so the rest of such a fetch is fetched again.
-        let enough = room - READ_BYTES / 4;
         // The last batch of a fetch may be incomplete.
         for (header, batch) in Batches::new(batches).map_while(Result::ok) {
             let next_offset = header.last_offset() + 1;
-            if next_offset - position.offset != i64::from(header.records_count) && !allows_gaps {
+            if next_offset - position.offset != i64::from(header.records_count) && !is_from_start {
                 return Ok(None);
             }
             let batch = batches.slice_ref(batch);
             let fate = aborted.judge(&header, &batch).map_err(Failure::unusable)?;
             if matches!(fate, BatchFate::Plain | BatchFate::Committed) {
-                read_batch(&batch, position.offset, &mut changes, &mut room)?;
+                self.batch(&batch, position.offset)?;
             }
             (position.offset, position.last_epoch) = (next_offset, header.partition_leader_epoch);
-            if room < enough {
-                break;
+        }
+        self.hand_over().map(|()| Some(position))
+    }
+
+    fn batch(&mut self, batch: &Bytes, from: i64) -> Result<()> {
+        let damaged =
+            |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
+        verify_crc(batch).map_err(damaged)?;
+        let mut reader = RecordReader::new(batch).map_err(damaged)?;
+        while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
+            let offset = record.offset;
+            let [key, value] = [record.key, record.value].map(Option::unwrap_or_default);
+            self.chunk_bytes += key.len() + value.len();
+            match Change::read(&key, &value) {
+                Ok(change) => self.chunk.push(change),
+                Err(it) => {
+                    tracing::warn!(reason = it.message, "skipping offset {offset} of {TOPIC}")
+                }
+            }
+            if self.chunk_bytes > CHUNK_BYTES {
+                self.hand_over()?;
             }
         }
-        Ok(Some(Self { changes, position }))
+        Ok(())
     }
-}
 
-/// Adds the batch at the offset `from` to `changes`, and takes their memory from `room`.
-fn read_batch(batch: &Bytes, from: i64, changes: &mut Vec<Change>, room: &mut usize) -> Result<()> {
-    let damaged =
-        |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
-    verify_crc(batch).map_err(damaged)?;
-    let mut reader = RecordReader::new(batch).map_err(damaged)?;
-    while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
-        let offset = record.offset;
-        let [key, value] = [record.key, record.value].map(Option::unwrap_or_default);
-        match Change::read(&key, &value) {
-            Ok(change) => {
-                let left = room.checked_sub(change.bytes());
-                *room = left.ok_or_else(too_large)?;
-                changes.push(change);
-            }
-            Err(it) => tracing::warn!(reason = it.message, "skipping offset {offset} of {TOPIC}"),
-        }
+    fn hand_over(&mut self) -> Result<()> {
+        self.chunk_bytes = 0;
+        let sent = self.sender.blocking_send(std::mem::take(&mut self.chunk));
+        sent.map_err(Failure::unusable)
     }
-    Ok(())
-}
-
-fn too_large() -> Failure {
-    Failure::unusable("its schemas do not fit into memory")
 }

@@ -198,7 +198,7 @@ impl Version {
             .chain([Link::Words(self.words)])
     }
 
-    pub(crate) fn bytes(&self, is_shared: bool) -> usize {
+    fn bytes(&self, is_shared: bool) -> usize {
         let own = 900 + self.unknown.len() + 200 * self.content.references.len();
         own + if is_shared { 0 } else { self.content.bytes() }
     }

@@ -117,16 +117,6 @@ impl Change {
         };
         Ok(Self { key, name, effect })
     }
-
-    /// An estimate of its memory.
-    pub fn bytes(&self) -> usize {
-        let own = size_of::<Self>() + 2 * self.key.len();
-        match &self.effect {
-            Effect::Version(version) => own + version.bytes(false),
-            Effect::Setting(_, value) => own + value.len(),
-            _ => own,
-        }
-    }
 }
 
 impl Subjects {

@@ -233,7 +233,9 @@ fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
 fn same_properties(a: &Object, b: &Object, ignored: &[&str]) -> bool {
     let mut keys = a.keys().chain(b.keys());
     keys.all(|key| match (a.get(key), b.get(key)) {
-        (Some(Json::Number(a)), Some(Json::Number(b))) => a.parse::<f64>() == b.parse(),
+        (Some(Json::Number(a)), Some(Json::Number(b))) if a.contains('.') || b.contains('.') => {
+            a.parse::<f64>() == b.parse()
+        }
         (a, b) => a == b || ignored.contains(&key.as_str()),
     })
 }

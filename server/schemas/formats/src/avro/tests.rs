@@ -229,6 +229,9 @@ fn a_definition_may_be_repeated_but_not_changed() {
     ] {
         assert_has(&refusal(&outer(&other)), "is already defined");
     }
+    let long = |default: u64| record("I", &[("n", &format!("'long','default':{default}"))]);
+    let longs = record("R", &[("a", &long(1 << 53)), ("b", &long((1 << 53) + 1))]);
+    assert_has(&refusal(&longs), "`I` is already defined");
     let sizes = record("R", &[("a", FIXED), ("b", &FIXED.replace('2', "3"))]);
     assert_has(&refusal(&sizes), "`F` is already defined");
 }

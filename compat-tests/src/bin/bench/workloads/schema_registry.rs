@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use compat_tests::http::HttpClient;
 use compat_tests::process::free_port;
 use compat_tests::raw::Connection;
+use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use serde_json::json;
 
 use crate::broker::{Bench, wait_until};
@@ -17,7 +18,7 @@ use crate::settings::Settings;
 
 pub(crate) const EXTRA_TIME: &str = "extra time until ready";
 pub(crate) const EXTRA_MEMORY: &str = "extra memory";
-pub(crate) const LOOK_UPS_OF_A_CORE: &str = "look-ups per broker CPU second";
+pub(crate) const LOOK_UPS_OF_A_CORE: &str = "look-ups on one core";
 
 const LISTENERS: &str = "schema.registry.listeners";
 const SCHEMAS: usize = 10_000;
@@ -32,12 +33,13 @@ pub(crate) fn run(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>>
 
     let ready_off = restart_without_registry(bench)?;
     let memory_off = memory_at_rest(bench)?;
-    let ready = restart_with_registry(bench, address, &format!("GET /schemas/ids/{count}"))?;
+    let last_id = format!("GET /schemas/ids/{count}");
+    let ready = restart_with_registry(bench, address, &last_id)?;
     let memory = memory_at_rest(bench)?;
 
+    on_one_core(|| restart_with_registry(bench, address, &last_id))?;
     let threads = (0..CONNECTIONS).map(|seed| look_ups(address, count, seed));
     let mut measured = run_window(settings.length(), threads.collect(), &bench.pids()?)?;
-    let of_a_core = measured.samples.latencies.count() as f64 / measured.used.cpu_seconds;
     // The peak during the look-ups counts too, so that nothing that is loaded lazily is missed.
     let memory = memory.max(measured.used.most_memory_mib);
     let [ready_off, ready] = [ready_off, ready].map(|time| time.as_secs_f64() * 1000.0);
@@ -47,8 +49,7 @@ pub(crate) fn run(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>>
         figure(EXTRA_TIME, "ms", ready - ready_off),
         figure("memory, registry off", "MB", memory_off * MIB / 1e6),
         figure(EXTRA_MEMORY, "MB", (memory - memory_off) * MIB / 1e6),
-        figure("look-ups", "1/s", measured.requests_per_second()),
-        figure(LOOK_UPS_OF_A_CORE, "1/s", of_a_core),
+        figure(LOOK_UPS_OF_A_CORE, "1/s", measured.requests_per_second()),
     ];
     figures.extend(measured.samples.latencies.figures("look-up "));
     Ok(figures)
@@ -76,6 +77,16 @@ fn restart_with_registry(bench: &mut Bench, address: SocketAddr, route: &str) ->
     wait_until("the registry listens", || Ok(connect(address).is_ok()))?;
     connect(address)?.call(route, "")?.json()?;
     Ok(began.elapsed())
+}
+
+/// Confines the processes that `start` starts to one core.
+fn on_one_core<T>(start: impl FnOnce() -> Result<T>) -> Result<T> {
+    let (all, mut one) = (sched_getaffinity(None)?, CpuSet::new());
+    one.set(sched_getcpu());
+    sched_setaffinity(None, &one)?;
+    let started = start();
+    sched_setaffinity(None, &all)?;
+    started
 }
 
 fn memory_at_rest(bench: &Bench) -> Result<f64> {

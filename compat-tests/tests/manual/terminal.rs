@@ -78,7 +78,7 @@ impl Terminal {
         let folder = self.folder.path().display();
         let command = command
             .replace(" --schema-registry", " --schema-registry=8081")
-            .replace(" --console --", " --console=9644 --")
+            .replace(" --console --schema", " --console=9644 --schema")
             .replace("highwater cluster ", "highwater cluster --port 9092 ")
             .replace("highwater playground ", "highwater playground --port 9092 ");
         let command =

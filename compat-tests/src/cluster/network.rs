@@ -6,7 +6,7 @@
 //! held, as by a network that drops packets: connections stay open and go on when the link is whole again. What a node
 //! that has died meanwhile had sent does not arrive any more: a dead machine repeats nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
@@ -38,6 +38,8 @@ struct State {
     processes: BTreeMap<i32, u32>,
     /// How often each node's process has ended.
     deaths: BTreeMap<i32, u32>,
+    /// The directions that were cut when their sender died, each with the number of its earlier deaths.
+    cut_at_death: BTreeSet<(Direction, u32)>,
     ended: bool,
 }
 
@@ -122,11 +124,17 @@ impl Network {
 
     /// Says which process is a node now; without one, what its old process had open is of no node.
     pub(crate) fn set_process(&self, node: i32, process: Option<u32>) {
-        let mut state = self.shared.lock();
+        let state = &mut *self.shared.lock();
         match process {
             Some(process) => state.processes.insert(node, process),
             None => {
-                *state.deaths.entry(node).or_default() += 1;
+                let deaths = state.deaths.entry(node).or_default();
+                for (direction, link) in &state.links {
+                    if link.cut && direction.0 == node {
+                        state.cut_at_death.insert((*direction, *deaths));
+                    }
+                }
+                *deaths += 1;
                 state.processes.remove(&node)
             }
         };
@@ -241,7 +249,10 @@ impl Pipe {
     fn wait_until_whole(&self) -> Option<Link> {
         let (link, waited) = self.shared.wait_until_whole(&[self.direction])?;
         let died = self.shared.deaths_of(self.direction.0) != self.deaths;
-        (!(waited && died)).then_some(link)
+        // On a busy machine, this thread may see the bytes only after the link is whole again.
+        let own = (self.direction, self.deaths);
+        let was_cut = waited || self.shared.lock().cut_at_death.contains(&own);
+        (!(was_cut && died)).then_some(link)
     }
 
     /// What `from` sends, after the time that it takes to cover the distance.
@@ -356,6 +367,19 @@ mod tests {
             0,
             "the connection is closed"
         );
+    }
+
+    #[test]
+    fn a_dead_nodes_bytes_do_not_arrive_even_if_the_proxy_reads_them_late() {
+        let (network, mut client) = echo();
+        say(&mut client, b"one ");
+        assert!(hears(&mut client, b"one ", LONG));
+        network.cut_one_way(2, 1);
+        network.set_process(2, None);
+        network.heal();
+        // The connection may be closed already.
+        client.write_all(b"two ").ok();
+        assert!(!hears(&mut client, b"two ", LONG), "a dead node answered");
     }
 
     #[test]

@@ -11,9 +11,10 @@ use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{
     BrokerId, CreateTopicsRequest, DeleteTopicsRequest, DescribeQuorumRequest,
-    DescribeTopicPartitionsRequest, MetadataRequest, MetadataResponse,
+    DescribeTopicPartitionsRequest, MetadataRequest, MetadataResponse, UpdateFeaturesRequest,
 };
 use uuid::Uuid;
 
@@ -26,6 +27,8 @@ use crate::security::Access;
 const LIST_OFFSETS: i16 = 7;
 /// The special timestamp that asks for the log start offset.
 const EARLIEST: i64 = -2;
+/// An upgrade type of UpdateFeatures.
+const SAFE_DOWNGRADE: i8 = 2;
 
 /// A partition as a broker's Metadata shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -304,6 +307,30 @@ impl Cluster {
             .all(|topic| topic.error_code == code::NONE);
         ensure!(deleted, "delete {name}: {reply:?}");
         Ok(())
+    }
+
+    /// Waits until every voter has registered with the active controller (KIP-919), which can be after the brokers are
+    /// ready. A change of features is refused until then, so this repeats the dry run of one.
+    ///
+    /// # Panics
+    /// When they do not in time.
+    #[track_caller]
+    pub fn wait_for_registered_controllers(&self) {
+        let feature = FeatureUpdateKey::default()
+            .with_feature(s("transaction.version"))
+            .with_max_version_level(0)
+            .with_upgrade_type(SAFE_DOWNGRADE);
+        let dry_run = UpdateFeaturesRequest::default()
+            .with_feature_updates(vec![feature])
+            .with_validate_only(true);
+        let via = self.awake_brokers()[0];
+        let mut last = None;
+        let accepted = poll(Self::PATIENCE, || {
+            let reply = self.connect(via).and_then(|mut to| to.call(2, &dry_run));
+            let reply = last.insert(reply).as_ref().ok()?;
+            (reply.error_code == code::NONE).then_some(())
+        });
+        assert!(accepted.is_some(), "a voter is not registered: {last:?}");
     }
 
     /// The controller quorum as one broker describes it.

@@ -200,6 +200,7 @@ fn refused_alike(cluster: &Cluster) {
 #[test]
 fn measured_transactions_are_committed_under_both_protocols() {
     for_each_cluster(&ClusterOptions::new(), |cluster| {
+        cluster.wait_for_registered_controllers();
         for level in [2, 0] {
             ours(
                 cluster,

@@ -1,7 +1,9 @@
 //! Controllers are unregistered (KIP-1312), and added without waiting for the commit.
 
+use std::time::Duration;
+
 use compat_tests::cluster::{
-    Cluster, ClusterOptions, Shape, for_each_cluster, for_highwater_cluster,
+    Cluster, ClusterOptions, Link, Shape, for_each_cluster, for_highwater_cluster,
 };
 use compat_tests::java_tools::{self, ToolRun};
 use compat_tests::own_tools;
@@ -25,8 +27,9 @@ fn options() -> ClusterOptions {
     })
 }
 
-/// The active controller, and the two others.
+/// The active controller, and the two others, once those have registered.
 fn roles(cluster: &Cluster) -> (i32, Vec<i32>) {
+    cluster.wait_for_registered_controllers();
     let active = cluster.quorum(1).unwrap().leader;
     let others = cluster.shape().controllers().into_iter();
     (active, others.filter(|id| *id != active).collect())
@@ -81,6 +84,23 @@ fn only_a_controller_that_is_gone_stays_unregistered() {
             format!("Controller {id} is no longer registered.\n")
         );
         assert_refused(via_broker, others[1], "ControllerIdNotRegisteredException");
+    });
+}
+
+/// A voter that lags applies its registration and the removal in one step, so its metadata never show it as registered.
+#[test]
+fn a_distant_controller_renews_a_registration_that_it_never_saw() {
+    for_highwater_cluster(&options().with_network(), |cluster| {
+        let (active, others) = roles(cluster);
+        let slow = Link {
+            delay: Duration::from_millis(150),
+            ..Link::default()
+        };
+        cluster.network().unwrap().set_link(active, others[0], slow);
+        for _ in 0..4 {
+            unregister_once_registered(cluster, others[0]);
+        }
+        cluster.wait_for_registered_controllers();
     });
 }
 

@@ -19,6 +19,9 @@ use super::controller_channel::ControllerChannel;
 /// The first backoff after a registration that was not taken.
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
+/// How long an accepted registration may at first be missing from this controller's metadata before it is sent again.
+/// The time doubles with each repetition, so a controller that is slow to catch up adds few records to the log.
+const FIRST_REPLAY_WAIT: Duration = Duration::from_secs(2);
 
 /// Registers this run of the controller, and again whenever the metadata do not have it: after it was unregistered,
 /// or under another active controller. Never ends by itself.
@@ -31,6 +34,7 @@ pub async fn keep_registered(
     let mut active = controller.active_controller();
     let mut voters = controller.quorum().voter_set();
     let mut backoff = FIRST_BACKOFF;
+    let mut replay_wait = FIRST_REPLAY_WAIT;
     let mut outage = Outage::default();
     loop {
         let is_known = active.borrow_and_update().is_some();
@@ -41,8 +45,8 @@ pub async fn keep_registered(
                 && set.contains(registration.id)
                 && !controller.quorum().is_without_vote()
         };
-        let is_due =
-            is_known && is_one_of_several && !is_registered(&controller.image(), &registration);
+        let is_needed = is_known && is_one_of_several;
+        let is_due = is_needed && !is_registered(&controller.image(), &registration);
         let failure = if !is_due {
             None
         } else {
@@ -62,11 +66,17 @@ pub async fn keep_registered(
             // not keep replacing each other's.
             let is_in = |image: &ClusterImage| image.controllers().contains_key(&registration.id);
             let removed = async {
-                controller.publisher().wait_for(|it| is_in(it)).await;
-                controller.publisher().wait_for(|it| !is_in(it)).await;
+                // The registration never shows if it is replayed in one step with its removal.
+                let replayed = controller.publisher().wait_for(is_in);
+                if tokio::time::timeout(replay_wait, replayed).await.is_ok() {
+                    replay_wait = FIRST_REPLAY_WAIT;
+                    controller.publisher().wait_for(|it| !is_in(it)).await;
+                } else {
+                    replay_wait = (replay_wait * 2).min(MAX_BACKOFF);
+                }
             };
             let changed = tokio::select! {
-                () = removed => Ok(()),
+                () = removed, if is_needed => Ok(()),
                 changed = active.changed() => changed,
                 changed = voters.changed() => changed,
             };

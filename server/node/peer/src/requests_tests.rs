@@ -274,7 +274,9 @@ async fn a_controller_is_registered_with_each_that_does_not_know_it() {
         }],
     };
     let until = async |count: i64| {
+        let began = tokio::time::Instant::now();
         while registrations.load(Ordering::Relaxed) < count {
+            assert!(began.elapsed().as_secs() < 60, "no registration {count}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
@@ -300,16 +302,27 @@ async fn a_controller_is_registered_with_each_that_does_not_know_it() {
         fixture.handle.clone(),
     ));
     until(2).await;
+    // The accepted registration does not show in the metadata, so it is sent again.
+    until(3).await;
     // Its registration was not in what the next one had.
     tokio::time::sleep(Duration::from_millis(50)).await;
+    tokio::time::pause();
     next_epoch();
-    until(3).await;
+    // The clock moves by a second at most, so the cause is the new epoch and not the timer.
+    for _ in (0..1000).take_while(|_| registrations.load(Ordering::Relaxed) < 4) {
+        std::thread::sleep(Duration::from_millis(20));
+        tokio::time::advance(Duration::from_millis(1)).await;
+    }
+    tokio::time::resume();
+    assert_eq!(registrations.load(Ordering::Relaxed), 4);
     let image = fixture.handle.image();
     let record = register_controller(registration);
     let (image, delta) = image.apply(&[record], 1, 1).unwrap();
     fixture._node.publisher.publish(&Arc::new(image), &delta);
+    // A new epoch would repeat a call whose response has not been read yet.
+    tokio::time::sleep(Duration::from_millis(50)).await;
     next_epoch();
     tokio::time::sleep(Duration::from_millis(100)).await;
-    assert_eq!(registrations.load(Ordering::Relaxed), 3);
+    assert_eq!(registrations.load(Ordering::Relaxed), 4);
     registering.abort();
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
+use compat_tests::http::Response;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Batch, Record, code};
 use serde_json::{Value, json};
@@ -153,31 +154,88 @@ fn produce_lines(cluster: &Cluster, codec: &str, lines: &str) {
     output(kcat, lines);
 }
 
+fn large_text(id: usize) -> String {
+    labelled_text(&format!("{id}{}", "x".repeat(100_000)))
+}
+
+/// The record of a schema of 100 KB, for [`produce_lines`].
+fn large_line(id: usize) -> String {
+    let key = json!({"keytype": "SCHEMA", "subject": "s", "version": id, "magic": 1});
+    format!("{key}\t{}\n", json!({"id": id, "schema": large_text(id)}))
+}
+
+/// The first response that is no timeout. On a busy machine, replaying hundreds of megabytes can outlast a request.
+fn replayed(cluster: &Cluster, route: &str) -> Response {
+    eventually(Cluster::PATIENCE, "the topic is replayed", || {
+        let response = Registry::of(cluster, 1).call(route, "");
+        (!response.body.contains("Timed out waiting")).then_some(response)
+    })
+}
+
 #[test]
 fn a_highly_compressed_topic_is_served_whole_or_refused_if_it_exceeds_the_memory() {
-    let text = |id: usize| labelled_text(&format!("{id}{}", "x".repeat(100_000)));
-    let line = |id: usize| {
-        let key = json!({"keytype": "SCHEMA", "subject": "s", "version": id, "magic": 1});
-        format!("{key}\t{}\n", json!({"id": id, "schema": text(id)}))
-    };
     for_highwater_cluster(&small_broker(), |cluster| {
         let registry = Registry::of(cluster, 1);
         cluster.create_topic(TOPIC, &[&[1]], &[COMPACTED]);
         // These 30 MB fit into one fetch.
-        produce_lines(cluster, "zstd", &String::from_iter((1..=300).map(line)));
+        produce_lines(
+            cluster,
+            "zstd",
+            &String::from_iter((1..=300).map(large_line)),
+        );
         cluster.stop(1).unwrap();
         cluster.start_again(1).unwrap();
-        let versions = Registry::of(cluster, 1).get("/subjects/s/versions");
+        let versions = replayed(cluster, "GET /subjects/s/versions")
+            .json()
+            .unwrap();
         assert_eq!(versions, Value::from_iter(1..=300));
-        assert!(registry.get("/schemas/ids/300")["schema"] == text(300));
+        assert!(registry.get("/schemas/ids/300")["schema"] == large_text(300));
 
         // Records that overwrite each other take no memory, however many there are.
-        produce_lines(cluster, "zstd", &line(1).repeat(1000));
-        assert_eq!(registry.get("/subjects"), json!(["s"]));
+        produce_lines(cluster, "zstd", &large_line(1).repeat(1000));
+        assert_eq!(
+            replayed(cluster, "GET /subjects").json().unwrap(),
+            json!(["s"])
+        );
 
-        produce_lines(cluster, "zstd", &String::from_iter((301..=2600).map(line)));
-        assert_refused(&registry.call("GET /subjects", ""), 50001, "memory");
-        assert!(registry.get("/schemas/ids/1")["schema"] == text(1));
+        produce_lines(
+            cluster,
+            "zstd",
+            &String::from_iter((301..=2600).map(large_line)),
+        );
+        assert_refused(&replayed(cluster, "GET /subjects"), 50001, "memory");
+        assert!(registry.get("/schemas/ids/1")["schema"] == large_text(1));
+    });
+}
+
+#[test]
+fn a_topic_that_exceeds_the_memory_is_not_replayed_for_each_request() {
+    for_highwater_cluster(&small_broker(), |cluster| {
+        let address = cluster.node(1).unwrap().property(LISTENERS);
+        let address = address.unwrap().to_owned();
+        let restart = |cluster: &mut Cluster, listeners: &str| {
+            cluster.stop(1).unwrap();
+            cluster.set_property(1, LISTENERS, listeners).unwrap();
+            cluster.start_again(1).unwrap();
+        };
+        restart(cluster, "");
+        cluster.create_topic(TOPIC, &[&[1]], &[COMPACTED]);
+        // Each replay logs that it skips this record.
+        produce_lines(cluster, "none", "not\tJSON\n");
+        let lines = String::from_iter((1..=2600).map(large_line));
+        produce_lines(cluster, "zstd", &lines);
+        restart(cluster, &address);
+
+        for _ in 0..3 {
+            assert_refused(&replayed(cluster, "GET /subjects"), 50001, "memory");
+        }
+        let log = cluster.node(1).unwrap().log();
+        assert_eq!(log.matches("skipping offset 0 ").count(), 1);
+
+        cluster.delete_topic(TOPIC).unwrap();
+        let registry = Registry::of(cluster, 1);
+        registry.wait_for_status(200, "GET /subjects", "");
+        assert_eq!(registry.register("a"), 1);
     });
 }
 

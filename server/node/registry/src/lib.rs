@@ -20,6 +20,7 @@
 mod console;
 mod failure;
 mod http;
+mod memory;
 mod registry;
 mod replica;
 mod topic;

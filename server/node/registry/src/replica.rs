@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use highwater_broker::broker::Broker;
-use highwater_host::memory::{Account, Count, NodeMemory, Tally};
+use highwater_host::memory::{Account, Count, Tally};
 use highwater_host::{clock, task};
 use highwater_storage::record_batch::{
     AbortedTransactions, BatchFate, Batches, RecordReader, verify_crc,
@@ -21,6 +21,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
 
 use crate::failure::{Failure, RETRY_BACKOFF, Result};
+use crate::memory::{Overflow, apply};
 use crate::topic::{EARLIEST, LATEST, Leader, Position, Topic};
 
 /// How long the fetch waits that watches for other brokers' writes.
@@ -29,6 +30,7 @@ const WATCH_TIME: Duration = Duration::from_secs(10);
 const MAX_FIELD_BYTES: usize = 16 << 20;
 /// The bytes of records whose changes are handed over at once. A compressed batch can hold far more.
 const CHUNK_BYTES: usize = 128 << 10;
+const OUT_OF_MEMORY: &str = "its schemas do not fit into memory";
 
 /// The state at one position. There is no position while there is no topic.
 #[derive(Default)]
@@ -46,6 +48,8 @@ pub(crate) struct Replica {
     rounds_begun: AtomicU64,
     /// The number and the outcome of the round that has ended last.
     last_round: watch::Sender<(u64, Result<()>)>,
+    /// The last replay that did not fit into memory, and where it began.
+    overflow: ArcSwapOption<(Position, Overflow)>,
 }
 
 impl Replica {
@@ -58,6 +62,7 @@ impl Replica {
             wanted: Notify::new(),
             rounds_begun: AtomicU64::new(0),
             last_round: watch::Sender::new((0, Ok(()))),
+            overflow: ArcSwapOption::empty(),
         }
     }
 
@@ -161,17 +166,30 @@ impl Replica {
         let mut subjects = earlier.cloned().unwrap_or_default();
         if position.offset < end || position.leader != leader {
             position.leader = leader;
+            let memory = &self.account.memory;
+            if let Some((began, overflow)) = self.overflow.load().as_deref()
+                && *began == position
+                && !overflow.is_worth_retrying(clock::now(), memory.measure_free())
+            {
+                return Err(Failure::unusable(OUT_OF_MEMORY));
+            }
             // One thread reads the records while another applies them.
-            let ((sender, chunks), memory) = (mpsc::channel(2), Arc::clone(&self.account.memory));
-            let applying = task::spawn_blocking(move || apply(subjects, chunks, &memory));
+            let ((sender, mut receiver), account) = (mpsc::channel(2), self.account.clone());
+            let chunks = std::iter::from_fn(move || receiver.blocking_recv());
+            let applying = task::spawn_blocking(move || apply(subjects, chunks, &account));
             let read = self
                 .send_changes(sender, position, end, earlier.is_none())
                 .await;
-            subjects = applying.await.map_err(Failure::unusable)??;
+            let applied = applying.await.map_err(Failure::unusable)?;
+            subjects = applied.map_err(|overflow| {
+                self.overflow.store(Some(Arc::new((position, overflow))));
+                Failure::unusable(OUT_OF_MEMORY)
+            })?;
             let Some(reached) = read? else {
                 return Ok(None);
             };
             position = reached;
+            self.overflow.store(None);
         }
         let position = Some(position);
         Ok(Some(Snapshot { subjects, position }))
@@ -202,21 +220,6 @@ impl Replica {
         }
         Ok(None)
     }
-}
-
-fn apply(
-    mut subjects: Subjects,
-    mut chunks: mpsc::Receiver<Vec<Change>>,
-    memory: &NodeMemory,
-) -> Result<Subjects> {
-    while let Some(chunk) = chunks.blocking_recv() {
-        let max_bytes = subjects.bytes() + memory.measure_free() / 2;
-        chunk.into_iter().for_each(|it| subjects.apply(it));
-        if subjects.bytes() > max_bytes {
-            return Err(Failure::unusable("its schemas do not fit into memory"));
-        }
-    }
-    Ok(subjects)
 }
 
 /// Turns the records of one fetch into changes.

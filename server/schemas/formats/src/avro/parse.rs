@@ -231,9 +231,10 @@ fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
 
 /// Numbers are compared by value, because normalising turns the default `0` of a double into `0.0`.
 fn same_properties(a: &Object, b: &Object, ignored: &[&str]) -> bool {
+    let is_double = |digits: &str| digits.contains(['.', 'e', 'E']);
     let mut keys = a.keys().chain(b.keys());
     keys.all(|key| match (a.get(key), b.get(key)) {
-        (Some(Json::Number(a)), Some(Json::Number(b))) if a.contains('.') || b.contains('.') => {
+        (Some(Json::Number(a)), Some(Json::Number(b))) if is_double(a) || is_double(b) => {
             a.parse::<f64>() == b.parse()
         }
         (a, b) => a == b || ignored.contains(&key.as_str()),

@@ -232,6 +232,9 @@ fn a_definition_may_be_repeated_but_not_changed() {
     let long = |default: u64| record("I", &[("n", &format!("'long','default':{default}"))]);
     let longs = record("R", &[("a", &long(1 << 53)), ("b", &long((1 << 53) + 1))]);
     assert_has(&refusal(&longs), "`I` is already defined");
+    let double = |default: &str| record("I", &[("n", &format!("'double','default':{default}"))]);
+    let doubles = record("R", &[("a", &double("1e3")), ("b", &double("1000"))]);
+    assert_has(&parse(&doubles).text(false), &q("'type':'I'"));
     let sizes = record("R", &[("a", FIXED), ("b", &FIXED.replace('2', "3"))]);
     assert_has(&refusal(&sizes), "`F` is already defined");
 }

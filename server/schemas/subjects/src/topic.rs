@@ -140,8 +140,10 @@ impl Subjects {
             Effect::Tombstone(Entry::Setting(setting)) => self.set(&name, setting, Vec::new()),
             Effect::Tombstone(entry) => entry,
             Effect::DeleteUpTo(last) => {
-                for mut version in self.get(&name).clone().visible(false).cloned() {
-                    version.is_deleted = version.number <= last;
+                let subject = self.get(&name).clone();
+                let covered = subject.visible(false).take_while(|it| it.number <= last);
+                for mut version in covered.cloned() {
+                    version.is_deleted = true;
                     self.put(&name, version.number, Some(version));
                 }
                 Entry::Delete

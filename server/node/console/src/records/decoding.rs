@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use highwater_record_formats::search::{Matches, Searcher};
+use highwater_record_formats::search::{Matches, Searcher, is_whole_match};
 use highwater_storage::record_batch::{Field, FieldKind, Keep, KeptRecord};
 use parking_lot::Mutex;
 
@@ -71,7 +71,7 @@ impl Decoding {
             };
             let (field, header) = (field.as_ref()?, last_header(record, header));
             // A search for a number or a UUID has matched the whole field, so that is what the field is.
-            if header.is_none() && matches!(&excerpt[..], [a, _, b] if a.len() + b.len() == 0) {
+            if header.is_none() && is_whole_match(excerpt) {
                 return None;
             }
             let mut outcome = self.outcome(field, header)?;

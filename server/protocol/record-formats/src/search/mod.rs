@@ -83,6 +83,11 @@ impl Search {
 /// The text around the matches in a field, in parts of which every second one is a match.
 pub type Excerpt = Vec<String>;
 
+/// Whether one match covers the whole field, as when the field is the number or UUID that is searched for.
+pub fn is_whole_match(excerpt: &[String]) -> bool {
+    matches!(excerpt, [before, _, after] if before.is_empty() && after.is_empty())
+}
+
 /// What a search has found in one record.
 #[derive(Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]

@@ -8,7 +8,7 @@ use std::io::{IsTerminal as _, stdout};
 
 use anyhow::{Context as _, Error, Result, bail};
 use highwater_cluster_client::{admin::ClientProperties, consumer::Received};
-use highwater_record_formats::search::{Search, Searcher};
+use highwater_record_formats::search::{Search, Searcher, is_whole_match};
 use highwater_storage::record_batch::FieldKind;
 use highwater_subjects::{Decoded, Decoder};
 
@@ -144,5 +144,5 @@ fn is_denial(it: &Error) -> bool {
 fn is_sought(data: &[u8], search: &Search) -> bool {
     let mut searcher = Searcher::new(search);
     searcher.take(FieldKind::Value, data, true);
-    matches!(&searcher.finish().unwrap_or_default().value[..], [a, _, b] if a.len() + b.len() == 0)
+    is_whole_match(&searcher.finish().unwrap_or_default().value)
 }

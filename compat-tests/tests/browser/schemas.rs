@@ -1,5 +1,6 @@
 //! The console of a node with a schema registry. `console.js` drives the pages.
 
+use std::net::TcpStream;
 use std::process::Command;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -40,6 +41,9 @@ fn with_registry(brokers: i32, test: impl Fn(Served<'_>)) {
         .fold(options, |options, (key, value)| options.set(key, value));
     for_highwater_cluster(&options, |cluster| {
         cluster.create_topic("_schemas", &[&[brokers]], &[("cleanup.policy", "compact")]);
+        eventually(Cluster::PATIENCE, "the registry listens", || {
+            TcpStream::connect(("127.0.0.1", registry)).ok()
+        });
         test(Served {
             cluster,
             console,

@@ -4,9 +4,8 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use super::process::{Running, highwater, stderr};
+use super::process::{Running, highwater, stderr, until};
 
 const METADATA: &str = "__cluster_metadata-0";
 
@@ -98,15 +97,6 @@ impl Machine {
 #[track_caller]
 fn has(text: String, part: &str) {
     assert!(text.contains(part), "no {part:?} in {text}");
-}
-
-#[track_caller]
-fn until(is_done: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !is_done() {
-        assert!(Instant::now() < deadline, "waited in vain");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use highwater::EmbeddedBroker;
 use highwater_storage::TopicPartition;
@@ -10,18 +10,9 @@ use kafka_protocol::messages::AlterConfigsRequest;
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
 use super::client::Client;
-use super::process::{reserve_port, tool};
+use super::process::{reserve_port, tool, until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-
-#[track_caller]
-fn until(condition: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !condition() {
-        assert!(began.elapsed() < PATIENCE, "it does not happen");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
 
 fn set(broker: &EmbeddedBroker, settings: &str) -> Result<String, String> {
     tool(

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use highwater::{EmbeddedBroker, EmbeddedCluster};
 
-use crate::process::{Running, highwater, reserve_port, stderr};
+use crate::process::{Running, highwater, reserve_port, stderr, until};
 use crate::security_flags::reserve_ports;
 
 const READY: &str = "Schema registry on ";
@@ -130,7 +130,8 @@ fn an_embedded_broker_serves_it_until_it_stops() {
         EmbeddedBroker::start_with(&[("schema.registry.listeners", &address.to_string())]).unwrap();
     assert_eq!(register(broker.schema_registry_url().unwrap(), "int"), 1);
     broker.stop().unwrap();
-    assert!(TcpStream::connect(address).is_err());
+    // A child that another test has just forked holds a copy of the socket until it executes its program.
+    until(|| TcpStream::connect(address).is_err());
 }
 
 #[test]

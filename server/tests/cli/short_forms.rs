@@ -509,7 +509,7 @@ fn a_member_that_times_out_behind_a_killed_owner_names_the_group_and_leaves() {
     owner.kill().unwrap();
     owner.wait().unwrap();
     broker.assert_fails(
-        "consume t -g g -e --timeout-ms 2000 -X client.id=late",
+        "consume t -g g -e --timeout-ms 6000 -X client.id=late",
         "before the group assigned",
     );
     let members = broker.run("groups describe g --members");

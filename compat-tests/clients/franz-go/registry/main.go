@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -100,7 +102,9 @@ func administer(client *sr.Client) {
 }
 
 func main() {
-	writer, reader := must(sr.NewClient(sr.URLs(os.Args[2]))), must(sr.NewClient(sr.URLs(os.Args[3])))
+	// The default of 5 s would make the test depend on the machine's load.
+	patient := sr.HTTPClient(&http.Client{Timeout: time.Minute})
+	writer, reader := must(sr.NewClient(sr.URLs(os.Args[2]), patient)), must(sr.NewClient(sr.URLs(os.Args[3]), patient))
 	for _, f := range formats {
 		f.roundTrip(writer, reader)
 	}

@@ -35,12 +35,16 @@ fn roles(cluster: &Cluster) -> (i32, Vec<i32>) {
     (active, others.filter(|id| *id != active).collect())
 }
 
+fn try_unregister(cluster: &Cluster, controller_id: i32) -> Option<()> {
+    let request = UnregisterControllerRequest { controller_id };
+    let answer = cluster.connect(1).ok()?.call(0, &request).ok()?;
+    (answer.error_code == code::NONE).then_some(())
+}
+
 /// Waits for a registration of the controller, and removes it.
 fn unregister_once_registered(cluster: &Cluster, controller_id: i32) {
     eventually(Cluster::PATIENCE, "it is registered", || {
-        let request = UnregisterControllerRequest { controller_id };
-        let answer = cluster.connect(1).ok()?.call(0, &request).ok()?;
-        (answer.error_code == code::NONE).then_some(())
+        try_unregister(cluster, controller_id)
     });
 }
 
@@ -97,8 +101,12 @@ fn a_distant_controller_renews_a_registration_that_it_never_saw() {
             ..Link::default()
         };
         cluster.network().unwrap().set_link(active, others[0], slow);
-        for _ in 0..4 {
-            unregister_once_registered(cluster, others[0]);
+        for _ in 0..3 {
+            eventually(Cluster::PATIENCE, "the distant one is registered", || {
+                // These records keep the slow link busy, so that later ones are sent together.
+                unregister_once_registered(cluster, others[1]);
+                try_unregister(cluster, others[0])
+            });
         }
         cluster.wait_for_registered_controllers();
     });

@@ -154,14 +154,20 @@ fn produce_lines(cluster: &Cluster, codec: &str, lines: &str) {
     output(kcat, lines);
 }
 
+/// Replaces `@` with 100 KB. An unoptimised build would be slow to serialise that much as JSON.
+fn padded(text: &str) -> String {
+    text.replace('@', &"x".repeat(100_000))
+}
+
 fn large_text(id: usize) -> String {
-    labelled_text(&format!("{id}{}", "x".repeat(100_000)))
+    padded(&labelled_text(&format!("{id}@")))
 }
 
 /// The record of a schema of 100 KB, for [`produce_lines`].
 fn large_line(id: usize) -> String {
     let key = json!({"keytype": "SCHEMA", "subject": "s", "version": id, "magic": 1});
-    format!("{key}\t{}\n", json!({"id": id, "schema": large_text(id)}))
+    let value = json!({"id": id, "schema": labelled_text(&format!("{id}@"))});
+    padded(&format!("{key}\t{value}\n"))
 }
 
 /// The first response that is no timeout. On a busy machine, replaying hundreds of megabytes can outlast a request.

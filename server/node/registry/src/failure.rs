@@ -11,6 +11,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// Longer than the election after a broker's session has expired, and shorter than the clients' timeouts.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The most that a request's own checks add to its time. Without a limit, conflicts could repeat them for very long.
+const MAX_EXTENSION: Duration = Duration::from_secs(100);
 pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 pub(crate) const TOO_LARGE: u32 = 42209;
@@ -60,13 +62,27 @@ pub(crate) fn internal(cause: impl Display) -> ApiError {
 /// The time that a request has left, and what has held it up last.
 pub(crate) struct Deadline {
     at: Instant,
+    latest: Instant,
     pub(crate) cause: Option<String>,
 }
 
 impl Deadline {
     pub(crate) fn begin() -> Self {
         let at = clock::now() + REQUEST_TIMEOUT;
-        Self { at, cause: None }
+        Self {
+            at,
+            latest: at + MAX_EXTENSION,
+            cause: None,
+        }
+    }
+
+    /// Runs the request's own `work`, whose time does not count as waiting. Otherwise a slow broker would check a large
+    /// schema, have no time left to write it, and do the same at each retry.
+    pub(crate) async fn exempt<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let began = clock::now();
+        let done = work.await;
+        self.at = self.latest.min(self.at + (clock::now() - began));
+        done
     }
 
     pub(crate) async fn wait<T>(&self, step: impl Future<Output = T>) -> Result<T, ApiError> {
@@ -95,5 +111,25 @@ impl Deadline {
                 Ok(None)
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_check_leaves_the_time_for_waiting_up_to_a_limit() {
+        let mut deadline = Deadline::begin();
+        deadline.exempt(sleep(2 * REQUEST_TIMEOUT)).await;
+        let most_of_the_time = || sleep(REQUEST_TIMEOUT * 3 / 4);
+        assert!(deadline.wait(most_of_the_time()).await.is_ok());
+        assert!(deadline.wait(most_of_the_time()).await.is_err());
+
+        let mut deadline = Deadline::begin();
+        deadline.exempt(sleep(2 * MAX_EXTENSION)).await;
+        assert_eq!(deadline.wait(async {}).await.unwrap_err().code, TIMED_OUT);
     }
 }

@@ -66,7 +66,7 @@ impl Registry {
     pub(crate) async fn decide<T: Send + 'static>(
         &self,
         rule: impl FnOnce(usize) -> T + Send + 'static,
-        deadline: &Deadline,
+        deadline: &mut Deadline,
     ) -> Result<T, ApiError> {
         let permit = Arc::clone(&self.deciding).acquire_owned();
         let permit = deadline.wait(permit).await?;
@@ -75,6 +75,6 @@ impl Registry {
             let _permit = permit;
             rule(memory.measure_free() / sharers)
         });
-        decided.await.map_err(internal)
+        deadline.exempt(decided).await.map_err(internal)
     }
 }

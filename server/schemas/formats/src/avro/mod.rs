@@ -106,3 +106,8 @@ fn within(message: String, field: &str) -> String {
         None => format!("field `{field:.100}`: {message}"),
     }
 }
+
+/// Java reads a JSON number with a fraction or an exponent as a double.
+fn is_double(digits: &str) -> bool {
+    digits.contains(['.', 'e', 'E'])
+}

@@ -4,7 +4,7 @@ use std::{iter::zip, sync::Arc};
 
 use indexmap::{IndexMap, IndexSet};
 
-use super::{Field, Id, Kind, Name, Node, PRIMITIVES, Schema, within};
+use super::{Field, Id, Kind, Name, Node, PRIMITIVES, Schema, is_double, within};
 use crate::{Import, Origin, Result, json::Json, json::Object};
 
 /// A namespace is written once, but hashed for each name in it.
@@ -231,7 +231,6 @@ fn qualify(written: &str, space: &Arc<str>) -> Result<Name> {
 
 /// Numbers are compared by value, because normalising turns the default `0` of a double into `0.0`.
 fn same_properties(a: &Object, b: &Object, ignored: &[&str]) -> bool {
-    let is_double = |digits: &str| digits.contains(['.', 'e', 'E']);
     let mut keys = a.keys().chain(b.keys());
     keys.all(|key| match (a.get(key), b.get(key)) {
         (Some(Json::Number(a)), Some(Json::Number(b))) if is_double(a) || is_double(b) => {

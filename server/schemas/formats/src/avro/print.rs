@@ -2,7 +2,7 @@
 
 use indexmap::IndexSet;
 
-use super::{Field, Id, Kind, Name, PRIMITIVES, Schema, check_depth};
+use super::{Field, Id, Kind, Name, PRIMITIVES, Schema, check_depth, is_double};
 use crate::{Result, json::Json, json::Object};
 
 impl Schema {
@@ -140,9 +140,9 @@ fn shortened(name: &Name, space: &str) -> String {
     short.map_or_else(|| name.full(), String::clone)
 }
 
-/// Java reads a number with a fraction or an exponent as a double, so `1.50` is printed as `1.5`.
+/// Java prints a double anew, so `1.50` becomes `1.5`.
 fn java_number(digits: &str) -> Option<String> {
-    java_double(digits).filter(|_| digits.contains(['.', 'e', 'E']))
+    java_double(digits).filter(|_| is_double(digits))
 }
 
 /// A finite number in the notation of Java's `Double.toString`.

@@ -1,24 +1,21 @@
 //! A child process that cannot outlive the tests.
 
 use std::fs::File;
-use std::hash::{BuildHasher as _, RandomState};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{LazyLock, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::process::{
     Pid, Resource, Signal, WaitId, WaitIdOptions, getrlimit, kill_process, setrlimit, waitid,
 };
 use socket2::{Domain, Socket, Type};
+pub use test_kit::wait::{POLL_INTERVAL, eventually, poll, poll_at_least_every};
 
 /// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
 pub(crate) const START_LIMIT: Duration = Duration::from_secs(240);
-
-/// How often waiting code looks again.
-pub const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How long a process may take to stop after SIGSTOP.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
@@ -157,39 +154,6 @@ impl Drop for ManagedProcess {
     }
 }
 
-/// Asks `probe` until it answers, at most for `limit`; less often as time passes, since many tests wait side by side.
-pub fn poll<T>(limit: Duration, probe: impl FnMut() -> Option<T>) -> Option<T> {
-    poll_at_least_every(10 * POLL_INTERVAL, limit, probe)
-}
-
-/// As [`poll`], with no pause longer than `interval`.
-pub(crate) fn poll_at_least_every<T>(
-    interval: Duration,
-    limit: Duration,
-    mut probe: impl FnMut() -> Option<T>,
-) -> Option<T> {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = probe() {
-            return Some(found);
-        }
-        let waited = start.elapsed();
-        if waited >= limit {
-            return None;
-        }
-        std::thread::sleep((waited / 20).max(POLL_INTERVAL).min(interval));
-    }
-}
-
-/// As [`poll`], for things that must happen.
-///
-/// # Panics
-/// When `probe` had no answer within `limit`.
-#[track_caller]
-pub fn eventually<T>(limit: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
-    poll(limit, probe).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
-}
-
 /// Thousands of connections need more than the usual 1,024.
 ///
 /// # Errors
@@ -200,72 +164,41 @@ pub fn raise_open_file_limit() -> Result<()> {
     Ok(setrlimit(Resource::Nofile, limit)?)
 }
 
-/// A port on 127.0.0.1 that nobody listens on, outside the range that outgoing connections take theirs from. This process
-/// gives none twice: who is given one listens on it only later, a JVM by seconds.
+/// A port on 127.0.0.1 that nobody listens on. It stays reserved until this process ends, also while its server restarts.
+///
+/// A socket remains bound to the port without listening. Linux then chooses the port for no other socket and refuses
+/// connections to it, but lets a server that sets SO_REUSEADDR listen on it.
 ///
 /// # Errors
-/// When none of a thousand tries is free, or all were given.
+/// When the machine has no free port, or this process no file descriptor.
 pub fn free_port() -> Result<u16> {
-    static PORTS: LazyLock<Mutex<Ports>> =
-        LazyLock::new(|| Mutex::new(Ports::beginning_anywhere()));
-    let mut ports = PORTS.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut free = ports.by_ref().take(1000);
-    free.find(|port| try_bind(*port).is_ok())
-        .context("no free port on 127.0.0.1")
-}
-
-/// Does not listen: a child that another thread is just starting would inherit the listener and block the port.
-fn try_bind(port: u16) -> std::io::Result<()> {
+    static RESERVED: Mutex<Vec<Socket>> = Mutex::new(Vec::new());
+    raise_open_file_limit()?;
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())?;
     socket.set_reuse_address(true)?;
-    socket.bind(&SocketAddr::from(([127, 0, 0, 1], port)).into())
-}
-
-/// The ports from 12,000 on, each once and none beside the one before.
-#[derive(Debug)]
-struct Ports {
-    begin: u32,
-    given: u32,
-}
-
-impl Ports {
-    const FIRST: u32 = 12_000;
-    const COUNT: u32 = 20_000;
-    /// Has no factor in common with the count, so that all have their turn.
-    const STRIDE: u32 = 7919;
-
-    /// Other processes of tests begin elsewhere.
-    fn beginning_anywhere() -> Self {
-        let random = RandomState::new().hash_one(());
-        let begin = random % u64::from(Self::COUNT);
-        Self {
-            begin: u32::try_from(begin).unwrap_or(0),
-            given: 0,
-        }
-    }
-}
-
-impl Iterator for Ports {
-    type Item = u16;
-
-    fn next(&mut self) -> Option<u16> {
-        let index = self.given;
-        self.given = Some(index + 1).filter(|given| *given <= Self::COUNT)?;
-        let place = (self.begin + index * Self::STRIDE) % Self::COUNT;
-        u16::try_from(Self::FIRST + place).ok()
-    }
+    let address = socket.local_addr()?.as_socket().context("no address")?;
+    let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
+    reserved.push(socket);
+    Ok(address.port())
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::ErrorKind;
+    use std::net::{TcpListener, TcpStream};
+
     use super::*;
 
     #[test]
-    fn every_port_is_given_once() {
-        let mut ports: Vec<u16> = Ports::beginning_anywhere().collect();
-        assert!(ports.windows(2).all(|pair| pair[0].abs_diff(pair[1]) > 100));
-        ports.sort_unstable();
-        assert!(ports.into_iter().eq(12_000..32_000));
+    fn a_port_stays_reserved_while_no_server_listens() {
+        let address = SocketAddr::from(([127, 0, 0, 1], free_port().unwrap()));
+        let refusal = TcpStream::connect(address).unwrap_err();
+        assert_eq!(refusal.kind(), ErrorKind::ConnectionRefused);
+        drop(TcpListener::bind(address).unwrap());
+        let other = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+        let in_use = other.bind(&address.into()).unwrap_err();
+        assert_eq!(in_use.kind(), ErrorKind::AddrInUse);
     }
 
     #[test]

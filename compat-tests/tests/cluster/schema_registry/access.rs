@@ -4,7 +4,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use compat_tests::cluster::{
     Cluster, ClusterOptions, for_highwater_cluster, for_stopped_highwater_cluster,
 };
-use compat_tests::http::HttpClient;
+use compat_tests::http::client_on;
 use compat_tests::raw::{Batch, Record, code, produce_request};
 use compat_tests::security::{Tls, stores};
 use serde_json::json;
@@ -39,7 +39,7 @@ fn the_registry_has_the_tls_and_the_login_of_the_http_port() {
 fn assert_login(options: &ClusterOptions, accepted: &str, refused: &[&str]) {
     for_highwater_cluster(options, |cluster| {
         let registry = Registry::of(cluster, 1);
-        let connect = || HttpClient::new(Tls::trusting("ca").connect(registry.0).unwrap()).unwrap();
+        let connect = || client_on(Tls::trusting("ca").connect(registry.0).unwrap()).unwrap();
         assert!(registry.connect().call("GET /", "").is_err());
         for wrong in refused {
             let mut client = connect().with_header("Authorization", accepted);

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::Result;
 use compat_tests::cache::workspace_root;
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape};
-use compat_tests::http::{HttpClient, Response};
+use compat_tests::http::{HttpClient, Response, client_on};
 use compat_tests::own_tools;
 use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::Connection;
@@ -130,7 +130,7 @@ impl Registry {
         connection
             .stream()
             .set_read_timeout(Some(Cluster::PATIENCE))?;
-        HttpClient::new(connection)
+        client_on(connection)
     }
 
     #[track_caller]

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat_tests::http::HttpClient;
+use compat_tests::http::{HttpClient, client_on};
 use compat_tests::process::free_port;
 use compat_tests::raw::Connection;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
@@ -95,7 +95,7 @@ fn memory_at_rest(bench: &Bench) -> Result<f64> {
 }
 
 fn connect(address: SocketAddr) -> Result<HttpClient> {
-    HttpClient::new(Connection::open(address)?)
+    client_on(Connection::open(address)?)
 }
 
 /// Registers schemas one after another, each with a compatibility check, and returns the rate per second.

@@ -5,33 +5,102 @@ on:
     branches: [main]
     tags: ["*"]
   pull_request:
+  # Advisories also appear while the code does not change.
+  schedule:
+    - cron: "17 5 * * 1"
 
 permissions:
   contents: read
 
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+env:
+  # `rust-version` of Cargo.toml, with which releases are built too.
+  OLDEST_RUST: 1.94.0
+  # Each release of Clippy has other lints.
+  LINTING_RUST: 1.95.0
+
 jobs:
+  lint:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: ${{ env.LINTING_RUST }}
+          components: clippy, rustfmt
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo fmt --all --check
+      - name: Clippy and rustdoc
+        run: .ci/check-lints
+
+  dependencies:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: ${{ env.OLDEST_RUST }}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/check-dependencies advisories
+
   test:
+    if: github.event_name != 'schedule'
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: dtolnay/rust-toolchain@stable
-      - run: cargo test
-      - run: compat-tests/run-crates
+      - uses: actions/checkout@v5
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: ${{ env.OLDEST_RUST }}
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo test --locked
+      - run: compat-tests/run-crates --locked
 
-  release:
+  # Without a cache, so that nothing of an earlier run gets into a release.
+  build:
     if: github.ref_type == 'tag'
-    needs: test
+    needs: [lint, dependencies, test]
     runs-on: ubuntu-24.04
+    timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
+      - name: Check the tag, and take its notes from the changelog
+        run: |
+          mkdir target
+          .ci/release-notes "$GITHUB_REF_NAME" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA" >target/notes.md
       - uses: mamba-org/setup-micromamba@v2
       - uses: docker/setup-qemu-action@v3
       - run: docker/release
       - uses: actions/upload-artifact@v4
         with:
-          name: release-files
-          path: target/release-files
+          name: release
+          path: |
+            target/notes.md
+            target/release-files
+          if-no-files-found: error
+
+  # Only this job may write to the repository, and it runs no code of the dependencies.
+  release:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - run: gh release create "$GITHUB_REF_NAME" release-files/* --verify-tag --title "Highwater ${GITHUB_REF_NAME#v}" --notes-file notes.md
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}

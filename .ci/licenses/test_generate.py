@@ -1,4 +1,4 @@
-"""The generator on small made-up crates, and what the generated file must have. `python/check` runs these tests."""
+"""The generator on small made-up crates, and what the generated file must have. `.ci/check-python` runs these tests."""
 
 import re
 from pathlib import Path

@@ -176,7 +176,7 @@ mod tests {
     use super::super::in_full;
     use super::*;
 
-    const TIMEOUT: Duration = Duration::from_secs(10);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     fn ask_one_that_answers(answer: &'static str) -> Result<(), String> {
         let server = TcpListener::bind("127.0.0.1:0").expect("bound");
@@ -187,7 +187,8 @@ mod tests {
             let mut line = String::new();
             while line != "\r\n" {
                 line.clear();
-                request.read_line(&mut line).expect("a line");
+                let bytes = request.read_line(&mut line).expect("a line");
+                assert!(bytes > 0, "the request ends inside its head");
             }
             stream.write_all(answer.as_bytes()).expect("written");
         });

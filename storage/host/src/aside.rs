@@ -54,6 +54,8 @@ mod tests {
     use super::*;
     use crate::task::build_runtime;
 
+    const PATIENCE: Duration = Duration::from_secs(60);
+
     #[test]
     fn the_only_worker_serves_other_tasks_while_one_waits_and_one_wants_its_lock() {
         let runtime = build_runtime(Builder::new_multi_thread().worker_threads(1)).unwrap();
@@ -63,14 +65,14 @@ mod tests {
         runtime.spawn(async move {
             let mut value = lock(&held);
             tell_held.send(()).unwrap();
-            *value = run(|| finished.recv().unwrap());
+            *value = run(|| finished.recv_timeout(PATIENCE).expect("a third task runs"));
         });
-        told.recv().unwrap();
+        told.recv_timeout(PATIENCE).expect("the lock is taken");
         let waiter = runtime.spawn(async move {
             tell.send(()).unwrap();
             *lock(&shared)
         });
-        told.recv().unwrap();
+        told.recv_timeout(PATIENCE).expect("a second task runs");
         runtime.spawn(async move { finish.send(7).unwrap() });
         assert_eq!(runtime.block_on(waiter).unwrap(), 7);
     }

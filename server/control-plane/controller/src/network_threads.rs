@@ -57,7 +57,8 @@ mod tests {
         let runtime = builder.worker_threads(1).build().expect("a runtime");
         let ((disk, hangs), (began, has_begun)) = (mpsc::channel::<()>(), mpsc::channel());
         runtime.spawn(async move { began.send(()).map(|()| hangs.recv()) });
-        has_begun.recv().expect("the thread is taken");
+        let begun = has_begun.recv_timeout(Duration::from_secs(60));
+        begun.expect("the thread is taken");
         let mut threads = NetworkThreads {
             runtime: Some(runtime.handle().clone()),
             probe: None,
@@ -68,7 +69,9 @@ mod tests {
             sleep(MAX_WAIT * 2 / 3).await;
         }
         drop(disk);
-        threads.wait_while_stuck().await;
+        tokio::time::resume();
+        let waited = timeout(Duration::from_secs(60), threads.wait_while_stuck()).await;
+        waited.expect("the thread runs the probe");
         runtime.shutdown_background();
     }
 }

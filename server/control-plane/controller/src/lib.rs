@@ -61,6 +61,8 @@ mod voter_set;
 mod writer;
 
 #[cfg(test)]
+mod simulated_time;
+#[cfg(test)]
 mod tests;
 
 pub use background::ControllerBackground;

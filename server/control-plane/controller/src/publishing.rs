@@ -80,6 +80,8 @@ impl Publishing {
             self.busy_since = clock::now();
         }
         self.handed = image.offset();
+        #[cfg(test)]
+        crate::simulated_time::hold_until(&self.published, self.handed);
         let mut waiting = self.waiting.lock();
         if let Some((_, earlier)) = waiting.take() {
             let later = std::mem::replace(&mut delta, earlier);

@@ -102,6 +102,8 @@ impl Controller {
             state: WriterState::default(),
         };
         let runtime = task::build_timer_runtime().map_err(failed)?;
+        #[cfg(test)]
+        let runtime = crate::simulated_time::ThreadRuntime::instead_of(runtime);
         let thread = task::spawn_thread("controller", move || {
             runtime.block_on(writer.run(received_requests, received_events))
         })

@@ -232,6 +232,8 @@ impl Writer {
             }
         }
         let offset = self.image.offset();
+        #[cfg(test)]
+        self.quorum.shut_down().await;
         self.quorum.stop();
         self.publishing.stop();
         tracing::debug!(offset, "controller stopped");

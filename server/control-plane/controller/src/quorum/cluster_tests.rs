@@ -1,4 +1,5 @@
-//! Three controllers in one process, each with its own files and sockets, and a network that can be cut.
+//! Three controllers in one process, each with its own files, and a network that can be cut. They have the shipped
+//! timeouts, on [simulated time](crate::simulated_time).
 
 mod histories;
 mod identities;
@@ -9,7 +10,7 @@ mod voters;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use support::{Cluster, long_timeouts, wait_until};
+use support::{Cluster, SEVERAL_ELECTIONS};
 
 use crate::ControllerError;
 
@@ -17,7 +18,7 @@ const NODES: [i32; 3] = [1, 2, 3];
 
 #[test]
 fn three_controllers_elect_one_and_agree() {
-    let cluster = Cluster::start_with(long_timeouts);
+    let cluster = Cluster::start();
     cluster.create("a");
     let leader = cluster.create("b");
     cluster.until_alike(&["a", "b"]);
@@ -33,7 +34,7 @@ fn three_controllers_elect_one_and_agree() {
     }
     cluster.until_alike(&["a", "b"]);
 
-    wait_until("all are caught up in the leader's eyes", || {
+    cluster.wait_until("all are caught up in the leader's eyes", || {
         let status = cluster.handle(leader).quorum_status(0);
         assert_eq!(status.leader_id, Some(leader));
         let ends = status.voters.iter().map(|voter| voter.log_end_offset);
@@ -57,8 +58,7 @@ fn another_takes_over_from_a_leader_that_is_killed_and_it_comes_back_as_a_follow
     let third = cluster.create("c");
     cluster.kill(third);
     let alone = cluster.running()[0];
-    std::thread::sleep(Duration::from_secs(2));
-    assert!(!cluster.handle(alone).is_active());
+    cluster.assert_nobody_leads();
     cluster.create_at(alone, "d").expect_err("nobody agrees");
     for node in NODES {
         if !cluster.running().contains(&node) {
@@ -84,7 +84,7 @@ fn a_controller_that_was_away_for_long_takes_over_a_snapshot() {
         names.push(name);
     }
     // Not before nothing is sent to the one that is away: a moment comes when a try has failed.
-    wait_until("what the snapshot has is purged", || {
+    cluster.wait_until("what the snapshot has is purged", || {
         let server = cluster.handle(cluster.leader()).quorum_server().cloned();
         let first = server.expect("a controller").first_index();
         first.is_some_and(|first| first > 1)
@@ -140,7 +140,7 @@ fn voters_without_space_elect_nobody_until_there_is_some() {
     }
     cluster.kill(first);
     // Each gives up the reserve and tries once more, and tries again although nothing happens meanwhile.
-    wait_until("one of them tries to begin more than once", || {
+    cluster.wait_until("one of them tries to begin more than once", || {
         servers
             .iter()
             .any(|server| server.full_disk().refusals() > 2)
@@ -172,7 +172,7 @@ fn a_leader_that_is_cut_off_refuses_and_follows_when_it_is_back() {
         matches!(error, ControllerError::NotController { .. }),
         "{error}"
     );
-    wait_until("it is not active", || !cluster.handle(first).is_active());
+    cluster.wait_until("it is not active", || !cluster.handle(first).is_active());
     let known = cluster.handle(first).active_controller().borrow().clone();
     assert_eq!(known, None);
     let error = cluster.create_at(first, "also").expect_err("not active");
@@ -184,7 +184,7 @@ fn a_leader_that_is_cut_off_refuses_and_follows_when_it_is_back() {
     assert_ne!(cluster.create("b"), first);
     cluster.heal();
     // Without a new request the old one learns who leads, and drops what it had alone.
-    wait_until("it follows", || {
+    cluster.wait_until("it follows", || {
         cluster.handle(first).quorum().leader_id().is_some() && !cluster.handle(first).is_active()
     });
     cluster.until_alike(&["a", "b"]);
@@ -208,12 +208,7 @@ fn a_leader_is_active_again_after_a_short_gap_in_its_lease() {
 #[test]
 fn a_follower_that_was_cut_off_unseats_nobody_when_it_is_back() {
     const FOLLOWER: i32 = 3;
-    // Only the follower has short timeouts, and it comes after the election, so a busy machine causes no other one.
-    let mut cluster = Cluster::stopped(|settings| {
-        if settings.quorum.node_id != FOLLOWER {
-            long_timeouts(settings);
-        }
-    });
+    let mut cluster = Cluster::stopped(|_| {});
     for node in NODES {
         cluster.format(node, &NODES);
     }
@@ -225,12 +220,12 @@ fn a_follower_that_was_cut_off_unseats_nobody_when_it_is_back() {
     let epoch = cluster.handle(leader).image().epoch();
     cluster.isolate(FOLLOWER);
     // It would like to lead, several times over, and nobody answers.
-    std::thread::sleep(Duration::from_secs(3));
+    cluster.run_for(SEVERAL_ELECTIONS);
     cluster.create("b");
     cluster.heal();
     cluster.until_alike(&["a", "b"]);
     // Had it begun an epoch of its own, the leader would have had to go.
-    std::thread::sleep(Duration::from_secs(1));
+    cluster.run_for(SEVERAL_ELECTIONS);
     assert_eq!(cluster.leader(), leader);
     cluster.create("c");
     cluster.until_alike(&["a", "b", "c"]);
@@ -244,7 +239,7 @@ fn a_leader_that_is_heard_but_hears_nobody_is_replaced() {
     for other in NODES.into_iter().filter(|node| *node != first) {
         cluster.block_one_way(other, first);
     }
-    wait_until("it is not active", || !cluster.handle(first).is_active());
+    cluster.wait_until("it is not active", || !cluster.handle(first).is_active());
     cluster.create_at(first, "lost").expect_err("not active");
     // Its signs of life get through as before.
     assert_ne!(cluster.create("b"), first);
@@ -283,13 +278,7 @@ fn a_voter_whose_disk_was_emptied_makes_nobody_leader_who_lacks_what_it_had() {
     cluster.wipe(emptied);
     cluster.restart(emptied);
     cluster.restart(behind);
-    std::thread::sleep(Duration::from_secs(3));
-    for node in [behind, emptied] {
-        assert!(
-            !cluster.handle(node).is_active(),
-            "node {node} leads without b"
-        );
-    }
+    cluster.assert_nobody_leads();
     // With the one that has all, it is brought up to date, and votes as before.
     cluster.restart(leader);
     cluster.until_alike(&["a", "b"]);
@@ -310,17 +299,10 @@ fn no_answered_request_is_lost_under_kills_and_cuts() {
         .ok()
         .and_then(|text| text.parse().ok())
         .unwrap_or(2);
-    let run_every_second_seed = |first| {
-        for seed in (first..seeds).step_by(2) {
-            let answered = support::chaos(seed, Duration::from_secs(12));
-            assert!(answered > 0, "seed {seed}: nothing was answered");
-        }
-    };
-    // A run mostly waits for timeouts.
-    std::thread::scope(|scope| {
-        scope.spawn(|| run_every_second_seed(0));
-        run_every_second_seed(1);
-    });
+    for seed in 0..seeds {
+        let answered = support::chaos(seed, Duration::from_secs(30));
+        assert!(answered > 0, "seed {seed}: nothing was answered");
+    }
 }
 
 #[test]

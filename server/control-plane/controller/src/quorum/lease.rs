@@ -151,8 +151,8 @@ mod tests {
         Instant::now() - Duration::from_secs(seconds)
     }
 
-    #[test]
-    fn a_lease_ends_when_the_majority_is_silent_for_too_long() {
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_ends_when_the_majority_is_silent_for_too_long() {
         let lease = first_of(3);
         assert!(!lease.is_valid(), "nobody was heard from yet");
         lease.on_ack(2, 5, ago(0));

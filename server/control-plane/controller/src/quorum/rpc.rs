@@ -45,7 +45,7 @@ struct IncomingSnapshot {
 /// Answers the requests of other controllers, and takes requests to change the voters.
 pub struct QuorumServer {
     /// openraft's handle; `None` until this node is admitted.
-    raft: watch::Receiver<Option<Raft>>,
+    pub(super) raft: watch::Receiver<Option<Raft>>,
     pub(super) node: Arc<Node>,
     initial_vote: QuorumVote,
     changes: mpsc::Sender<Request>,

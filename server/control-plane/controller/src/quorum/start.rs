@@ -101,6 +101,8 @@ impl Quorum {
 
         let runtime = task::build_runtime(&mut tokio::runtime::Builder::new_current_thread())
             .map_err(|error| StorageError::io("create a runtime for", &dir, error))?;
+        #[cfg(test)]
+        let runtime = crate::simulated_time::ThreadRuntime::instead_of(runtime);
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         let (machine, threads) = (state_machine.clone(), NetworkThreads::current());

@@ -1,15 +1,12 @@
 //! A majority of the controllers comes back emptied, or restored from a backup.
 
-use std::time::Duration;
-
 use super::NODES;
-use super::support::{Cluster, long_timeouts};
+use super::support::{Cluster, SEVERAL_ELECTIONS};
 
 /// All are stopped. Node 1 has topics a and b; the others are restored to before the epoch of b,
 /// in a way that they cannot see.
 fn restored() -> Cluster {
-    // Short timeouts would cut the wait for a veto short on a busy machine.
-    let mut cluster = Cluster::start_with(long_timeouts);
+    let mut cluster = Cluster::start();
     cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster.stop_all();
@@ -57,7 +54,7 @@ fn emptied_voters_start_no_new_cluster_beside_an_intact_one() {
     for node in NODES {
         cluster.restart(node);
     }
-    std::thread::sleep(Duration::from_secs(5));
+    cluster.run_for(SEVERAL_ELECTIONS);
     for node in [2, 3] {
         assert_eq!(cluster.handle(node).image().offset(), -1);
     }
@@ -72,7 +69,7 @@ fn restored_voters_elect_the_intact_one() {
     for node in NODES {
         cluster.restart(node);
     }
-    std::thread::sleep(Duration::from_secs(6));
+    cluster.run_for(SEVERAL_ELECTIONS);
     cluster.heal();
     cluster.until_alike(&["a", "b"]);
 }

@@ -1,11 +1,9 @@
 //! Controllers on emptied, copied and full disks.
 
-use std::time::Duration;
-
 use highwater_replication::cluster::records::RegisterControllerRecord;
 
 use super::NODES;
-use super::support::{Cluster, wait_until};
+use super::support::Cluster;
 
 /// The leader and the two others, all voters and with topic a.
 pub(super) fn three_with_a(cluster: &Cluster) -> [i32; 3] {
@@ -16,24 +14,14 @@ pub(super) fn three_with_a(cluster: &Cluster) -> [i32; 3] {
     [leader, leader % 3 + 1, (leader + 1) % 3 + 1]
 }
 
-/// Time for several elections passes without one.
-pub(super) fn assert_nobody_leads(cluster: &Cluster) {
-    for _ in 0..100 {
-        std::thread::sleep(Duration::from_millis(20));
-        for node in cluster.running() {
-            assert!(!cluster.handle(node).is_active(), "node {node} leads");
-        }
-    }
-}
-
 #[test]
 fn a_deposed_leader_decides_nothing_with_an_emptied_or_restored_voter() {
-    let run = |is_restored| {
+    for is_restored in [false, true] {
         let mut cluster = Cluster::start();
         let [deposed, complete, lost] = three_with_a(&cluster);
         let backup = cluster.backup(lost);
         cluster.isolate(deposed);
-        wait_until("the others go on", || {
+        cluster.wait_until("the others go on", || {
             cluster.create_at(cluster.leader_but(deposed), "b").is_ok()
         });
         cluster.kill(complete);
@@ -45,15 +33,11 @@ fn a_deposed_leader_decides_nothing_with_an_emptied_or_restored_voter() {
         }
         cluster.restart(lost);
         cluster.heal();
-        assert_nobody_leads(&cluster);
+        cluster.assert_nobody_leads();
         cluster.restart(complete);
         cluster.until_alike(&["a", "b"]);
         cluster.until_all_vote();
-    };
-    std::thread::scope(|scope| {
-        scope.spawn(|| run(true));
-        run(false);
-    });
+    }
 }
 
 #[test]
@@ -68,7 +52,7 @@ fn a_backup_that_is_laid_over_a_voter_elects_nobody_who_lacks_what_it_had() {
     cluster.lay_over(restored, &backup);
     cluster.restart(restored);
     cluster.restart(behind);
-    assert_nobody_leads(&cluster);
+    cluster.assert_nobody_leads();
     cluster.restart(6 - restored - behind);
     cluster.until_alike(&["a", "b"]);
 }
@@ -81,7 +65,7 @@ fn a_backup_of_the_only_voter_follows_the_second_that_it_got_since() {
     let backup = cluster.backup(1);
     cluster.format(2, &[]);
     cluster.restart(2);
-    wait_until("it is added", || cluster.add(2).is_ok());
+    cluster.wait_until("it is added", || cluster.add(2).is_ok());
     cluster.create("b");
     cluster.kill(1);
     cluster.restore(1, backup);
@@ -99,7 +83,7 @@ fn a_broker_that_was_once_a_controller_begins_no_history() {
         end_points: Vec::new(),
         features: Vec::new(),
     };
-    wait_until("they are registered", || {
+    cluster.wait_until("they are registered", || {
         let submitted = cluster
             .handle(cluster.leader())
             .submit(move |_, _| crate::Decision {
@@ -146,7 +130,7 @@ fn copies_of_all_directories_elect_the_most_complete_once_all_run() {
     }
     cluster.restart(other);
     cluster.restart(behind);
-    assert_nobody_leads(&cluster);
+    cluster.assert_nobody_leads();
     cluster.restart(leader);
     cluster.until_alike(&["a", "b"]);
     cluster.until_all_vote();
@@ -164,7 +148,7 @@ fn a_copy_that_runs_beside_its_original_only_observes() {
     cluster.create("b");
     cluster.until_alike(&["a", "b"]);
     // A new leader has to hear from it first.
-    wait_until("it is the only observer", || {
+    cluster.wait_until("it is the only observer", || {
         let status = cluster.handle(cluster.leader()).quorum_status(0);
         status.observers.iter().map(|it| it.id).eq([original])
     });
@@ -196,7 +180,7 @@ fn a_leader_whose_disk_is_full_hands_over_and_leads_again_with_space() {
     let server = server.expect("a controller");
     server.full_disk().set(true);
     cluster.create_at(full, "refused").expect_err("no space");
-    wait_until("another takes over", || {
+    cluster.wait_until("another takes over", || {
         cluster.create_at(cluster.leader_but(full), "b").is_ok()
     });
     server.full_disk().set(false);
@@ -220,7 +204,7 @@ fn a_leader_without_a_majority_steps_down() {
         .expect("a controller");
     cluster.isolate(leader);
     let raft = server.raft().expect("admitted");
-    wait_until("it leaves its epoch", || {
+    cluster.wait_until("it leaves its epoch", || {
         let now = raft.metrics().borrow().clone();
         now.current_leader.is_none() && now.current_term > epoch as u64
     });

@@ -1,8 +1,8 @@
 //! Controllers with new addresses, and behind slow links.
 
 use super::NODES;
-use super::identities::{assert_nobody_leads, three_with_a};
-use super::support::{Cluster, wait_until};
+use super::identities::three_with_a;
+use super::support::Cluster;
 use crate::ControllerSettings;
 
 fn without_list() -> Cluster {
@@ -64,12 +64,12 @@ fn an_observer_with_a_new_address_does_not_vote_for_the_voter_with_its_id() {
     cluster.readdress(4, 5);
     cluster.restart(1);
     cluster.restart(4);
-    assert_nobody_leads(&cluster);
+    cluster.assert_nobody_leads();
     cluster.restart(2);
     cluster.until_alike(&["a", "b"]);
 }
 
-/// A follower has missed 100 kB, which take 2 s in one message. Then the leader has only that follower.
+/// A follower has missed 100 kB, which take 5 s in one message. Then the leader has only that follower.
 fn slow_follower_catches_up(settings: fn(&mut ControllerSettings), needs_snapshot: bool) {
     let mut cluster = Cluster::start_with(settings);
     let [_, slow, _] = three_with_a(&cluster);
@@ -80,17 +80,17 @@ fn slow_follower_catches_up(settings: fn(&mut ControllerSettings), needs_snapsho
     }
     let server = || cluster.handle(cluster.leader()).quorum_server().cloned();
     let mut number = 0;
-    wait_until("what it lacks is purged", || {
+    cluster.wait_until("what it lacks is purged", || {
         number += 1;
         cluster.create(&format!("c{number}"));
         !needs_snapshot || server().expect("a controller").first_index() > Some(10)
     });
     let leader = cluster.leader();
-    cluster.slow_down(slow, 50_000);
+    cluster.slow_down(slow, 20_000);
     cluster.restart(slow);
     cluster.kill(6 - leader - slow);
     cluster.create("last");
-    wait_until("it has everything", || {
+    cluster.wait_until("it has everything", || {
         let image = cluster.handle(slow).image();
         big.iter().all(|name| image.topic(name).is_some()) && image.topic("last").is_some()
     });

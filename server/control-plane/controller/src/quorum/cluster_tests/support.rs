@@ -1,19 +1,20 @@
 //! The cluster of the tests: nodes, the network between them, and what must hold at the end.
 
 mod chaos;
-mod turn;
+mod host;
+mod time;
 mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 pub(super) use chaos::chaos;
-use highwater_config::QuorumVoter;
-use highwater_host::held_port::HeldPort;
+use highwater_config::{BrokerConfig, QuorumVoter, StaticConfig};
 use highwater_host::testing::copy_as_backup;
+use highwater_host::{Entered, task};
 use highwater_metadata::{
     MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition,
 };
@@ -24,16 +25,19 @@ use highwater_replication::cluster::records::TopicRecord;
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::{LogManager, LogManagerSettings};
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseWriter};
+use host::{ClusterHost, LATENCY};
 use parking_lot::Mutex;
 use tempfile::TempDir;
+pub(super) use time::SEVERAL_ELECTIONS;
+use time::TIMEOUT;
 use tokio::runtime::Runtime;
-use turn::Turn;
 use uuid::Uuid;
 pub(super) use voters::Trap;
 
 use super::super::QuorumSettings;
 use super::super::message::{Envelope, QUORUM_API_KEY};
 use crate::raft_id::node_id;
+use crate::simulated_time::on_clock_of;
 use crate::{
     Controller, ControllerError, ControllerHandle, ControllerSettings, Decision, QuorumServer,
 };
@@ -42,8 +46,6 @@ const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 const NODES: [i32; 3] = [1, 2, 3];
 /// With those that may be added.
 const ALL_NODES: [i32; 5] = [1, 2, 3, 4, 5];
-/// How long anything may take that comes by itself, on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Which way messages do not get through: from, to.
 type Cuts = Arc<Mutex<BTreeSet<(i32, i32)>>>;
@@ -70,9 +72,7 @@ impl RequestHandler for Gate {
         let body = frame.split_off(10);
         let (gate, ctx) = (Arc::clone(self), ctx.clone());
         Dispatched::Running(Box::pin(async move {
-            if !gate.byte_time.is_zero() {
-                tokio::time::sleep(gate.byte_time * body.len() as u32).await;
-            }
+            tokio::time::sleep(LATENCY + gate.byte_time * body.len() as u32).await;
             let envelope: Envelope = postcard::from_bytes(&body).expect("a message");
             let sender = node_id(envelope.sender);
             let is_cut = |from, to| gate.cuts.lock().contains(&(from, to));
@@ -102,8 +102,6 @@ struct Node {
     directory: i32,
     /// `controller.quorum.voters`.
     list: Vec<i32>,
-    /// So that no other test gets the port while the node is down.
-    _reserved_port: HeldPort,
     /// What of the metadata log a crash has lost: everything from this offset on.
     lost_from: Option<i64>,
     /// [`Gate::byte_time`].
@@ -118,7 +116,7 @@ pub(super) struct Cluster {
     cuts: Cuts,
     trap: Arc<Mutex<Option<Trap>>>,
     settings: fn(&mut ControllerSettings),
-    _turn: Turn,
+    _host: Entered,
 }
 
 fn listener(port: u16) -> ListenerConfig {
@@ -130,21 +128,6 @@ fn listener(port: u16) -> ListenerConfig {
         advertised_host: "127.0.0.1".to_owned(),
         advertised_port: 0,
     }
-}
-
-/// Waits until something has come by itself.
-pub(super) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
-/// With these a leader keeps its lease on a busy machine too.
-pub(super) fn long_timeouts(settings: &mut ControllerSettings) {
-    settings.quorum.election_timeout = Duration::from_secs(3);
-    settings.quorum.fetch_timeout = Duration::from_secs(6);
 }
 
 /// The record that makes a topic.
@@ -217,17 +200,16 @@ impl Cluster {
     }
 
     pub(super) fn stopped(settings: fn(&mut ControllerSettings)) -> Self {
-        let turn = Turn::wait();
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(2)
-            .enable_all()
+        let host = highwater_host::enter(Arc::new(ClusterHost::new()));
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .start_paused(true)
             .build()
             .expect("a runtime");
         let mut nodes = BTreeMap::new();
         for node in ALL_NODES {
             let dir = tempfile::tempdir().expect("a directory");
-            let held = HeldPort::take(0).expect("a port");
-            let port = held.address().port();
+            let port = 9000 + node as u16;
             nodes.insert(
                 node,
                 Node {
@@ -236,7 +218,6 @@ impl Cluster {
                     node_id: node,
                     directory: node,
                     list: NODES.to_vec(),
-                    _reserved_port: held,
                     lost_from: None,
                     byte_time: Duration::ZERO,
                     running: None,
@@ -249,30 +230,27 @@ impl Cluster {
             cuts: Cuts::default(),
             trap: Arc::default(),
             settings,
-            _turn: turn,
+            _host: host,
         }
     }
 
     fn settings_of(&self, node: i32) -> ControllerSettings {
         let voters = self.nodes[&node].list.iter().map(|id| self.voter(*id));
         let id = self.nodes[&node].node_id;
+        let own = QuorumVoter {
+            id,
+            ..self.voter(node)
+        };
+        let shipped = BrokerConfig::from_static(&StaticConfig::default()).expect("the defaults");
         let mut settings = ControllerSettings {
             quorum: QuorumSettings {
                 node_id: id,
                 voters: voters.collect(),
-                own: QuorumVoter {
-                    id,
-                    ..self.voter(node)
-                },
                 directory_id: voters::directory_id(self.nodes[&node].directory),
                 bootstrap_servers: vec![("127.0.0.1".to_owned(), self.port(1))],
-                election_timeout: Duration::from_millis(400),
-                fetch_timeout: Duration::from_millis(800),
-                request_timeout: Duration::from_millis(800),
-                retry_backoff: Duration::from_millis(20),
                 snapshot_max_bytes: 1_000,
                 max_bytes_between_snapshots: u64::MAX,
-                security: Default::default(),
+                ..shipped.quorum_settings(own)
             },
             min_insync_replicas: 1,
         };
@@ -287,11 +265,11 @@ impl Cluster {
 
     pub(super) fn try_restart(&mut self, id: i32) -> Result<(), ControllerError> {
         let settings = self.settings_of(id);
-        let node = self.nodes.get_mut(&id).expect("a node");
+        let node = &self.nodes[&id];
         assert!(node.running.is_none(), "node {id} runs");
         let mut logs = None;
         // A message that was on its way when the node was ended holds the directory until it is answered.
-        wait_until("the directory opens", || {
+        self.wait_until("the directory opens", || {
             let settings = LogManagerSettings {
                 log_dirs: vec![node.dir.path().to_owned()],
                 ..LogManagerSettings::default()
@@ -306,28 +284,19 @@ impl Cluster {
             0,
         );
         let log = log.expect("the log opens");
+        let node = self.nodes.get_mut(&id).expect("a node");
         if let Some(offset) = node.lost_from.take() {
             log.truncate_to(offset.max(log.log_start_offset()))
                 .expect("cut");
         }
         let replica = MetadataReplica::open(log, CLUSTER_ID);
         let replica = replica.expect("the log replays");
-        let controller = Controller::start(replica, settings, Vec::new())?;
+        let start = || Controller::start(replica, settings, Vec::new());
+        let controller = on_clock_of(self.runtime.handle(), start)?;
         let _guard = self.runtime.enter();
-        let began = Instant::now();
-        let mut server = loop {
-            let bound = SocketServer::bind(
-                &[listener(node.port)],
-                NetworkConfig::default(),
-                Arc::default(),
-            );
-            match bound {
-                Ok(server) => break server,
-                Err(error) if began.elapsed() < TIMEOUT => drop(error),
-                Err(error) => panic!("{error}"),
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        };
+        let listeners = [listener(node.port)];
+        let bound = SocketServer::bind(&listeners, NetworkConfig::default(), Arc::default());
+        let mut server = bound.expect("bound");
         server.start(&Arc::new(Gate {
             node: id,
             server: Arc::clone(controller.handle().quorum_server().expect("a controller")),
@@ -349,15 +318,14 @@ impl Cluster {
             .filter(|way| self.cuts.lock().insert(*way))
             .collect();
         let node = self.nodes.get_mut(&id).expect("a node");
-        let (controller, server) = node.running.take().expect("it runs");
+        let (controller, _) = node.running.as_ref().expect("it runs");
         let server_of_quorum = controller.handle().quorum_server().cloned();
         let synced = server_of_quorum.expect("a controller").synced();
         let log = Arc::clone(controller.handle().metadata_log().log());
         node.lost_from = Some(log.recovery_point());
         let image = image_of(node.dir.path());
-        self.runtime
-            .block_on(server.stop(Duration::from_millis(100)));
-        controller.stop();
+        self.stop(id);
+        let node = &self.nodes[&id];
         let metadata_dir: PathBuf = node.dir.path().join("__cluster_metadata-0");
         std::fs::remove_dir_all(&metadata_dir).expect("removed");
         copy(image.path(), node.dir.path());
@@ -408,7 +376,7 @@ impl Cluster {
 
     /// Waits until all that run vote with the directories that they have.
     pub(super) fn until_all_vote(&self) {
-        wait_until("all vote", || {
+        self.wait_until("all vote", || {
             let mut running = self.running().into_iter();
             running.all(|id| self.handle(id).quorum().is_committed_voter())
         });
@@ -432,15 +400,24 @@ impl Cluster {
 
     /// Stops all nodes cleanly.
     pub(super) fn stop_all(&mut self) {
-        for (controller, server) in self
-            .nodes
-            .values_mut()
-            .filter_map(|node| node.running.take())
-        {
-            self.runtime
-                .block_on(server.stop(Duration::from_millis(100)));
-            controller.stop();
+        for id in self.running() {
+            self.stop(id);
         }
+    }
+
+    fn stop(&mut self, id: i32) {
+        let node = self.nodes.get_mut(&id).expect("a node");
+        let (controller, server) = node.running.take().expect("it runs");
+        self.block_on(async {
+            server.stop(Duration::from_millis(100)).await;
+            let quorum = controller.handle().quorum_server().expect("a controller");
+            quorum.shut_down_controller().await;
+            let stopped = task::spawn_blocking(|| controller.stop());
+            let stopped = test_clock::finish("the controller's threads end", stopped).await;
+            stopped.expect("no panic");
+        });
+        // Its tasks are on the cluster's runtime, so they do not end with its threads.
+        self.run_for(LATENCY);
     }
 
     pub(super) fn backup(&self, id: i32) -> TempDir {
@@ -465,8 +442,7 @@ impl Cluster {
     /// Waits until a node has failed, and returns why.
     pub(super) fn until_failed(&self, id: i32) -> Arc<str> {
         let (controller, _) = self.nodes[&id].running.as_ref().expect("it runs");
-        let failed = async { tokio::time::timeout(TIMEOUT, controller.until_failed()).await };
-        self.block_on(failed).expect("it fails")
+        self.block_on(controller.until_failed())
     }
 
     /// Cuts a node off, both ways.
@@ -515,7 +491,7 @@ impl Cluster {
     /// The active controller, when there is one.
     pub(super) fn leader(&self) -> i32 {
         let mut found = None;
-        wait_until("one controller is active", || {
+        self.wait_until("one controller is active", || {
             found = self.active().first().copied();
             found.is_some()
         });
@@ -525,22 +501,18 @@ impl Cluster {
     /// The active controller among the others.
     pub(super) fn leader_but(&self, old: i32) -> i32 {
         let mut found = None;
-        wait_until("another controller is active", || {
+        self.wait_until("another controller is active", || {
             found = self.active().into_iter().find(|id| *id != old);
             found.is_some()
         });
         found.expect("waited for")
     }
 
-    pub(super) fn block_on<F: Future>(&self, future: F) -> F::Output {
-        self.runtime.block_on(future)
-    }
-
-    /// Has the active controller make a topic, and returns that node. Asks again as a client would, because on a busy
-    /// machine a leader may lose its lease at any moment.
+    /// Has the active controller make a topic, and returns that node. Asks again as a client would, because a leader
+    /// may be about to lose its lease.
     pub(super) fn create(&self, name: &str) -> i32 {
         let mut leader = 0;
-        wait_until("the topic is created", || {
+        self.wait_until("the topic is created", || {
             leader = self.leader();
             match self.create_at(leader, name) {
                 Ok(()) => true,
@@ -553,12 +525,12 @@ impl Cluster {
 
     /// Asks a node once to make a topic.
     pub(super) fn create_at(&self, id: i32, name: &str) -> Result<(), ControllerError> {
-        self.runtime.block_on(create(self.handle(id), name))
+        self.block_on(create(self.handle(id), name))
     }
 
     /// Waits until all that run have these topics and no others, and checks that their logs are the same.
     pub(super) fn until_alike(&self, names: &[&str]) {
-        wait_until("all have the same topics", || {
+        self.wait_until("all have the same topics", || {
             self.running()
                 .into_iter()
                 .all(|id| topics(&self.handle(id).image()) == names)
@@ -569,9 +541,9 @@ impl Cluster {
     /// Every node has the same records, and each epoch one leader.
     fn check_logs(&self) {
         let nodes = self.running();
-        // Only up to this end: an election on a busy machine may append more at any moment.
+        // Only up to this end: an election may append more at any moment.
         let mut end = 0;
-        wait_until("all logs end alike", || {
+        self.wait_until("all logs end alike", || {
             let ends = Vec::from_iter(
                 nodes
                     .iter()
@@ -606,6 +578,15 @@ impl Cluster {
                 records(*id) == first,
                 "node {id} has other records than the first"
             );
+        }
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        // A second panic would abort all tests.
+        if !std::thread::panicking() {
+            self.stop_all();
         }
     }
 }

@@ -1,8 +1,6 @@
 //! Controllers are added, removed and replaced.
 
-use std::time::Duration;
-
-use super::support::{Cluster, Trap, wait_until};
+use super::support::{Cluster, SEVERAL_ELECTIONS, Trap};
 use crate::VoterChangeError;
 use crate::quorum::member::Membership;
 
@@ -37,8 +35,7 @@ fn two_empty_nodes_wait_for_the_one_with_data() {
     let mut cluster = cluster_of(&[1]);
     cluster.kill(1);
     cluster.run_with(&[2, 3], THREE);
-    // Time for several elections.
-    std::thread::sleep(Duration::from_secs(2));
+    cluster.run_for(SEVERAL_ELECTIONS);
     assert_eq!(cluster.handle(2).image().offset(), -1);
     cluster.run_with(&[1], THREE);
     assert_quorum(cluster, THREE);
@@ -90,11 +87,7 @@ fn a_dead_voter_is_replaced_and_only_follows_when_it_is_back() {
 
 #[test]
 fn a_backup_from_before_the_growth_does_not_lead_alone() {
-    // Short timeouts would cut the wait for a veto short on a busy machine.
-    let mut cluster = Cluster::stopped(|settings| {
-        settings.quorum.election_timeout = Duration::from_secs(2);
-        settings.quorum.fetch_timeout = Duration::from_secs(4);
-    });
+    let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1], &[]);
     cluster.create("a");
     cluster.stop_all();
@@ -126,19 +119,14 @@ fn kill_at(steps: &[fn(&Membership) -> bool], from: &[i32], change: fn(&mut Clus
         cluster.until_alike(&["a"]);
         assert_quorum(cluster, &to);
     };
-    // A run mostly waits for timeouts.
-    std::thread::scope(|scope| {
-        for &matches in steps {
-            for is_delivered in [false, true] {
-                scope.spawn(move || {
-                    run(Trap {
-                        matches,
-                        is_delivered,
-                    })
-                });
-            }
+    for &matches in steps {
+        for is_delivered in [false, true] {
+            run(Trap {
+                matches,
+                is_delivered,
+            });
         }
-    });
+    }
 }
 
 fn has_learner(membership: &Membership) -> bool {
@@ -208,7 +196,7 @@ fn requests_change_the_voters_and_a_stale_list_undoes_nothing() {
         cluster.format(id, &[]);
         cluster.restart(id);
         cluster.until_alike(&["a"]);
-        wait_until("it is added", || cluster.add(id).is_ok());
+        cluster.wait_until("it is added", || cluster.add(id).is_ok());
     }
     cluster.stop_all();
     for id in THREE {
@@ -234,7 +222,7 @@ fn requests_change_the_voters_and_a_stale_list_undoes_nothing() {
 
 #[test]
 fn only_a_request_that_waits_for_no_commit_succeeds_without_one() {
-    let run = |ack_when_committed: bool| {
+    for ack_when_committed in [false, true] {
         let mut cluster = Cluster::stopped(|_| {});
         cluster.run_with(&[1], &[1]);
         cluster.create("a");
@@ -253,11 +241,7 @@ fn only_a_request_that_waits_for_no_commit_succeeds_without_one() {
         cluster.until_voters(&[1, 2]);
         cluster.create("b");
         cluster.until_alike(&["a", "b"]);
-    };
-    std::thread::scope(|scope| {
-        scope.spawn(|| run(false));
-        scope.spawn(|| run(true));
-    });
+    }
 }
 
 #[test]

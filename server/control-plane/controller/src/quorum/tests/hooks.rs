@@ -3,8 +3,29 @@
 use crate::QuorumServer;
 use crate::quorum::disk_space::tests::FullDisk;
 use crate::quorum::member::Membership;
+use crate::quorum::{Quorum, QuorumEvent};
+
+impl Quorum {
+    /// Does the waiting of [`Quorum::stop`] without blocking the thread, which would hold a simulated clock that Raft
+    /// may need in order to end.
+    pub(crate) async fn shut_down(&mut self) {
+        self.abandon();
+        self.server.until_shut_down().await;
+    }
+}
 
 impl QuorumServer {
+    /// Does the same for [`crate::Controller::stop`].
+    pub(in crate::quorum) async fn shut_down_controller(&self) {
+        self.node.report(QuorumEvent::Stop);
+        self.until_shut_down().await;
+    }
+
+    async fn until_shut_down(&self) {
+        let mut raft = self.raft.clone();
+        while raft.changed().await.is_ok() {}
+    }
+
     /// How much of the quorum's log is on disk for sure.
     pub(in crate::quorum) fn synced(&self) -> u64 {
         self.node.store.synced()

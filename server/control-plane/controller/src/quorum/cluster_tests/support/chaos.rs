@@ -10,9 +10,10 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
     });
     let mut answered = BTreeSet::new();
     let (mut number, mut faults) = (0, 0);
-    let began = Instant::now();
-    let mut next_fault = Instant::now() + Duration::from_secs(2);
-    while began.elapsed() < duration {
+    let began = cluster.now();
+    let mut next_fault = cluster.now() + Duration::from_secs(5);
+    while cluster.now() < began + duration {
+        cluster.run_for(Duration::from_millis(random.u64(1..40)));
         let running = cluster.running();
         let active = cluster.active();
         let node = if active.is_empty() {
@@ -24,10 +25,8 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
         number += 1;
         if cluster.create_at(node, &name).is_ok() {
             answered.insert(name);
-        } else {
-            std::thread::sleep(Duration::from_millis(10));
         }
-        if Instant::now() < next_fault {
+        if cluster.now() < next_fault {
             continue;
         }
         faults += 1;
@@ -46,7 +45,7 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
                 }
             }
         }
-        next_fault = Instant::now() + Duration::from_millis(200 + random.u64(..1500));
+        next_fault = cluster.now() + Duration::from_millis(random.u64(500..4250));
     }
     cluster.heal();
     for id in NODES {
@@ -55,7 +54,7 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
         }
     }
     cluster.create("zz-last");
-    wait_until("all have the last topic", || {
+    cluster.wait_until("all have the last topic", || {
         NODES
             .into_iter()
             .all(|id| cluster.handle(id).image().topic("zz-last").is_some())

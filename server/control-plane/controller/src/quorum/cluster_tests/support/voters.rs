@@ -116,7 +116,9 @@ impl Cluster {
 
     fn change(&self, change: VoterChange) -> Result<(), VoterChangeError> {
         let mut is_repeated = false;
+        let deadline = self.now() + TIMEOUT;
         loop {
+            assert!(self.now() < deadline, "no leader takes the change");
             let server = self
                 .handle(self.leader())
                 .quorum_server()
@@ -131,12 +133,13 @@ impl Cluster {
                 }
                 outcome => return outcome,
             }
+            self.run_for(LATENCY);
         }
     }
 
     /// Waits until all that run have these voters.
     pub(crate) fn until_voters(&self, ids: &[i32]) {
-        wait_until(&format!("the voters are {ids:?}"), || {
+        self.wait_until(&format!("the voters are {ids:?}"), || {
             self.running().into_iter().all(|id| {
                 let voters = self.handle(id).quorum().voters();
                 voters.iter().map(|voter| &voter.id).eq(ids)
@@ -149,6 +152,6 @@ impl Cluster {
     }
 
     pub(crate) fn until_trapped(&self) {
-        wait_until("the step is taken", || self.trap.lock().is_none());
+        self.wait_until("the step is taken", || self.trap.lock().is_none());
     }
 }

@@ -13,7 +13,7 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
     let began = cluster.now();
     let mut next_fault = cluster.now() + Duration::from_secs(5);
     while cluster.now() < began + duration {
-        cluster.run_for(Duration::from_millis(random.u64(1..40)));
+        cluster.run_for(Duration::from_millis(random.u64(1..100)));
         let running = cluster.running();
         let active = cluster.active();
         let node = if active.is_empty() {

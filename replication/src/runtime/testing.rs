@@ -258,9 +258,7 @@ pub(super) struct GatedDisk {
 impl highwater_host::Host for GatedDisk {
     fn sync_data(&self, _: &std::fs::File) -> std::io::Result<()> {
         self.syncs.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
-        while self.gate.try_lock().is_err() {
-            std::thread::sleep(std::time::Duration::from_millis(1));
-        }
+        test_kit::wait::until("the gate opens", || self.gate.try_lock().is_ok());
         self.error.lock().take().map_or(Ok(()), Err)
     }
 }

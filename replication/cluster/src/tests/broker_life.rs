@@ -1,5 +1,7 @@
 //! Fencing, unfencing, controlled shutdown, unregistration and lost directories: scenarios A4, A7.
 
+use std::time::Duration;
+
 use super::super::broker_changes::{
     begin_controlled_shutdown, fence_broker, take_directories_offline, unfence_broker,
     unregister_broker,
@@ -304,23 +306,36 @@ fn a_broker_of_an_earlier_run_is_not_unfenced() {
 
 #[test]
 fn ten_thousand_partitions_move_in_one_pass() {
+    let [few, many] = [100, 10_000].map(cost_of_a_restart);
+    // One pass costs about 100 times as much, and a pass for each partition 10,000 times.
+    assert!(many < few * 2_000, "{many:?} against {few:?}");
+}
+
+/// The processor time that it takes to restart and unfence the only broker of so many partitions.
+fn cost_of_a_restart(partitions: usize) -> Duration {
     let image = cluster_of(&[1]);
-    let assignments = vec![&[1][..]; 10_000];
+    let assignments = vec![&[1][..]; partitions];
     let image = with_replicas_in_topics(&image, &assignments, 10);
-    let began = std::time::Instant::now();
+    let before = processor_time();
     let image = restart(&image, 1, None);
     let image = unfence(&image, 1);
-    let took = began.elapsed();
-    assert_eq!(
-        image
-            .partition("t-9", 999)
-            .expect("a partition")
-            .leader_epoch
-            .0,
-        2
-    );
-    // Far more than it takes even unoptimized: what is asserted is that it is not quadratic.
-    assert!(took.as_secs() < 20, "{took:?}");
+    let cost = processor_time() - before;
+    let last = image.partition("t-9", partitions as i32 / 10 - 1);
+    assert_eq!(last.expect("a partition").leader_epoch.0, 2);
+    cost
+}
+
+/// For how long this thread has run, which leaves out the time that a busy machine gave to others.
+#[allow(unsafe_code, reason = "the standard library has no such clock")]
+fn processor_time() -> Duration {
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: the call only writes to `time`, which outlives it.
+    let status = unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    assert_eq!(status, 0, "{}", std::io::Error::last_os_error());
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 fn with_replicas_in_topics(

@@ -68,7 +68,9 @@ async fn run(fixture: &Fixture, answers: Vec<Answer>, requests: usize) -> Arc<Co
     tokio::select! {
         biased;
         () = queue.run(channel) => unreachable!("it runs for ever"),
-        () = asked => {}
+        asked = tokio::time::timeout(test_clock::PATIENCE, asked) => {
+            asked.expect("the controller gets its requests");
+        }
     }
     controller
 }

@@ -1,6 +1,7 @@
 //! Compaction of a log on disk; what becomes of a single batch is tested where that is decided.
 
 use std::collections::BTreeMap;
+use std::fs::{File, OpenOptions};
 
 use proptest::prelude::*;
 
@@ -346,7 +347,7 @@ fn a_pass_keeps_to_its_rate_and_ends_when_told() {
     let slow = Throttle::new(1.0);
     std::thread::scope(|scope| {
         let compacting = scope.spawn(|| log.compact(&dirty, 1 << 20, &slow, NOW_MS));
-        std::thread::sleep(std::time::Duration::from_millis(50));
+        slow.until_one_sleeps();
         slow.stop();
         let stopped = compacting.join().expect("no panic");
         assert!(matches!(stopped, Err(CompactionError::Stopped)));
@@ -362,23 +363,28 @@ fn a_pass_keeps_to_its_rate_and_ends_when_told() {
     append_and_stop_while_writing(&log, &fixture);
 }
 
+/// Stops its throttle as soon as compaction opens a new segment.
+struct StopAtNewSegment(Arc<Throttle>);
+
+impl highwater_host::Host for StopAtNewSegment {
+    fn open(&self, path: &Path, options: &OpenOptions) -> std::io::Result<File> {
+        if path.extension().is_some_and(|it| it == "cleaned") {
+            self.0.stop();
+        }
+        options.open(path)
+    }
+}
+
 fn append_and_stop_while_writing(log: &Log, fixture: &Fixture) {
     for round in 0..40u8 {
         append(log, &keyed(&[(round % 20, Some(round))])).expect("appended");
     }
     let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     let before = table(log);
-    let throttle = Throttle::new(log.size_in_bytes() as f64);
-    std::thread::scope(|scope| {
-        let compacting = scope.spawn(|| log.compact(&dirty, 1 << 20, &throttle, NOW_MS));
-        while files(&fixture.dir(), ".cleaned").is_empty() {
-            assert!(!compacting.is_finished());
-            std::thread::sleep(std::time::Duration::from_millis(1));
-        }
-        throttle.stop();
-        let stopped = compacting.join().expect("no panic");
-        assert!(matches!(stopped, Err(CompactionError::Stopped)));
-    });
+    let throttle = Arc::new(Throttle::new(f64::MAX));
+    let _entered = highwater_host::enter(Arc::new(StopAtNewSegment(Arc::clone(&throttle))));
+    let stopped = log.compact(&dirty, 1 << 20, &throttle, NOW_MS);
+    assert!(matches!(stopped, Err(CompactionError::Stopped)));
     assert!(files(&fixture.dir(), ".cleaned").is_empty());
     assert_eq!(table(log), before);
 }

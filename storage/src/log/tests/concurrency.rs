@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use test_kit::wait::PATIENCE;
+
 use super::*;
 use crate::errors::ReadError;
 use crate::log_config::CleanupPolicy;
@@ -10,7 +12,9 @@ use crate::record_batch::verify_crc;
 /// Reads all over the log until `is_over`; gives how many batches it has looked at.
 fn read_until(log: &Log, is_over: &AtomicBool, seed: i64) -> usize {
     let (mut seen, mut random) = (0, fastrand::Rng::with_seed(seed.unsigned_abs()));
+    let began = std::time::Instant::now();
     while !is_over.load(Ordering::Relaxed) || seen == 0 {
+        assert!(seen > 0 || began.elapsed() < PATIENCE, "no batch is read");
         let (start, end) = (log.log_start_offset(), log.log_end_offset());
         let bound = log.high_watermark();
         let offset = start + random.i64(0..(end - start).max(1));
@@ -94,8 +98,10 @@ fn readers_see_sound_batches_whatever_the_writer_does() {
                 scope.spawn(move || read_until(log, is_over, seed))
             })
             .collect();
-        write(&log);
+        // The readers must end even if the writer panics.
+        let written = scope.spawn(|| write(&log)).join();
         is_over.store(true, Ordering::Relaxed);
+        written.expect("no panic");
         for reader in readers {
             assert!(reader.join().expect("no panic") > 0);
         }

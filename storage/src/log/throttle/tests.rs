@@ -1,4 +1,30 @@
+use std::sync::Arc;
+use std::thread;
+
+use test_kit::wait::until;
+
 use super::*;
+
+impl Throttle {
+    /// Waits until a thread is in debt. That thread gives up the lock only to sleep.
+    pub(in crate::log) fn until_one_sleeps(&self) {
+        until("a thread pays", || {
+            self.state.lock().paid_at > Instant::now()
+        });
+    }
+}
+
+/// Pays for a day at 1 byte a second, and returns the outcome once `release` has ended the sleep.
+fn pay_until(throttle: &Arc<Throttle>, release: fn(&Throttle)) -> Result<(), Stopped> {
+    throttle.set_rate(1.0);
+    let shared = Arc::clone(throttle);
+    let paying = thread::spawn(move || shared.pay(1 << 20));
+    throttle.until_one_sleeps();
+    assert!(!paying.is_finished());
+    release(throttle);
+    until("the thread wakes up", || paying.is_finished());
+    paying.join().expect("no panic")
+}
 
 #[test]
 fn bytes_take_the_time_that_the_rate_says() {
@@ -19,25 +45,15 @@ fn bytes_take_the_time_that_the_rate_says() {
 #[test]
 fn without_a_limit_nothing_waits() {
     let throttle = Throttle::new(f64::MAX);
-    let began = Instant::now();
+    let paid_at = throttle.state.lock().paid_at;
     throttle.pay(usize::MAX).expect("goes on");
-    assert!(began.elapsed() < Duration::from_secs(5));
+    assert_eq!(throttle.state.lock().paid_at, paid_at, "nothing is owed");
 }
 
 #[test]
 fn a_higher_rate_and_the_end_are_not_waited_for() {
-    let throttle = Throttle::new(1.0);
-    std::thread::scope(|scope| {
-        let paying = scope.spawn(|| throttle.pay(1 << 20));
-        std::thread::sleep(Duration::from_millis(50));
-        assert!(!paying.is_finished());
-        throttle.set_rate(f64::MAX);
-        assert_eq!(paying.join().expect("no panic"), Ok(()));
-        throttle.set_rate(1.0);
-        let paying = scope.spawn(|| throttle.pay(1 << 20));
-        std::thread::sleep(Duration::from_millis(50));
-        throttle.stop();
-        assert_eq!(paying.join().expect("no panic"), Err(Stopped));
-        assert_eq!(throttle.pay(0), Err(Stopped));
-    });
+    let throttle = Arc::new(Throttle::new(1.0));
+    assert_eq!(pay_until(&throttle, |it| it.set_rate(f64::MAX)), Ok(()));
+    assert_eq!(pay_until(&throttle, Throttle::stop), Err(Stopped));
+    assert_eq!(throttle.pay(0), Err(Stopped));
 }

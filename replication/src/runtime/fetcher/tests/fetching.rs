@@ -242,6 +242,7 @@ async fn a_log_that_cannot_be_written_is_told() {
 
 #[tokio::test]
 async fn a_follower_acknowledges_nothing_before_its_flush_however_long_that_takes() {
+    test_clock::step_by(Duration::from_millis(5));
     let pair = Pair::new();
     pair.following.context.configure(ReplicaSettings {
         replica_fetch_wait_max_ms: 10,
@@ -252,10 +253,10 @@ async fn a_follower_acknowledges_nothing_before_its_flush_however_long_that_take
     let (disk, _entered) = pair.following.flush_on_gated_disk();
     let held = disk.gate.lock().await;
     pair.follow(1);
-    pair.until(|| disk.syncs.load(Ordering::SeqCst) > 0).await;
+    test_clock::until("a sync begins", || disk.syncs.load(Ordering::SeqCst) > 0).await;
     // Longer than the fetcher waits for a flush.
     tokio::time::sleep(Duration::from_millis(500)).await;
     assert_eq!((pair.requests(), pair.leading.high_watermark()), (1, 0));
     drop(held);
-    pair.until(|| pair.leading.high_watermark() == 3).await;
+    test_clock::until("all is committed", || pair.leading.high_watermark() == 3).await;
 }

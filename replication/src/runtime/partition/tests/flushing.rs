@@ -3,10 +3,10 @@
 use std::pin::pin;
 use std::sync::atomic::Ordering::SeqCst;
 use std::task::{Context, Waker};
-use std::time::Duration;
 
 use highwater_storage::record_batch::Effort;
 use highwater_storage::{AppendOrigin, TxnCheck};
+use test_clock::{finish, until};
 
 use super::*;
 use crate::runtime::commit_wait::CommitWait;
@@ -37,10 +37,8 @@ fn leading(isr: &[BrokerId]) -> Fixture {
     fixture
 }
 
-async fn until(is_reached: impl Fn() -> bool) {
-    while !is_reached() {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
+async fn outcome(wait: &CommitWait) -> Result<(), PartitionError> {
+    finish("the producer is answered", wait.committed()).await
 }
 
 #[tokio::test]
@@ -49,7 +47,7 @@ async fn appends_go_on_during_a_sync_and_the_next_sync_answers_them_all() {
     let (disk, _entered) = fixture.flush_on_gated_disk();
     let held = disk.gate.lock().await;
     let mut waits = vec![produce(&fixture, Acks::All)];
-    until(|| disk.syncs.load(SeqCst) == 1).await;
+    until("a sync begins", || disk.syncs.load(SeqCst) == 1).await;
     for acks in [Acks::All, Acks::Leader].repeat(10) {
         waits.push(produce(&fixture, acks));
     }
@@ -57,9 +55,9 @@ async fn appends_go_on_during_a_sync_and_the_next_sync_answers_them_all() {
     assert_eq!(fixture.high_watermark(), 1, "no consumer sees them");
     drop(held);
     for wait in waits {
-        wait.committed().await.unwrap();
+        outcome(&wait).await.unwrap();
     }
-    until(|| fixture.high_watermark() == 22).await;
+    until("all is committed", || fixture.high_watermark() == 22).await;
     assert_eq!(disk.syncs.load(SeqCst), 2);
 }
 
@@ -75,8 +73,8 @@ async fn followers_get_a_batch_before_its_sync_but_do_not_commit_it() {
     assert!(is_waiting(&all));
     let leader = produce(&fixture, Acks::Leader);
     drop(held);
-    all.committed().await.unwrap();
-    leader.committed().await.expect("it needs no follower");
+    outcome(&all).await.unwrap();
+    outcome(&leader).await.expect("it needs no follower");
     assert_eq!(fixture.high_watermark(), 2);
 }
 
@@ -89,7 +87,7 @@ async fn a_failed_sync_fails_all_who_wait_and_commits_nothing() {
     let waits = [Acks::All, Acks::Leader].map(|acks| produce(&fixture, acks));
     drop(held);
     for wait in waits {
-        let failed = wait.committed().await;
+        let failed = outcome(&wait).await;
         assert!(
             matches!(failed, Err(PartitionError::Storage(_))),
             "{failed:?}"
@@ -106,7 +104,7 @@ async fn a_leader_that_is_deposed_during_the_sync_acknowledges_nothing() {
     let wait = produce(&fixture, Acks::Leader);
     fixture.become_as(leadership(Some(B2), 2, 2, &[B1, B2]));
     drop(held);
-    let failed = wait.committed().await;
+    let failed = outcome(&wait).await;
     assert!(
         matches!(failed, Err(PartitionError::NotLeader { .. })),
         "{failed:?}"
@@ -119,14 +117,17 @@ async fn a_sync_that_a_producer_waits_for_is_a_call_for_the_watchdog() {
     let (disk, _entered) = fixture.flush_on_gated_disk();
     let held = disk.gate.lock().await;
     let wait = produce(&fixture, Acks::Leader);
-    until(|| disk.syncs.load(SeqCst) > 0).await;
+    until("a sync begins", || disk.syncs.load(SeqCst) > 0).await;
     for _ in 0..2 {
         fixture.logs.look_at_calls(1);
     }
     assert!(fixture.logs.hangs());
     drop(held);
-    wait.committed().await.unwrap();
-    until(|| !fixture.logs.look_at_calls(1).is_empty()).await;
+    outcome(&wait).await.unwrap();
+    until("the call ends", || {
+        !fixture.logs.look_at_calls(1).is_empty()
+    })
+    .await;
     assert!(!fixture.logs.hangs());
 }
 
@@ -146,7 +147,7 @@ async fn a_turn_commits_what_something_else_has_flushed() {
     let (disk, _entered) = fixture.flush_on_gated_disk();
     let held = disk.gate.lock().await;
     let first = produce(&fixture, Acks::All);
-    until(|| disk.syncs.load(SeqCst) == 1).await;
+    until("a sync begins", || disk.syncs.load(SeqCst) == 1).await;
     let second = produce(&fixture, Acks::All);
     {
         // The first turn stands before the high watermark while a sweep flushes the second batch.
@@ -154,8 +155,8 @@ async fn a_turn_commits_what_something_else_has_flushed() {
         drop(held);
         fixture.partition.log().flush().unwrap();
     }
-    first.committed().await.unwrap();
-    second.committed().await.unwrap();
+    outcome(&first).await.unwrap();
+    outcome(&second).await.unwrap();
     assert_eq!(fixture.high_watermark(), 3);
 }
 
@@ -175,14 +176,14 @@ async fn a_flush_that_leaves_the_log_online_fails_those_who_wait_and_is_tried_ag
     let wait = produce(&fixture, Acks::All);
     std::fs::create_dir(&obstacle).unwrap();
     drop(held);
-    let failed = wait.committed().await;
+    let failed = outcome(&wait).await;
     assert!(
         matches!(failed, Err(PartitionError::Storage(_))),
         "{failed:?}"
     );
     assert_eq!(fixture.high_watermark(), 1);
     std::fs::remove_dir(obstacle).unwrap();
-    until(|| fixture.high_watermark() == 2).await;
+    until("all is committed", || fixture.high_watermark() == 2).await;
 }
 
 #[tokio::test]
@@ -200,7 +201,7 @@ async fn an_only_replica_acknowledges_nothing_that_it_does_not_show() {
     let behind_it = produce(&fixture, Acks::Leader);
     assert!(is_waiting(&due) && is_waiting(&behind_it));
     drop(held);
-    behind_it.committed().await.unwrap();
+    outcome(&behind_it).await.unwrap();
     assert_eq!(fixture.high_watermark(), 3);
 }
 
@@ -215,13 +216,13 @@ async fn a_flush_whose_segment_is_deleted_meanwhile_is_made_again() {
     });
     let held = disk.gate.lock().await;
     let wait = produce(&fixture, Acks::All);
-    until(|| disk.syncs.load(SeqCst) == 1).await;
+    until("a sync begins", || disk.syncs.load(SeqCst) == 1).await;
     log.follow_log_start_offset(1).unwrap();
     // Another thread, whose disk is not held up.
     std::thread::scope(|scope| drop(scope.spawn(|| fixture.logs.run_retention(NOW_MS))));
     assert_eq!(log.segment_count(), 1);
     drop(held);
-    wait.committed().await.unwrap();
+    outcome(&wait).await.unwrap();
 }
 
 #[tokio::test]
@@ -236,6 +237,6 @@ async fn acks_1_does_not_wait_for_a_replica_that_is_added_during_its_flush() {
     let wait = produce(&fixture, Acks::Leader);
     fixture.become_as(leadership(Some(B1), 1, 2, &[B1]));
     drop(held);
-    wait.committed().await.unwrap();
+    outcome(&wait).await.unwrap();
     assert_eq!(fixture.high_watermark(), 0);
 }

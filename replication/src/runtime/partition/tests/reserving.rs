@@ -4,16 +4,14 @@ use std::fs::File;
 use std::io::{self, IoSlice, Write};
 use std::ops::Range;
 use std::sync::mpsc;
-use std::time::Duration;
 
 use highwater_host::fs::Space;
 use highwater_host::{Host, task};
 use highwater_storage::log_manager::UpkeepSettings;
 use parking_lot::Mutex;
+use test_kit::wait::PATIENCE;
 
 use super::*;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// As on ext4, a write waits for a reservation. That lasts until the test ends it.
 struct SlowReservation {
@@ -75,7 +73,7 @@ fn an_append_that_waits_for_a_reservation_holds_up_no_other_connection() {
         begun.send(()).expect("the test listens");
         fixture.append(1, Acks::Leader).expect("appended");
     });
-    has_begun.recv().expect("an append");
+    has_begun.recv_timeout(PATIENCE).expect("an append");
     runtime.spawn(async move { end.send(()) });
     runtime.block_on(upkeep).expect("reserved");
     runtime.block_on(producer).expect("appended");

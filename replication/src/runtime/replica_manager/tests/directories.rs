@@ -3,6 +3,9 @@
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use test_kit::wait;
 
 use super::*;
 use crate::cluster::assign_dirs::assign_replicas_to_dirs;
@@ -77,8 +80,8 @@ async fn a_leader_whose_log_fails_hands_over_and_nothing_committed_is_lost() {
     ));
 }
 
-/// Stops each write until the test has met it at the barrier twice.
-struct HangingWrite(std::sync::Barrier);
+/// Raises its flag at each write, and stops the write until the test has lowered it.
+struct HangingWrite(AtomicBool);
 
 impl highwater_host::Host for HangingWrite {
     fn write_vectored_at(
@@ -87,8 +90,8 @@ impl highwater_host::Host for HangingWrite {
         parts: &[std::io::IoSlice<'_>],
         position: u64,
     ) -> std::io::Result<usize> {
-        self.0.wait();
-        self.0.wait();
+        self.0.store(true, SeqCst);
+        wait::until("the write may go on", || !self.0.load(SeqCst));
         let bytes = Vec::from_iter(parts.iter().flat_map(|part| part.iter().copied()));
         std::os::unix::fs::FileExt::write_at(file, &bytes, position)
     }
@@ -109,19 +112,19 @@ async fn a_broker_asks_to_be_fenced_for_as_long_as_an_append_hangs() {
     watch(replicas);
     assert!(!replicas.wants_fence());
 
-    let disk = Arc::new(HangingWrite(std::sync::Barrier::new(2)));
+    let disk = Arc::new(HangingWrite(AtomicBool::new(false)));
     let (host, partition) = (Arc::clone(&disk), cluster.partition(B1));
     let append = std::thread::spawn(move || {
         let _entered = highwater_host::enter(host);
         let (records, origin) = (batch(0, -1, 1), AppendOrigin::Client);
         drop(partition.append_as_leader(&records, Acks::All, origin, clock::now_ms()));
     });
-    disk.0.wait();
+    wait::until("the write begins", || disk.0.load(SeqCst));
     // Neither may wait for the partition's lock.
     watch(replicas);
     assert!(replicas.wants_fence());
 
-    disk.0.wait();
+    disk.0.store(false, SeqCst);
     append.join().unwrap();
     watch(replicas);
     assert!(!replicas.wants_fence());

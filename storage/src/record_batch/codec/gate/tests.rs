@@ -1,6 +1,8 @@
 use std::sync::mpsc;
 use std::thread;
 
+use test_kit::wait::{PATIENCE, until};
+
 use super::*;
 
 const LARGE: usize = 16 << 20;
@@ -34,11 +36,13 @@ fn decoders_pass_in_the_order_in_which_they_came() {
             let _turn = GATE.pass(Lane::Slow, LARGE, true);
             passed.send(place).unwrap();
         });
-        while GATE.state.lock().lanes[Lane::Slow as usize].come <= place {
-            thread::yield_now();
-        }
+        until("the decoder queues", || {
+            GATE.state.lock().lanes[Lane::Slow as usize].come > place
+        });
     }
-    drop((first, passed));
-    assert_eq!(Vec::from_iter(order), Vec::from_iter(1..=8));
+    drop(first);
+    for place in 1..=8 {
+        assert_eq!(order.recv_timeout(PATIENCE), Ok(place));
+    }
     assert_eq!(GATE.state.lock().waits, 8);
 }

@@ -24,6 +24,7 @@ use kafka_protocol::messages::{
     TopicName,
 };
 use parking_lot::Mutex;
+use test_clock::{Hold, PATIENCE, finish, step_by, until};
 use uuid::Uuid;
 
 use super::auto_topics::{AutoTopicCreation, AutoTopicError};
@@ -58,7 +59,7 @@ async fn fixture(answer: impl Fn(&Received) -> Option<Vec<u8>> + Send + Sync + '
     let config = ClientConfig::named("test");
     let channels = ControllerChannels::new(NODE_ID, handle.active_controller(), local, config);
     Fixture {
-        channel: channels.channel("test", Duration::from_secs(20)),
+        channel: channels.channel("test", PATIENCE),
         _fake: fake,
         _node: node,
         handle,
@@ -184,9 +185,7 @@ async fn described_topics_are_asked_for_once_and_a_refusal_is_kept() {
     topics.create_described(vec![topic("made", -1), topic("refused", 3)], rest);
     assert!(!topics.is_due("made"));
     topics.create_described(vec![topic("made", -1)], rest);
-    while !topics.is_due("made") {
-        tokio::task::yield_now().await;
-    }
+    until("the answer is in", || topics.is_due("made")).await;
     assert_eq!(*asked.lock(), [topic("made", -1), topic("refused", 3)]);
     assert_eq!(topics.last_error("made"), None);
     assert_eq!(topics.last_error("refused"), Some("too few brokers".into()));
@@ -211,15 +210,11 @@ async fn all_who_ask_for_a_topic_wait_until_its_records_arrive_but_not_for_ever(
     let not_waiting = AutoTopicCreation::new(fixture.channel.clone(), config());
     not_waiting.ensure("first").await.unwrap();
 
-    // A paused clock does not jump while a blocking task runs.
     tokio::time::pause();
-    let (hold_clock, held) = std::sync::mpsc::channel::<()>();
-    tokio::task::spawn_blocking(move || held.recv());
+    let hold_clock = Hold::new(&tokio::runtime::Handle::current());
     let waiting =
         ["orders", "orders", "lost"].map(|name| tokio::spawn(topics.create_and_wait(&[name])));
-    while requests.load(Ordering::Relaxed) < 3 {
-        tokio::task::yield_now().await;
-    }
+    until("three requests", || requests.load(Ordering::Relaxed) >= 3).await;
     // Answers come in order, so those before this one are in.
     not_waiting.ensure("last").await.unwrap();
     assert!(!waiting.iter().any(|task| task.is_finished()));
@@ -232,15 +227,18 @@ async fn all_who_ask_for_a_topic_wait_until_its_records_arrive_but_not_for_ever(
     let (image, delta) = publisher.image().apply(&[record.into()], 0, 1).unwrap();
     publisher.publish(&Arc::new(image), &delta);
     let [first, second, lost] = waiting;
-    first.await.unwrap();
-    second.await.unwrap();
+    for task in [first, second] {
+        finish("the topic is seen", task).await.unwrap();
+    }
     assert!(!lost.is_finished());
     drop(hold_clock);
-    lost.await.unwrap();
+    let ended = tokio::time::timeout(PATIENCE, lost).await;
+    ended.expect("it gives up").unwrap();
 }
 
 #[tokio::test]
 async fn a_controller_is_registered_with_each_that_does_not_know_it() {
+    step_by(Duration::from_millis(5));
     let registrations = Arc::new(AtomicI64::new(0));
     let fixture = fixture({
         let registrations = Arc::clone(&registrations);
@@ -306,23 +304,16 @@ async fn a_controller_is_registered_with_each_that_does_not_know_it() {
     until(3).await;
     // Its registration was not in what the next one had.
     tokio::time::sleep(Duration::from_millis(50)).await;
-    tokio::time::pause();
     next_epoch();
-    // The clock moves by a second at most, so the cause is the new epoch and not the timer.
-    for _ in (0..1000).take_while(|_| registrations.load(Ordering::Relaxed) < 4) {
-        std::thread::sleep(Duration::from_millis(20));
-        tokio::time::advance(Duration::from_millis(1)).await;
-    }
-    tokio::time::resume();
+    // The timer is due only after 4 s, so the cause is the new epoch.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(registrations.load(Ordering::Relaxed), 4);
     let image = fixture.handle.image();
     let record = register_controller(registration);
     let (image, delta) = image.apply(&[record], 1, 1).unwrap();
     fixture._node.publisher.publish(&Arc::new(image), &delta);
-    // A new epoch would repeat a call whose response has not been read yet.
-    tokio::time::sleep(Duration::from_millis(50)).await;
     next_epoch();
-    tokio::time::sleep(Duration::from_millis(100)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(registrations.load(Ordering::Relaxed), 4);
     registering.abort();
 }

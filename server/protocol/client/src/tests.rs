@@ -15,6 +15,7 @@ use kafka_protocol::messages::{
     ProduceRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use test_clock::{finish, step_by, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -151,9 +152,7 @@ async fn a_request_that_nobody_waits_for_any_more_does_not_hold_up_the_others() 
     };
     let (first, second, third) = (spawn(), spawn(), spawn());
     // Each call is on its way, and the socket wakes the last that polled.
-    while client.in_flight() < 3 {
-        tokio::task::yield_now().await;
-    }
+    until("all three are sent", || client.in_flight() >= 3).await;
     third.abort();
     assert!(third.await.unwrap_err().is_cancelled());
     first.abort();
@@ -167,6 +166,7 @@ async fn a_request_that_nobody_waits_for_any_more_does_not_hold_up_the_others() 
 
 #[tokio::test]
 async fn further_requests_wait_when_enough_are_in_flight() {
+    step_by(Duration::from_millis(5));
     let permits = Arc::new(Semaphore::new(0));
     let node = holding_node(Arc::clone(&permits)).await;
     let client = Arc::new(client_with(node.port, |config| config.max_in_flight = 2));
@@ -176,12 +176,8 @@ async fn further_requests_wait_when_enough_are_in_flight() {
             tokio::spawn(async move { client.call(&BrokerHeartbeatRequest::default()).await })
         })
         .collect();
-    while client.in_flight() < 2 {
-        tokio::task::yield_now().await;
-    }
-    for _ in 0..20 {
-        tokio::task::yield_now().await;
-    }
+    until("two are sent", || client.in_flight() >= 2).await;
+    tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(client.in_flight(), 2);
     permits.add_permits(3);
     for call in calls {
@@ -212,6 +208,7 @@ async fn records_of_a_fetch_are_slices_of_the_response() {
 
 #[tokio::test]
 async fn a_late_response_closes_the_connection_and_the_next_request_makes_another() {
+    step_by(Duration::from_millis(5));
     let node = node(|received| match received.connection {
         0 => Some(Vec::new()),
         connection => {
@@ -284,9 +281,7 @@ async fn a_node_that_hung_up_while_nobody_was_waiting_is_connected_to_again() {
         assert_eq!(answered.unwrap().throttle_time_ms, 1, "a new connection");
         assert!(client.is_connected());
         node.hang_up();
-        while client.is_connected() {
-            tokio::task::yield_now().await;
-        }
+        until("the client notices", || !client.is_connected()).await;
     }
 }
 
@@ -350,6 +345,7 @@ async fn attempts_to_connect_back_off() {
 
 #[tokio::test]
 async fn a_connection_that_is_closed_at_its_first_request_is_followed_by_a_backoff() {
+    step_by(Duration::from_millis(5));
     let node = node(|_| None).await;
     let hour = Duration::from_secs(3600);
     let client = client_with(node.port, |config| {
@@ -359,7 +355,7 @@ async fn a_connection_that_is_closed_at_its_first_request_is_followed_by_a_backo
         .call(&BrokerHeartbeatRequest::default())
         .await
         .unwrap_err();
-    let again = tokio::time::timeout(Duration::from_millis(100), client.connect());
+    let again = tokio::time::timeout(Duration::from_secs(1), client.connect());
     assert!(again.await.is_err());
 }
 
@@ -371,9 +367,7 @@ async fn disconnecting_ends_what_waits() {
         let client = Arc::clone(&client);
         async move { client.call(&BrokerHeartbeatRequest::default()).await }
     });
-    while client.in_flight() == 0 {
-        tokio::task::yield_now().await;
-    }
+    until("the request is sent", || client.in_flight() > 0).await;
     client.disconnect("the node is another one now");
     let error = waiting.await.unwrap().unwrap_err();
     assert!(
@@ -397,7 +391,7 @@ async fn the_client_says_who_it_is() {
         Arc::new(ClientConfig::named(StrBytes::from_static_str("broker-7"))),
     );
     let calling = tokio::spawn(async move { named.call(&FetchRequest::default()).await });
-    let (mut stream, _) = listener.accept().await.unwrap();
+    let (mut stream, _) = finish("a connection", listener.accept()).await.unwrap();
     let length = stream.read_u32().await.unwrap();
     let mut frame = vec![0; length as usize];
     stream.read_exact(&mut frame).await.unwrap();
@@ -425,7 +419,10 @@ async fn a_request_that_reads_its_own_response_does_not_wake_its_task() {
     let mut cx = std::task::Context::from_waker(&waker);
     let mut call = Box::pin(client.call(&request));
     while call.as_mut().poll(&mut cx).map(Result::unwrap).is_pending() {
-        woken.0.acquire().await.unwrap().forget();
+        finish("a wake-up", woken.0.acquire())
+            .await
+            .unwrap()
+            .forget();
         woken.0.forget_permits(usize::MAX);
     }
     assert_eq!(woken.0.available_permits(), 0);

@@ -14,11 +14,11 @@ use kafka_protocol::messages::{
     ApiKey, BrokerHeartbeatRequest, BrokerHeartbeatResponse, CreateTopicsRequest,
     CreateTopicsResponse,
 };
+use test_clock::{PATIENCE, step_by, until};
 
 use super::*;
 
 const OWN_ID: i32 = 101;
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn controller(id: i32, epoch: i32, port: u16) -> Option<ControllerNode> {
     Some(ControllerNode {
@@ -69,14 +69,15 @@ async fn a_request_moves_on_to_the_controller_that_becomes_active() {
     let (asked_former, asked_new) = (Arc::default(), Arc::default());
     let former = heartbeat_node(ResponseError::NotController.code(), &asked_former).await;
     let new = heartbeat_node(ResponseError::RequestTimedOut.code(), &asked_new).await;
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     fixture.active.send_replace(controller(1, 1, former.port));
     let channel = fixture.channel.clone();
     let calling =
         tokio::spawn(async move { channel.call(&BrokerHeartbeatRequest::default()).await });
-    while asked_former.load(Ordering::Relaxed) < 2 {
-        tokio::task::yield_now().await;
-    }
+    until("the former is asked again", || {
+        asked_former.load(Ordering::Relaxed) >= 2
+    })
+    .await;
     fixture.active.send_replace(controller(2, 2, new.port));
     assert_eq!(
         calling.await.unwrap().unwrap().error_code,
@@ -87,24 +88,24 @@ async fn a_request_moves_on_to_the_controller_that_becomes_active() {
 
 #[tokio::test]
 async fn a_request_does_not_wait_for_a_controller_that_is_not_active_any_more() {
-    let silent = FakeNode::serving(&[(ApiKey::BrokerHeartbeat, 0, 1)], |_| {
+    step_by(Duration::from_millis(2));
+    let heard = Arc::new(AtomicUsize::new(0));
+    let count = Arc::clone(&heard);
+    let silent = FakeNode::serving(&[(ApiKey::BrokerHeartbeat, 0, 1)], move |_| {
+        count.fetch_add(1, Ordering::Relaxed);
         std::future::pending()
     })
     .await;
     let asked = Arc::default();
     let new = heartbeat_node(ResponseError::RequestTimedOut.code(), &asked).await;
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     fixture.active.send_replace(controller(1, 1, silent.port));
     let channel = fixture.channel.clone();
     let calling =
         tokio::spawn(async move { channel.call(&BrokerHeartbeatRequest::default()).await });
-    for _ in 0..20 {
-        tokio::task::yield_now().await;
-    }
+    until("it is asked", || heard.load(Ordering::Relaxed) > 0).await;
     fixture.active.send_replace(None);
-    for _ in 0..20 {
-        tokio::task::yield_now().await;
-    }
+    tokio::time::sleep(2 * RETRY_BACKOFF).await;
     assert!(!calling.is_finished(), "it may still answer");
     fixture.active.send_replace(controller(2, 2, new.port));
     assert_eq!(
@@ -115,15 +116,14 @@ async fn a_request_does_not_wait_for_a_controller_that_is_not_active_any_more() 
 
 #[tokio::test]
 async fn a_request_waits_until_a_controller_is_active() {
+    step_by(Duration::from_millis(2));
     let asked = Arc::default();
     let node = heartbeat_node(0, &asked).await;
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     let channel = fixture.channel.clone();
     let calling =
         tokio::spawn(async move { channel.call(&BrokerHeartbeatRequest::default()).await });
-    for _ in 0..20 {
-        tokio::task::yield_now().await;
-    }
+    tokio::time::sleep(2 * RETRY_BACKOFF).await;
     assert!(!calling.is_finished());
     fixture.active.send_replace(controller(1, 1, node.port));
     assert_eq!(calling.await.unwrap().unwrap().error_code, 0);
@@ -140,7 +140,7 @@ async fn a_connection_that_breaks_is_no_answer() {
         })
     })
     .await;
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     fixture.active.send_replace(controller(1, 1, node.port));
     let answered = fixture
         .channel
@@ -152,6 +152,7 @@ async fn a_connection_that_breaks_is_no_answer() {
 
 #[tokio::test]
 async fn a_timeout_reports_what_happened_last() {
+    step_by(Duration::from_millis(2));
     let fixture = fixture(Duration::from_millis(20));
     let nobody = fixture
         .channel
@@ -183,7 +184,7 @@ async fn any_topic_that_is_refused_by_an_inactive_controller_counts() {
         ready(received.answer(&CreateTopicsResponse::default().with_topics(vec![topic])))
     })
     .await;
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     fixture.active.send_replace(controller(1, 1, node.port));
     let answered = fixture.channel.call(&CreateTopicsRequest::default()).await;
     assert_eq!(
@@ -195,7 +196,7 @@ async fn any_topic_that_is_refused_by_an_inactive_controller_counts() {
 #[tokio::test]
 async fn an_api_that_the_controller_does_not_serve_is_not_asked_for_again() {
     let node = FakeNode::serving(&[(ApiKey::BrokerHeartbeat, 5, 9)], |_| ready(None)).await;
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     fixture.active.send_replace(controller(1, 1, node.port));
     let refused = fixture
         .channel
@@ -233,7 +234,7 @@ impl RequestHandler for OwnController {
 #[tokio::test]
 async fn a_request_to_this_node_goes_through_its_own_handlers() {
     for parks in [false, true] {
-        let fixture = fixture(TIMEOUT);
+        let fixture = fixture(PATIENCE);
         fixture.active.send_replace(controller(OWN_ID, 1, 0));
         let channel = fixture.channel.clone();
         let calling =
@@ -257,7 +258,7 @@ impl RequestHandler for Closing {
 
 #[tokio::test]
 async fn an_own_handler_that_does_not_answer_is_an_error() {
-    let fixture = fixture(TIMEOUT);
+    let fixture = fixture(PATIENCE);
     fixture.active.send_replace(controller(OWN_ID, 1, 0));
     let own = Arc::new(Closing);
     fixture.local.open(&own);

@@ -19,6 +19,7 @@ use kafka_protocol::messages::{
     ApiKey, BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
     BrokerRegistrationResponse,
 };
+use test_clock::{finish, step_by, until};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
@@ -101,6 +102,7 @@ async fn fixture_with(
     registration_timeout_ms: i64,
     session_timeout_ms: i64,
 ) -> Fixture {
+    step_by(Duration::from_millis(2));
     let controller = Arc::new(Controller {
         refusals: AtomicUsize::new(refusals),
         ..Controller::default()
@@ -183,9 +185,7 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
         fake: _fake,
     } = fixture(0, 60_000).await;
     lifecycle.set_ready_to_unfence();
-    while handle.broker_epoch().0 != EPOCH {
-        tokio::task::yield_now().await;
-    }
+    until("it is registered", || handle.broker_epoch().0 == EPOCH).await;
     assert_eq!(*lifecycle.state().borrow(), BrokerState::Starting);
     publish(&node, EPOCH + 3);
     tokio::time::timeout(TIMEOUT, lifecycle.until_running())
@@ -196,9 +196,10 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
     let end = *lifecycle.session_end().borrow();
     assert!(end.is_some_and(|end| end > tokio::time::Instant::now()));
     let before = controller.heartbeats.load(Ordering::Relaxed);
-    while controller.heartbeats.load(Ordering::Relaxed) < before + 2 {
-        tokio::task::yield_now().await;
-    }
+    until("two more heartbeats", || {
+        controller.heartbeats.load(Ordering::Relaxed) >= before + 2
+    })
+    .await;
     assert!(
         !lifecycle
             .controlled_shutdown(Duration::from_millis(50))
@@ -207,7 +208,7 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
     );
     controller.lets_go.store(true, Ordering::Relaxed);
     assert!(lifecycle.controlled_shutdown(TIMEOUT).await);
-    running.await.unwrap();
+    finish("its task ends", running).await.unwrap();
 }
 
 /// The metadata at `offset`, in which this broker leads a partition that has another in-sync replica.
@@ -257,9 +258,7 @@ async fn a_broker_whose_disk_has_hung_stays_fenced_until_it_has_applied_that() {
         let heartbeats = || fixture.controller.heartbeats.load(Ordering::Relaxed);
         // The first may have been sent before, and the third shows that the second was answered.
         let wanted = heartbeats() + 3;
-        while heartbeats() < wanted {
-            tokio::task::yield_now().await;
-        }
+        until("three more heartbeats", || heartbeats() >= wanted).await;
         lifecycle.session_end().borrow().is_some()
     };
     replicas.load(&leading(EPOCH, false), 0);
@@ -285,7 +284,9 @@ async fn a_broker_whose_former_run_may_live_tries_until_it_is_taken() {
     let fixture = fixture(2, 60_000).await;
     fixture.lifecycle.set_ready_to_unfence();
     publish(&fixture.node, EPOCH);
-    fixture.lifecycle.until_running().await.unwrap();
+    finish("its start ends", fixture.lifecycle.until_running())
+        .await
+        .unwrap();
     assert_eq!(fixture.controller.registrations.load(Ordering::Relaxed), 3);
     fixture.running.abort();
 }
@@ -293,12 +294,14 @@ async fn a_broker_whose_former_run_may_live_tries_until_it_is_taken() {
 #[tokio::test]
 async fn a_broker_that_is_not_taken_in_time_ends() {
     let fixture = fixture(usize::MAX, 50).await;
-    let refused = fixture.lifecycle.until_running().await.unwrap_err();
+    let refused = finish("its start ends", fixture.lifecycle.until_running())
+        .await
+        .unwrap_err();
     assert!(
         matches!(&refused, LifecycleEnded::NotRegistered(reason) if reason.contains("registration")),
         "{refused}"
     );
-    fixture.running.await.unwrap();
+    finish("its task ends", fixture.running).await.unwrap();
 }
 
 #[tokio::test]
@@ -307,14 +310,12 @@ async fn a_session_ends_when_no_controller_answers() {
     let lifecycle = &fixture.lifecycle;
     lifecycle.set_ready_to_unfence();
     publish(&fixture.node, EPOCH);
-    lifecycle.until_running().await.unwrap();
+    finish("its start ends", lifecycle.until_running())
+        .await
+        .unwrap();
     let seen = || fixture.controller.heartbeats.load(Ordering::Relaxed);
     let before = seen();
-    let more = async {
-        while seen() < before + 10 {
-            tokio::task::yield_now().await;
-        }
-    };
+    let more = until("ten more heartbeats", || seen() >= before + 10);
     tokio::select! {
         () = lifecycle.until_session_ends() => panic!("heartbeats are answered"),
         () = more => {}

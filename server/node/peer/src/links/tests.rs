@@ -2,6 +2,7 @@
 
 use highwater_client::fake_node::FakeNode;
 use kafka_protocol::messages::{ApiKey, ListTransactionsRequest, ListTransactionsResponse};
+use test_clock::finish;
 
 use super::*;
 
@@ -85,19 +86,22 @@ async fn a_request_has_each_key_once_and_no_withdrawn_call() {
     let (_node, link, _arrivals) = linked().await;
     let [first, withdrawn, again, other] = [1, 2, 1, 3].map(|number| call(&link, number));
     drop((withdrawn, link));
-    assert_eq!(first.await.unwrap(), [1, 3]);
-    assert_eq!(other.await.unwrap(), [1, 3]);
-    assert_eq!(again.await.unwrap(), [1]);
+    assert_eq!(finish("an outcome", first).await.unwrap(), [1, 3]);
+    assert_eq!(finish("an outcome", other).await.unwrap(), [1, 3]);
+    assert_eq!(finish("an outcome", again).await.unwrap(), [1]);
 }
 
 #[tokio::test]
 async fn calls_may_join_and_each_scope_has_its_request_on_the_same_connection() {
     let (_node, link, mut arrivals) = linked().await;
     let [first, large, again] = [JOINS, 100, JOINS].map(|number| call(&link, number));
-    assert_eq!(first.await.unwrap(), [JOINS, JOINS]);
-    assert_eq!(again.await.unwrap(), [JOINS, JOINS]);
-    assert_eq!(large.await.unwrap(), [100]);
-    assert_eq!(arrivals.recv().await, arrivals.recv().await);
+    assert_eq!(finish("an outcome", first).await.unwrap(), [JOINS, JOINS]);
+    assert_eq!(finish("an outcome", again).await.unwrap(), [JOINS, JOINS]);
+    assert_eq!(finish("an outcome", large).await.unwrap(), [100]);
+    assert_eq!(
+        finish("a request", arrivals.recv()).await,
+        finish("a request", arrivals.recv()).await
+    );
 }
 
 #[tokio::test]
@@ -105,14 +109,14 @@ async fn stuck_requests_are_bypassed_and_free_their_connections_when_abandoned()
     let (_node, link, mut arrivals) = linked().await;
     let mut stuck = Vec::new();
     for connection in 0..CONNECTIONS {
-        assert_eq!(call(&link, 1).await.unwrap(), [1]);
+        assert_eq!(finish("an outcome", call(&link, 1)).await.unwrap(), [1]);
         stuck.push(call(&link, NEVER_ANSWERED));
-        assert_eq!(arrivals.recv().await, Some(connection));
-        assert_eq!(arrivals.recv().await, Some(connection));
+        assert_eq!(finish("a request", arrivals.recv()).await, Some(connection));
+        assert_eq!(finish("a request", arrivals.recv()).await, Some(connection));
     }
     let waiting = call(&link, 2);
     stuck.pop();
-    assert_eq!(waiting.await.unwrap(), [2]);
+    assert_eq!(finish("an outcome", waiting).await.unwrap(), [2]);
     assert_eq!(
         stuck[0].try_recv(),
         Err(oneshot::error::TryRecvError::Empty)
@@ -122,6 +126,6 @@ async fn stuck_requests_are_bypassed_and_free_their_connections_when_abandoned()
 #[tokio::test]
 async fn a_lost_connection_fails_only_its_own_calls() {
     let (_node, link, _arrivals) = linked().await;
-    assert!(call(&link, HANGS_UP).await.is_err());
-    assert_eq!(call(&link, 1).await.unwrap(), [1]);
+    assert!(finish("an outcome", call(&link, HANGS_UP)).await.is_err());
+    assert_eq!(finish("an outcome", call(&link, 1)).await.unwrap(), [1]);
 }

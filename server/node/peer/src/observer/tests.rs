@@ -14,14 +14,13 @@ use highwater_replication::cluster::records::{
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use parking_lot::Mutex;
+use test_clock::PATIENCE;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use self::fake_controller::Controllers;
 use super::*;
 use crate::test_node::{CLUSTER_ID, NODE_ID, NOW_MS, TestNode};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn topic(name: &str) -> MetadataRecord {
     let id = name.bytes().fold(0, |id, byte| id * 256 + u128::from(byte));
@@ -103,7 +102,7 @@ impl Fixture {
     async fn until_published(&self, offset: i64) -> Arc<ClusterImage> {
         let mut published = self.node.publisher.published_offset();
         let reached = published.wait_for(|published| *published >= offset);
-        let reached = tokio::time::timeout(TIMEOUT, reached).await;
+        let reached = tokio::time::timeout(PATIENCE, reached).await;
         assert_eq!(*reached.expect("in time").unwrap(), offset);
         self.node.publisher.image()
     }
@@ -111,7 +110,7 @@ impl Fixture {
     async fn until_leader(&self, id: i32) -> ControllerNode {
         let mut active = self.node.quorum.active_controller();
         let found = active.wait_for(|active| active.as_ref().is_some_and(|node| node.id == id));
-        let found = tokio::time::timeout(TIMEOUT, found).await;
+        let found = tokio::time::timeout(PATIENCE, found).await;
         found.expect("in time").unwrap().clone().unwrap()
     }
 }
@@ -240,7 +239,7 @@ async fn a_record_that_nobody_here_knows_ends_it() {
         quorum.commit_all();
     })
     .await;
-    let error = tokio::time::timeout(TIMEOUT, &mut fixture.failure).await;
+    let error = tokio::time::timeout(PATIENCE, &mut fixture.failure).await;
     let error = error.expect("in time").unwrap();
     assert!(
         matches!(
@@ -261,7 +260,7 @@ async fn controllers_that_lost_what_was_committed_end_it() {
     .await;
     fixture.until_published(1).await;
     fixture.controllers.change(|quorum| quorum.elect(2, 2, 1));
-    let error = tokio::time::timeout(TIMEOUT, &mut fixture.failure).await;
+    let error = tokio::time::timeout(PATIENCE, &mut fixture.failure).await;
     let error = error.expect("in time").unwrap();
     assert!(matches!(error, ObserverError::CommittedLost(_)), "{error}");
 }
@@ -283,7 +282,7 @@ async fn a_long_log_is_replaced_by_a_snapshot() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, written)
+    tokio::time::timeout(PATIENCE, written)
         .await
         .expect("in time");
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use futures_util::future::BoxFuture;
 use serde_json::json;
+use test_clock::{finish, step_by};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -11,6 +12,9 @@ use super::*;
 use crate::admission::{MAX_CONNECTIONS, MAX_WAITING};
 use crate::rows::Rows;
 use crate::{BrokerSite, ConsoleQuery, Pages};
+
+/// For the tests in which timeouts expire. The shortest of those lasts many such steps.
+const STEP: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 struct TestPages {
@@ -66,11 +70,19 @@ async fn ask(server: &WebServer, request: &str) -> String {
         .expect("connected");
     stream.write_all(request.as_bytes()).await.expect("sent");
     let mut response = String::new();
-    stream
-        .read_to_string(&mut response)
+    finish("a response", stream.read_to_string(&mut response))
         .await
         .expect("received to the end");
     response
+}
+
+/// What comes until the server closes or resets the connection.
+async fn rest_of(stream: &mut TcpStream) -> Vec<u8> {
+    let mut rest = Vec::new();
+    if let Err(error) = finish("the server hangs up", stream.read_to_end(&mut rest)).await {
+        assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
+    }
+    rest
 }
 
 async fn get(server: &WebServer, path: &str) -> String {
@@ -139,8 +151,7 @@ async fn broken_requests_are_refused_and_the_next_is_served() {
         .expect("connected");
     // The server may close before it has read everything.
     let _ = stream.write_all(huge.as_bytes()).await;
-    let mut response = Vec::new();
-    let _ = stream.read_to_end(&mut response).await;
+    let response = rest_of(&mut stream).await;
     assert!(!response.starts_with(b"HTTP/1.1 200 "));
     assert!(
         get(&server, "/health")
@@ -149,8 +160,9 @@ async fn broken_requests_are_refused_and_the_next_is_served() {
     );
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn clients_that_send_nothing_are_dropped_and_make_room_for_others() {
+    step_by(STEP);
     let server = start(Arc::default());
     let mut silent = Vec::new();
     for _ in 0..MAX_CONNECTIONS {
@@ -161,9 +173,7 @@ async fn clients_that_send_nothing_are_dropped_and_make_room_for_others() {
         );
     }
     for stream in &mut silent {
-        // Ends when the server gives up on it: with the clock paused, time passes only while everything waits.
-        let mut rest = Vec::new();
-        let _ = stream.read_to_end(&mut rest).await;
+        let rest = rest_of(stream).await;
         assert!(!rest.starts_with(b"HTTP/1.1 200 "));
     }
     assert!(
@@ -175,6 +185,8 @@ async fn clients_that_send_nothing_are_dropped_and_make_room_for_others() {
 
 #[tokio::test]
 async fn silent_clients_keep_nobody_waiting_and_the_oldest_gives_way() {
+    // The clock stands still, so no timeout makes room.
+    step_by(Duration::ZERO);
     let server = start(Arc::default());
     let connect = || TcpStream::connect(server.addresses()[0]);
     let mut silent = Vec::new();
@@ -186,7 +198,7 @@ async fn silent_clients_keep_nobody_waiting_and_the_oldest_gives_way() {
         assert!(get(&server, path).await.starts_with("HTTP/1.1 200 OK\r\n"));
     }
     assert!(crate::DISPLACED.load(Ordering::Relaxed) > before);
-    assert_eq!(silent[0].read(&mut [0]).await.expect("an end"), 0);
+    assert_eq!(rest_of(&mut silent[0]).await, b"");
 }
 
 #[tokio::test]
@@ -205,8 +217,9 @@ async fn an_address_in_use_is_named() {
     );
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn a_broker_that_does_not_answer_is_not_healthy() {
+    step_by(STEP);
     let pages = Arc::new(TestPages::default());
     pages.broken.store(true, Ordering::Relaxed);
     let server = start(pages);
@@ -232,15 +245,16 @@ async fn until(stream: &mut TcpStream, text: &str) -> String {
     let mut received = String::new();
     while !received.contains(text) {
         let mut piece = [0; 4096];
-        let read = stream.read(&mut piece).await.expect("more");
+        let read = finish(text, stream.read(&mut piece)).await.expect("more");
         assert!(read > 0, "ended: {received}");
         received += &String::from_utf8_lossy(&piece[..read]);
     }
     received
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn a_stream_of_events_outlasts_other_requests() {
+    step_by(STEP);
     let server = start(Arc::default());
     let mut watcher = watch(&server, 0).await;
     let head = until(&mut watcher, "\"look\":0").await;
@@ -248,8 +262,9 @@ async fn a_stream_of_events_outlasts_other_requests() {
     until(&mut watcher, "\"look\":100").await;
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn only_so_many_watch_and_a_place_is_free_when_one_goes() {
+    step_by(STEP);
     let server = start(Arc::default());
     let mut watchers = Vec::new();
     for _ in 0..8 {
@@ -268,27 +283,33 @@ async fn only_so_many_watch_and_a_place_is_free_when_one_goes() {
             .starts_with("HTTP/1.1 200 OK\r\n")
     );
     drop(watchers.pop());
-    loop {
-        let mut next = watch(&server, 0).await;
-        let mut head = [0; 12];
-        next.read_exact(&mut head).await.expect("an answer");
-        if head == *b"HTTP/1.1 200" {
-            break;
+    finish("a place is free", async {
+        loop {
+            let mut next = watch(&server, 0).await;
+            let mut head = [0; 12];
+            next.read_exact(&mut head).await.expect("an answer");
+            if head == *b"HTTP/1.1 200" {
+                break;
+            }
         }
-    }
+    })
+    .await;
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn a_watcher_that_takes_nothing_is_dropped() {
+    step_by(STEP);
     let pages = Arc::new(TestPages::default());
     let server = start(Arc::clone(&pages));
     let mut stuck = watch(&server, 32 << 20).await;
     // What it was sent before it was given up is all that it gets.
     tokio::time::sleep(WRITE_TIMEOUT * 3).await;
     let looks = pages.looks.load(Ordering::Relaxed);
-    assert!(looks <= 2, "{looks} looks for one that takes nothing");
-    let mut received = Vec::new();
-    let _ = stuck.read_to_end(&mut received).await;
+    assert!(
+        (1..=2).contains(&looks),
+        "{looks} looks for one that takes nothing"
+    );
+    let received = rest_of(&mut stuck).await;
     assert!(received.len() < 32 << 20, "{} bytes", received.len());
 }
 
@@ -376,12 +397,15 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
             .ends_with("starting\n")
     );
     let client = renew("second");
-    while !ask(&client, "/metrics", "second")
-        .await
-        .ends_with("# EOF\n")
-    {
-        sleep(Duration::from_millis(10)).await;
-    }
+    finish("the new files are used", async {
+        while !ask(&client, "/metrics", "second")
+            .await
+            .ends_with("# EOF\n")
+        {
+            sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
     assert!(
         ask(&client, "/metrics", "first")
             .await

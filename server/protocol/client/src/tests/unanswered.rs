@@ -54,9 +54,7 @@ async fn a_node_that_closes_after_what_it_does_not_answer_is_seen_and_connected_
     };
     assert!(!client.has_lost_connection(), "there was none");
     send(-1).await.unwrap();
-    while !client.has_lost_connection() {
-        tokio::task::yield_now().await;
-    }
+    until("the client notices", || client.has_lost_connection()).await;
     send(1).await.unwrap();
     assert!(!client.has_lost_connection());
     client
@@ -68,6 +66,7 @@ async fn a_node_that_closes_after_what_it_does_not_answer_is_seen_and_connected_
 
 #[tokio::test]
 async fn what_the_node_does_not_read_is_not_written() {
+    step_by(Duration::from_millis(5));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let connecting = TcpStream::connect(("127.0.0.1", port));
@@ -128,7 +127,8 @@ async fn a_full_socket_is_written_on_for_all_who_wait() {
         tokio::spawn(async move { connection.send_unanswered(&produce, 9).await })
     };
     let (first, second, third) = (send(), send(), send());
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    // Tasks begin in order, so after this one each of the three has met the full socket.
+    tokio::spawn(async {}).await.unwrap();
     third.abort();
     assert!(third.await.unwrap_err().is_cancelled());
     let (mut node, _) = accepted.unwrap();

@@ -124,6 +124,7 @@ fn consumer(port: u16, properties: &[(&str, &str)]) -> Consumer {
 
 #[tokio::test]
 async fn a_leader_that_is_not_there_or_does_not_answer_holds_up_nobody_else() {
+    test_clock::step_by(Duration::from_millis(5));
     let (quick, _silent) = nodes().await;
     let mut consumer = consumer(quick.port, &[]);
     let deadline = Instant::now() + Duration::from_secs(20);
@@ -142,6 +143,7 @@ async fn a_leader_that_is_not_there_or_does_not_answer_holds_up_nobody_else() {
 
 #[tokio::test]
 async fn a_group_without_a_coordinator_is_waited_for_until_the_deadline() {
+    test_clock::step_by(Duration::from_millis(5));
     let (quick, _silent) = nodes().await;
     let mut consumer = consumer(quick.port, &[("group.id", "g")]);
     let began = Instant::now();

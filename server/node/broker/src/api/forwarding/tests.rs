@@ -86,6 +86,7 @@ fn inside(correlation_id: i32) -> Bytes {
 
 #[tokio::test]
 async fn the_envelope_says_who_asks_and_its_response_goes_to_the_client_as_it_is() {
+    test_clock::step_by(Duration::from_millis(5));
     let answered = forwarded(|received, envelope| {
         assert_eq!(envelope.request_data, request());
         assert_eq!(&envelope.client_host_address[..], [10, 1, 2, 3]);
@@ -105,6 +106,7 @@ async fn the_envelope_says_who_asks_and_its_response_goes_to_the_client_as_it_is
 
 #[tokio::test]
 async fn what_is_wrong_with_the_envelope_is_not_sent_to_the_client() {
+    test_clock::step_by(Duration::from_millis(5));
     // The controller does not trust this broker.
     let refused = forwarded(|received, _| {
         received.answer(
@@ -124,6 +126,7 @@ async fn what_is_wrong_with_the_envelope_is_not_sent_to_the_client() {
 
 #[tokio::test]
 async fn a_request_that_no_controller_takes_times_out() {
+    test_clock::step_by(Duration::from_millis(5));
     let refused = forwarded(|received, _| {
         received.answer(
             &EnvelopeResponse::default().with_error_code(ResponseError::NotController.code()),

@@ -1,5 +1,7 @@
 //! Waits for an event on the real clock. A limit only ends a test that hangs, so it has to suit the slowest machine.
 
+use std::fmt::Debug;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 /// The limit for anything that takes a moment on an idle machine.
@@ -55,6 +57,47 @@ pub fn eventually<T>(limit: Duration, what: &str, probe: impl FnMut() -> Option<
 #[track_caller]
 pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
     eventually(PATIENCE, what, || holds().then_some(()));
+}
+
+/// Repeats `attempt` until it succeeds.
+///
+/// # Panics
+/// With the last error, when that takes longer than [`PATIENCE`].
+#[track_caller]
+pub fn until_ok<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, E>) -> T {
+    let mut pauses = pauses(PATIENCE);
+    loop {
+        match (attempt(), pauses.next()) {
+            (Ok(found), _) => return found,
+            (Err(_), Some(pause)) => std::thread::sleep(pause),
+            (Err(error), None) => panic!("not within {PATIENCE:?}: {what}: {error:?}"),
+        }
+    }
+}
+
+/// Runs a blocking call that has no timeout of its own on another thread, which is left behind if it hangs.
+///
+/// # Errors
+/// When `work` takes longer than [`PATIENCE`], or panics.
+pub fn try_finish<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, RecvTimeoutError> {
+    let (done, outcome) = mpsc::channel();
+    std::thread::spawn(move || done.send(work()));
+    outcome.recv_timeout(PATIENCE)
+}
+
+/// As [`try_finish`], for calls that must return.
+///
+/// # Panics
+/// When that fails.
+#[track_caller]
+pub fn finish<T: Send + 'static>(what: &str, work: impl FnOnce() -> T + Send + 'static) -> T {
+    match try_finish(work) {
+        Ok(outcome) => outcome,
+        Err(RecvTimeoutError::Timeout) => panic!("not within {PATIENCE:?}: {what}"),
+        Err(RecvTimeoutError::Disconnected) => panic!("failed: {what}"),
+    }
 }
 
 #[cfg(test)]

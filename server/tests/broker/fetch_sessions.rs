@@ -1,6 +1,8 @@
 //! A session that leaves out its idle partitions answers as if it had looked at all of them. Every partition gets its
 //! turn, and no fetch waits in front of a backlog.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use highwater_storage::record_batch::{Batches, RecordBatchBuilder};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
@@ -16,7 +18,7 @@ fn topic() -> TopicName {
 
 /// A consumer of all partitions from offset 0, and another client that changes them.
 struct Scene<'a> {
-    started: &'a Started,
+    node: &'a Node,
     consumer: Client,
     other: Client,
     session: (i32, i32),
@@ -66,9 +68,19 @@ impl Scene<'_> {
         self.receive()
     }
 
+    /// Sends a fetch that may wait for an hour, and returns once the broker has taken it up.
+    fn begin_long_fetch(&mut self, request: FetchRequest) {
+        let metrics = &self.node.broker().network_metrics;
+        let fetches = &metrics.api(ApiKey::Fetch as i16).unwrap().requests;
+        let before = fetches.load(Relaxed);
+        self.consumer
+            .send(&request.with_max_wait_ms(AN_HOUR_MS), 12);
+        until("the fetch has arrived", || fetches.load(Relaxed) > before);
+    }
+
     /// How often fetches have looked at a partition of the topic.
     fn looks(&self) -> u64 {
-        let partition = self.started.broker.broker().replicas.partition("t", 0);
+        let partition = self.node.broker().replicas.partition("t", 0);
         partition.unwrap().traffic().fetches.get()
     }
 
@@ -115,12 +127,11 @@ impl Scene<'_> {
 }
 
 fn with_idle_session(play: impl FnOnce(Scene<'_>)) {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
+    let node = Node::start(&[]);
     let mut scene = Scene {
-        started: &started,
-        consumer: started.connect(),
-        other: started.connect(),
+        node: &node,
+        consumer: node.connect(),
+        other: node.connect(),
         session: (0, -1),
     };
     let created = create_topics_request::CreatableTopic::default()
@@ -131,7 +142,7 @@ fn with_idle_session(play: impl FnOnce(Scene<'_>)) {
     assert_eq!(scene.other.call(&request, 7).topics[0].error_code, 0);
     scene.fetch(&Vec::from_iter((0..PARTITIONS).map(|index| (index, 0))));
     // A slow disk may still be making logs.
-    while !scene.fetch(&[]).is_empty() {}
+    until("all partitions are served", || scene.fetch(&[]).is_empty());
     scene.fall_idle();
     play(scene);
 }
@@ -155,8 +166,8 @@ fn a_fetch_looks_only_at_the_partition_that_has_changed() {
 fn a_fetch_of_idle_partitions_waits_for_a_record_of_any() {
     with_idle_session(|mut scene| {
         for index in 0..PARTITIONS {
-            let request = scene.request(&[]).with_max_wait_ms(AN_HOUR_MS);
-            scene.consumer.send(&request, 12);
+            let request = scene.request(&[]);
+            scene.begin_long_fetch(request);
             scene.append(index);
             assert_eq!(scene.receive(), [(index, 0, 1, 0, true)]);
             assert_eq!(scene.fetch(&[(index, 1)]), []);
@@ -225,7 +236,9 @@ fn the_next_fetch_of_a_session_ends_the_wait_of_the_one_before() {
         scene.consumer.send(&parked, 12);
         // Its epoch is refused until the parked one has begun.
         let next = scene.request(&[]);
-        while scene.other.call(&next, 12).error_code != 0 {}
+        until("the next fetch is taken", || {
+            scene.other.call(&next, 12).error_code == 0
+        });
         assert_eq!(scene.receive(), []);
     });
 }
@@ -276,7 +289,7 @@ fn records_that_do_not_fit_count_for_min_bytes() {
         scene.append(1);
         scene.append_batch(2, 2000);
         let request = scene.request(&[(0, 20)]).with_min_bytes(2000);
-        (scene.consumer).send(&request.with_max_wait_ms(AN_HOUR_MS), 12);
+        scene.begin_long_fetch(request);
         assert_eq!(scene.receive(), [(1, 0, 1, 0, true), (2, 0, 1, 0, false)]);
     });
 }
@@ -286,7 +299,7 @@ fn a_fetch_waits_while_less_than_min_bytes_can_be_read() {
     with_idle_session(|mut scene| {
         (0..5).for_each(|_| scene.append_batch(0, 230));
         let request = scene.request(&[]).with_min_bytes(2000);
-        (scene.consumer).send(&request.with_max_wait_ms(AN_HOUR_MS), 12);
+        scene.begin_long_fetch(request);
         (0..2).for_each(|_| scene.append_batch(0, 230));
         assert_eq!(scene.receive(), [(0, 0, 7, 0, true)]);
     });

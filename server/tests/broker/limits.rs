@@ -7,15 +7,10 @@ use super::*;
 
 const INVALID_REQUEST: i16 = 42;
 
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
-
-fn with_broker(test: impl FnOnce(&Started, Client)) {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    test(&started, started.connect());
-    started.stop();
+fn with_broker(test: impl FnOnce(&Node, Client)) {
+    let node = Node::start(&[]);
+    test(&node, node.connect());
+    node.stop();
 }
 
 fn metadata(names: &[&str], creates: bool) -> MetadataRequest {
@@ -34,7 +29,6 @@ fn topic_errors(response: &MetadataResponse) -> Vec<i16> {
 #[test]
 fn a_request_sees_what_a_parked_one_before_it_has_done() {
     with_broker(|_, mut client| {
-        client.stream.set_nodelay(true).unwrap();
         for name in ["a", "b", "c"] {
             client.send(&metadata(&[name], true), 12);
             client.send(&metadata(&[name], false), 12);
@@ -47,11 +41,11 @@ fn a_request_sees_what_a_parked_one_before_it_has_done() {
 
 #[test]
 fn a_short_request_with_very_many_names_is_not_decoded() {
-    with_broker(|started, mut client| {
+    with_broker(|node, mut client| {
         let groups = vec![GroupId::default(); 300_000];
         client.send(&DescribeGroupsRequest::default().with_groups(groups), 0);
         assert!(client.is_closed());
-        let mut counts = started.broker.broker().network_metrics.refused_for_memory();
+        let mut counts = node.broker().network_metrics.refused_for_memory();
         assert!(counts.any(|count| count == ("request_too_heavy", 1)));
     });
 }
@@ -62,7 +56,7 @@ fn nothing_is_described_more_than_twice_in_one_response() {
         let refused = Vec::from_iter(errors.map(|error| error == INVALID_REQUEST));
         assert_eq!(refused, [false, false, true]);
     }
-    with_broker(|started, mut client| {
+    with_broker(|node, mut client| {
         let groups = vec![GroupId(text("g")); 3];
         let request = DescribeGroupsRequest::default().with_groups(groups.clone());
         let described = client.call(&request, 5).groups;
@@ -92,7 +86,7 @@ fn nothing_is_described_more_than_twice_in_one_response() {
                 .map(|each| each.error_code),
         );
 
-        let id = started.broker.broker().controller.broker_id().0;
+        let id = node.broker().controller.broker_id().0;
         let spellings = ["", "0", "+"].map(|prefix| {
             describe_configs_request::DescribeConfigsResource::default()
                 .with_resource_type(4)

@@ -4,46 +4,15 @@ mod fetch_sessions;
 mod limits;
 mod stored_settings;
 
-use std::net::SocketAddr;
-use std::path::Path;
-
-use crate::client::Client;
+use crate::client::{Client, PATIENCE_MS, text};
+use crate::node::Node;
 use bytes::BufMut;
 use highwater::EmbeddedBroker;
 use highwater::api::{CloseReason, apis};
 use highwater::network::ListenerKind;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, StrBytes};
-
-struct Started {
-    broker: EmbeddedBroker,
-    address: SocketAddr,
-}
-
-impl Started {
-    fn on(dir: &Path) -> Self {
-        let entries = [
-            ("log.dirs", dir.to_str().unwrap()),
-            ("listeners", "PLAINTEXT://127.0.0.1:0"),
-            ("group.initial.rebalance.delay.ms", "0"),
-        ];
-        let broker = EmbeddedBroker::start_with(&entries).unwrap();
-        let address = broker.listeners()[0].local_address;
-        Started { broker, address }
-    }
-
-    fn connect(&self) -> Client {
-        Client::to(self.address)
-    }
-
-    fn stop(self) {
-        self.broker.stop().unwrap();
-    }
-
-    fn refused(&self, reason: CloseReason) -> u64 {
-        self.broker.broker().network_metrics.refused(reason)
-    }
-}
+use test_kit::wait::until;
 
 fn client_software(name: &str) -> ApiVersionsRequest {
     ApiVersionsRequest::default()
@@ -53,9 +22,8 @@ fn client_software(name: &str) -> ApiVersionsRequest {
 
 #[test]
 fn an_unknown_version_of_api_versions_is_answered_in_version_0_and_the_connection_goes_on() {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let mut client = started.connect();
+    let node = Node::start(&[]);
+    let mut client = node.connect();
     for version in [6, 99, i16::MAX, -1] {
         let mut frame = client.header(18, version, version > 0);
         frame.put_slice(&[0xff; 30]);
@@ -73,14 +41,13 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0_and_the_connectio
     }
     let response = client.call(&client_software("test"), 3);
     assert_eq!(response.error_code, 0);
-    started.stop();
+    node.stop();
 }
 
 #[test]
 fn api_versions_has_a_response_header_without_tags_and_tells_what_is_served() {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let mut client = started.connect();
+    let node = Node::start(&[]);
+    let mut client = node.connect();
     for version in 0..=4 {
         let response = client.call(&client_software("test"), version);
         assert_eq!(response.error_code, 0, "version {version}");
@@ -104,58 +71,55 @@ fn api_versions_has_a_response_header_without_tags_and_tells_what_is_served() {
         );
         assert_eq!(response.finalized_features.is_empty(), version < 3);
     }
-    started.stop();
+    node.stop();
 }
 
 #[test]
 fn an_illegal_client_software_name_is_an_error_and_the_connection_goes_on() {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let mut client = started.connect();
+    let node = Node::start(&[]);
+    let mut client = node.connect();
     assert_eq!(client.call(&client_software("no spaces"), 3).error_code, 42);
     assert_eq!(client.call(&client_software("legal"), 3).error_code, 0);
-    started.stop();
+    node.stop();
 }
 
 #[test]
 fn unknown_apis_and_versions_and_broken_requests_close_the_connection() {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
+    let node = Node::start(&[]);
     // Produce 0 to 2 is advertised and not served; the others are not even advertised.
     let versions = [(0, 0), (0, 1), (0, 2), (1, 3), (2, 0), (3, 99), (3, -1)];
     for (api_key, version) in versions {
-        let mut client = started.connect();
+        let mut client = node.connect();
         let mut frame = client.header(api_key, version, false);
         frame.put_slice(&[0; 30]);
         client.send_frame(&frame);
         assert!(client.is_closed(), "api {api_key} version {version}");
     }
     assert_eq!(
-        started.refused(CloseReason::UnsupportedVersion),
+        node.refused(CloseReason::UnsupportedVersion),
         versions.len() as u64
     );
     for api_key in [-1, 4, 127, 128, i16::MAX, i16::MIN] {
-        let mut client = started.connect();
+        let mut client = node.connect();
         let frame = client.header(api_key, 0, false);
         client.send_frame(&frame);
         assert!(client.is_closed(), "api {api_key}");
     }
-    assert_eq!(started.refused(CloseReason::UnknownApi), 6);
-    let mut client = started.connect();
+    assert_eq!(node.refused(CloseReason::UnknownApi), 6);
+    let mut client = node.connect();
     client.send_frame(&[0, 3, 0, 1, 0, 0]);
     assert!(client.is_closed());
-    let mut client = started.connect();
+    let mut client = node.connect();
     client.send_frame(&[0, 3, 0, 1, 0, 0, 0, 1, 0x7f, 0xff, b'x']);
     assert!(client.is_closed());
-    assert_eq!(started.refused(CloseReason::MalformedHeader), 2);
-    started.stop();
+    assert_eq!(node.refused(CloseReason::MalformedHeader), 2);
+    node.stop();
 }
 
 #[test]
 fn a_request_that_claims_2_to_the_31_elements_closes_its_connection_and_nothing_else() {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let mut bystander = started.connect();
+    let node = Node::start(&[]);
+    let mut bystander = node.connect();
     let mut sent = 0;
     for entry in apis(ListenerKind::Broker) {
         let api = highwater_wire::Api::of(entry.key).unwrap();
@@ -166,7 +130,7 @@ fn a_request_that_claims_2_to_the_31_elements_closes_its_connection_and_nothing_
             } else {
                 &[0x7f, 0xff, 0xff, 0xff]
             };
-            let mut client = started.connect();
+            let mut client = node.connect();
             let mut frame = client.header(entry.key, version, is_flexible);
             // Wherever the first array is, or a length in front of it, it is read from here.
             frame.extend(count.repeat(12));
@@ -174,32 +138,30 @@ fn a_request_that_claims_2_to_the_31_elements_closes_its_connection_and_nothing_
             sent += 1;
             // Closed, but for the few requests that hold no array at all.
             if !client.is_closed() {
-                client = started.connect();
+                client = node.connect();
                 assert_eq!(client.call(&client_software("test"), 3).error_code, 0);
             }
         }
     }
     assert!(sent > 100, "sent {sent}");
-    assert!(started.refused(CloseReason::MalformedRequest) > sent / 2);
-    assert_eq!(started.refused(CloseReason::Internal), 0);
+    assert!(node.refused(CloseReason::MalformedRequest) > sent / 2);
+    assert_eq!(node.refused(CloseReason::Internal), 0);
     assert_eq!(bystander.call(&client_software("test"), 3).error_code, 0);
-    started.stop();
+    node.stop();
 }
 
 #[test]
 fn a_broker_that_was_stopped_starts_again_with_its_cluster_id() {
     let dir = tempfile::tempdir().unwrap();
-    let describe = |started: &Started| {
-        let response = started
-            .connect()
-            .call(&DescribeClusterRequest::default(), 0);
+    let describe = |node: &Node| {
+        let response = node.connect().call(&DescribeClusterRequest::default(), 0);
         assert_eq!(response.error_code, 0);
         response.cluster_id
     };
-    let started = Started::on(dir.path());
-    let cluster_id = describe(&started);
-    started.stop();
-    let started = Started::on(dir.path());
-    assert_eq!(describe(&started), cluster_id);
-    started.stop();
+    let node = Node::start_in(dir.path(), &[]);
+    let cluster_id = describe(&node);
+    node.stop();
+    let node = Node::start_in(dir.path(), &[]);
+    assert_eq!(describe(&node), cluster_id);
+    node.stop();
 }

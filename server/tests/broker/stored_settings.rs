@@ -1,7 +1,5 @@
 //! Stored settings that a request could not set: they delete nothing, and leave the other keys alone.
 
-use std::time::{Duration, Instant};
-
 use highwater::controller::Decision;
 use highwater_replication::cluster::records::ConfigRecord;
 use highwater_storage::record_batch::RecordBatchBuilder;
@@ -11,6 +9,8 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use test_kit::wait::PATIENCE;
+use tokio::time::timeout;
 
 use super::*;
 
@@ -21,19 +21,12 @@ const TOPIC: Resource = (2, "t");
 const ALL_BROKERS: Resource = (4, "");
 const GROUP: Resource = (32, "g");
 
-impl Started {
-    fn with_quick_retention(dir: &Path) -> Self {
-        let entries = [
-            ("log.dirs", dir.to_str().unwrap()),
-            ("listeners", "PLAINTEXT://127.0.0.1:0"),
-            ("log.retention.check.interval.ms", "20"),
-            ("log.initial.task.delay.ms", "0"),
-        ];
-        let broker = EmbeddedBroker::start_with(&entries).unwrap();
-        let address = broker.listeners()[0].local_address;
-        Started { broker, address }
-    }
+const QUICK_RETENTION: [(&str, &str); 2] = [
+    ("log.retention.check.interval.ms", "20"),
+    ("log.initial.task.delay.ms", "0"),
+];
 
+impl Node {
     /// Writes settings into the metadata without any check, as another release might have.
     fn store(&self, (resource_type, name): Resource, settings: &[(&str, &str)]) {
         let records = Vec::from_iter(settings.iter().map(|(key, value)| {
@@ -45,14 +38,17 @@ impl Started {
             };
             record.into()
         }));
-        let submitted = self.broker.broker().controller.submit(|_, _| Decision {
+        let submitted = self.broker().controller.submit(|_, _| Decision {
             records,
             response: (),
         });
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build();
-        runtime.unwrap().block_on(submitted).unwrap();
+        let stored = runtime
+            .unwrap()
+            .block_on(async { timeout(PATIENCE, submitted).await });
+        stored.expect("the controller answers").unwrap();
     }
 
     fn create(&self, topic: &'static str) {
@@ -70,7 +66,7 @@ impl Started {
         let topic = TopicProduceData::default().with_name(StrBytes::from(topic).into());
         let request = ProduceRequest::default()
             .with_acks(-1)
-            .with_timeout_ms(60_000);
+            .with_timeout_ms(PATIENCE_MS);
         let request = request.with_topic_data(vec![topic.with_partition_data(vec![partition])]);
         let response = self.connect().call(&request, 9);
         let written = &response.responses[0].partition_responses[0];
@@ -79,18 +75,17 @@ impl Started {
     }
 
     fn log_start(&self, topic: &str) -> i64 {
-        let partition = self.broker.broker().replicas.partition(topic, 0);
+        let partition = self.broker().replicas.partition(topic, 0);
         partition.unwrap().log().log_start_offset()
     }
 
     /// Waits until retention has gone through all logs, which a topic of its own shows by losing records twice.
     fn until_retention_has_run(&self) {
         for _ in 0..2 {
-            let (offset, began) = (self.write_old_record("expiring"), Instant::now());
-            while self.log_start("expiring") <= offset {
-                assert!(began.elapsed() < Duration::from_secs(60));
-                std::thread::sleep(Duration::from_millis(10));
-            }
+            let offset = self.write_old_record("expiring");
+            until("the record has expired", || {
+                self.log_start("expiring") > offset
+            });
         }
     }
 
@@ -129,50 +124,41 @@ impl Started {
 }
 
 /// Gives the topic `t` an old record and these settings, and checks that the record stays, also after a restart.
-fn keeps_its_record(settings: impl Fn(&Started), then: impl Fn(&Started)) {
+fn keeps_its_record(settings: impl Fn(&Node), then: impl Fn(&Node)) {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::with_quick_retention(dir.path());
-    started.create("expiring");
-    started.store(
+    let node = Node::start_in(dir.path(), &QUICK_RETENTION);
+    node.create("expiring");
+    node.store(
         (2, "expiring"),
         &[("retention.ms", "1"), ("cleanup.policy", "delete")],
     );
-    started.create("t");
-    settings(&started);
-    started.write_old_record("t");
-    started.until_retention_has_run();
-    started.stop();
-    let started = Started::with_quick_retention(dir.path());
-    started.until_retention_has_run();
-    assert_eq!(started.log_start("t"), 0);
-    assert_eq!(started.alter(TOPIC, "segment.ms", Some("60000")), 0);
-    assert_eq!(
-        started.alter(ALL_BROKERS, "max.connections", Some("900")),
-        0
-    );
-    then(&started);
-    started.stop();
+    node.create("t");
+    settings(&node);
+    node.write_old_record("t");
+    node.until_retention_has_run();
+    node.stop();
+    let node = Node::start_in(dir.path(), &QUICK_RETENTION);
+    node.until_retention_has_run();
+    assert_eq!(node.log_start("t"), 0);
+    assert_eq!(node.alter(TOPIC, "segment.ms", Some("60000")), 0);
+    assert_eq!(node.alter(ALL_BROKERS, "max.connections", Some("900")), 0);
+    then(&node);
+    node.stop();
 }
 
 #[test]
 fn a_default_that_contradicts_a_topics_setting_deletes_nothing() {
-    let settings = |started: &Started| {
-        assert_eq!(started.alter(TOPIC, "cleanup.policy", Some("compact")), 0);
-        assert_eq!(
-            started.alter(TOPIC, "min.compaction.lag.ms", Some("2000")),
-            0
-        );
+    let settings = |node: &Node| {
+        assert_eq!(node.alter(TOPIC, "cleanup.policy", Some("compact")), 0);
+        assert_eq!(node.alter(TOPIC, "min.compaction.lag.ms", Some("2000")), 0);
         let key = "log.cleaner.max.compaction.lag.ms";
-        assert_eq!(started.alter(ALL_BROKERS, key, Some("1000")), 0);
+        assert_eq!(node.alter(ALL_BROKERS, key, Some("1000")), 0);
     };
-    keeps_its_record(settings, |started| {
-        assert_eq!(started.described(TOPIC, "min.compaction.lag.ms"), "2000");
-        assert_eq!(started.described(TOPIC, "max.compaction.lag.ms"), "1000");
-        assert_eq!(
-            started.alter(TOPIC, "min.compaction.lag.ms", Some("3000")),
-            40
-        );
-        started.create("later");
+    keeps_its_record(settings, |node| {
+        assert_eq!(node.described(TOPIC, "min.compaction.lag.ms"), "2000");
+        assert_eq!(node.described(TOPIC, "max.compaction.lag.ms"), "1000");
+        assert_eq!(node.alter(TOPIC, "min.compaction.lag.ms", Some("3000")), 40);
+        node.create("later");
     });
 }
 
@@ -185,11 +171,11 @@ fn what_kafka_3_has_stored_for_a_topic_deletes_nothing() {
         ("remote.storage.enable", "true"),
     ];
     keeps_its_record(
-        |started| started.store(TOPIC, &stored),
-        |started| {
-            assert_eq!(started.described(TOPIC, "segment.bytes"), "1000");
-            assert_eq!(started.described(TOPIC, "remote.storage.enable"), "false");
-            assert_eq!(started.alter(TOPIC, "message.format.version", None), 0);
+        |node| node.store(TOPIC, &stored),
+        |node| {
+            assert_eq!(node.described(TOPIC, "segment.bytes"), "1000");
+            assert_eq!(node.described(TOPIC, "remote.storage.enable"), "false");
+            assert_eq!(node.alter(TOPIC, "message.format.version", None), 0);
         },
     );
 }
@@ -197,8 +183,8 @@ fn what_kafka_3_has_stored_for_a_topic_deletes_nothing() {
 #[test]
 fn a_topics_unreadable_policy_deletes_nothing() {
     keeps_its_record(
-        |started| started.store(TOPIC, &[("cleanup.policy", "archive")]),
-        |started| assert_eq!(started.described(TOPIC, "cleanup.policy"), ""),
+        |node| node.store(TOPIC, &[("cleanup.policy", "archive")]),
+        |node| assert_eq!(node.described(TOPIC, "cleanup.policy"), ""),
     );
 }
 
@@ -210,10 +196,10 @@ fn what_kafka_3_has_stored_for_all_brokers_deletes_nothing() {
         ("log.cleaner.dedupe.buffer.size", "1000"),
     ];
     keeps_its_record(
-        |started| started.store(ALL_BROKERS, &stored),
-        |started| {
-            assert_eq!(started.described(TOPIC, "retention.ms"), "-1");
-            assert_eq!(started.described(TOPIC, "local.retention.ms"), "-2");
+        |node| node.store(ALL_BROKERS, &stored),
+        |node| {
+            assert_eq!(node.described(TOPIC, "retention.ms"), "-1");
+            assert_eq!(node.described(TOPIC, "local.retention.ms"), "-2");
         },
     );
 }
@@ -222,9 +208,9 @@ fn what_kafka_3_has_stored_for_all_brokers_deletes_nothing() {
 fn a_broker_does_not_serve_a_listener_without_its_stored_restriction() {
     const KEY: &str = "listener.name.sasl_plaintext.connections.max.reauth.ms";
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    started.store((4, "1"), &[(KEY, "60000")]);
-    started.stop();
+    let node = Node::start_in(dir.path(), &[]);
+    node.store((4, "1"), &[(KEY, "60000")]);
+    node.stop();
     let mut entries = vec![
         ("log.dirs", dir.path().to_str().unwrap()),
         (
@@ -236,16 +222,12 @@ fn a_broker_does_not_serve_a_listener_without_its_stored_restriction() {
     let refusal = EmbeddedBroker::start_with(&entries).err().unwrap();
     assert!(format!("{refusal:#}").contains(KEY), "{refusal:#}");
     entries.push((KEY, "60000"));
-    EmbeddedBroker::start_with(&entries)
-        .unwrap()
-        .stop()
-        .unwrap();
+    Node::start(&entries).stop();
 }
 
 #[test]
 fn a_group_is_described_as_it_is_served() {
-    let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
+    let node = Node::start(&[]);
     let rows = [
         ("consumer.session.timeout.ms", "99000", "60000"),
         ("consumer.heartbeat.interval.ms", "often", "5000"),
@@ -253,13 +235,13 @@ fn a_group_is_described_as_it_is_served() {
         ("share.auto.offset.reset", "by_size:1", "earliest"),
         ("share.delivery.count.limit", "many", "10"),
     ];
-    started.store(GROUP, &rows.map(|(key, stored, _)| (key, stored)));
+    node.store(GROUP, &rows.map(|(key, stored, _)| (key, stored)));
     for (key, _, in_effect) in rows {
-        assert_eq!(started.described(GROUP, key), in_effect, "{key}");
+        assert_eq!(node.described(GROUP, key), in_effect, "{key}");
     }
     assert_eq!(
-        started.alter(GROUP, "share.session.timeout.ms", Some("50000")),
+        node.alter(GROUP, "share.session.timeout.ms", Some("50000")),
         0
     );
-    started.stop();
+    node.stop();
 }

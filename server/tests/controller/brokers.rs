@@ -4,9 +4,8 @@ use super::*;
 
 #[test]
 fn a_broker_registers_follows_the_metadata_and_is_unfenced_when_it_has_caught_up() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
-    let mut client = Client::to(node.controller);
+    let node = start();
+    let mut client = Client::to(node.address(CONTROLLER));
     let mut observer = Observer::default();
 
     // Who knows no epoch learns who leads.
@@ -20,7 +19,7 @@ fn a_broker_registers_follows_the_metadata_and_is_unfenced_when_it_has_caught_up
     assert_eq!(first.node_endpoints[0].node_id, BrokerId(1));
     assert_eq!(
         first.node_endpoints[0].port,
-        i32::from(node.controller.port())
+        i32::from(node.address(CONTROLLER).port())
     );
 
     let wrong_cluster = registration(&node, 7).with_cluster_id(StrBytes::from_static_str("other"));
@@ -89,13 +88,12 @@ fn a_broker_registers_follows_the_metadata_and_is_unfenced_when_it_has_caught_up
 
 #[test]
 fn isrs_leaders_and_assignments_change_by_the_controllers_rules() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
-    let mut client = Client::to(node.controller);
+    let node = start();
+    let mut client = Client::to(node.address(CONTROLLER));
     let mut observer = Observer::default();
     let epoch = join(&node, &mut client, &mut observer);
     let topic_id = create(&mut client, "t", &[ME, 1]);
-    let image = || node.broker.broker().image();
+    let image = || node.broker().image();
     let partition = || Arc::clone(image().partition("t", 0).unwrap());
     assert_eq!(partition().leader.map(|id| id.0), Some(ME));
 
@@ -144,7 +142,7 @@ fn isrs_leaders_and_assignments_change_by_the_controllers_rules() {
             .with_partitions(vec![0]);
         let request = ElectLeadersRequest::default()
             .with_election_type(election_type)
-            .with_timeout_ms(10_000)
+            .with_timeout_ms(PATIENCE_MS)
             .with_topic_partitions(Some(vec![asked]));
         let response = client.call(&request, 2);
         response.replica_election_results[0].partition_result[0].error_code
@@ -163,7 +161,7 @@ fn isrs_leaders_and_assignments_change_by_the_controllers_rules() {
             .with_name(TopicName(StrBytes::from_static_str("t")))
             .with_partitions(vec![asked]);
         let request = AlterPartitionReassignmentsRequest::default()
-            .with_timeout_ms(10_000)
+            .with_timeout_ms(PATIENCE_MS)
             .with_topics(vec![topic]);
         let response = client.call(&request, 1);
         assert_eq!(response.error_code, 0);
@@ -177,7 +175,7 @@ fn isrs_leaders_and_assignments_change_by_the_controllers_rules() {
     // Back to both: 2 has to catch up first.
     assert_eq!(reassign(&mut client, Some(vec![ME, 1])), 0);
     let list = ListPartitionReassignmentsRequest::default()
-        .with_timeout_ms(10_000)
+        .with_timeout_ms(PATIENCE_MS)
         .with_topics(None);
     let listed = client.call(&list, 0);
     assert_eq!(
@@ -201,9 +199,11 @@ fn isrs_leaders_and_assignments_change_by_the_controllers_rules() {
 
 #[test]
 fn of_two_processes_with_one_id_that_register_at_once_one_is_registered() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
-    let (mut one, mut other) = (Client::to(node.controller), Client::to(node.controller));
+    let node = start();
+    let (mut one, mut other) = (
+        Client::to(node.address(CONTROLLER)),
+        Client::to(node.address(CONTROLLER)),
+    );
     let register = |id: i32, incarnation: u128| {
         registration(&node, incarnation)
             .with_broker_id(BrokerId(id))

@@ -2,27 +2,45 @@
 //! registers, serves and leaves, as Apache Kafka's brokers do.
 
 mod brokers;
-mod node;
+mod observer;
 mod requests;
 
-use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::client::{Client, decode, encode};
+use crate::client::{Client, PATIENCE_MS, decode, encode, text};
+use crate::node::Node;
 use bytes::Bytes;
-use highwater::EmbeddedBroker;
 use highwater_replication::cluster::MetadataRecord;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
-use node::*;
+use observer::Observer;
+use test_kit::wait::until;
 use uuid::Uuid;
 
 const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);
 const ME: i32 = 2;
+const CLIENTS: &str = "PLAINTEXT";
+const CONTROLLER: &str = "CONTROLLER";
+
+fn start() -> Node {
+    start_as(
+        "broker,controller",
+        "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+    )
+}
+
+fn start_as(roles: &str, listeners: &str) -> Node {
+    Node::start(&[
+        ("process.roles", roles),
+        ("listeners", listeners),
+        ("controller.listener.names", CONTROLLER),
+        // The broker that the test plays sends no regular heartbeats.
+        ("broker.session.timeout.ms", "600000"),
+    ])
+}
 
 fn features() -> Vec<broker_registration_request::Feature> {
     let ranges = [
@@ -49,7 +67,7 @@ fn registration(node: &Node, incarnation: u128) -> BrokerRegistrationRequest {
         .with_port(1);
     BrokerRegistrationRequest::default()
         .with_broker_id(BrokerId(ME))
-        .with_cluster_id(node.cluster_id())
+        .with_cluster_id(text(&node.broker().image().cluster_id().to_string()))
         .with_incarnation_id(Uuid::from_u128(incarnation))
         .with_listeners(vec![listener])
         .with_features(features())
@@ -83,7 +101,7 @@ fn create(client: &mut Client, name: &'static str, replicas: &[i32]) -> Uuid {
         .with_replication_factor(-1)
         .with_assignments(vec![assignment]);
     let request = CreateTopicsRequest::default()
-        .with_timeout_ms(10_000)
+        .with_timeout_ms(PATIENCE_MS)
         .with_topics(vec![topic]);
     let response = client.call(&request, 7);
     assert_eq!(response.topics[0].error_code, 0);

@@ -4,8 +4,7 @@ use super::*;
 
 #[test]
 fn each_kind_of_listener_serves_its_own_apis_and_says_so() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
+    let node = start();
     let apis_of = |address| {
         let software = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("test"))
@@ -15,7 +14,10 @@ fn each_kind_of_listener_serves_its_own_apis_and_says_so() {
         let keys = response.api_keys.iter().map(|api| api.api_key);
         keys.collect::<Vec<_>>()
     };
-    let (clients, controller) = (apis_of(node.clients), apis_of(node.controller));
+    let (clients, controller) = (
+        apis_of(node.address(CLIENTS)),
+        apis_of(node.address(CONTROLLER)),
+    );
     let only_controller = [56, 58, 59, 62, 63, 67, 70, 73];
     for key in only_controller {
         assert!(controller.contains(&key), "{key}");
@@ -30,10 +32,10 @@ fn each_kind_of_listener_serves_its_own_apis_and_says_so() {
             "{key}"
         );
     }
-    let mut client = Client::to(node.clients);
+    let mut client = Client::to(node.address(CLIENTS));
     client.send(&registration(&node, 7), 4);
     assert!(client.is_closed());
-    let mut client = Client::to(node.controller);
+    let mut client = Client::to(node.address(CONTROLLER));
     client.send(&MetadataRequest::default(), 12);
     assert!(client.is_closed());
     node.stop();
@@ -41,9 +43,8 @@ fn each_kind_of_listener_serves_its_own_apis_and_says_so() {
 
 #[test]
 fn a_fetch_of_the_metadata_waits_for_what_comes_and_says_where_logs_differ() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
-    let mut client = Client::to(node.controller);
+    let node = start();
+    let mut client = Client::to(node.address(CONTROLLER));
     let mut observer = Observer::default();
     observer.catch_up(&mut client);
 
@@ -58,14 +59,14 @@ fn a_fetch_of_the_metadata_waits_for_what_comes_and_says_where_logs_differ() {
     assert!(began.elapsed() >= Duration::from_millis(300));
     assert_eq!(empty.high_watermark, observer.next_offset);
 
-    client.send(&observer.request(20_000), 17);
+    client.send(&observer.request(i32::MAX), 17);
     let end = observer.next_offset;
-    create(&mut Client::to(node.controller), "t", &[1]);
+    create(&mut Client::to(node.address(CONTROLLER)), "t", &[1]);
     observer.take(client.receive::<FetchRequest>(17));
     assert!(observer.next_offset > end);
     observer.catch_up(&mut client);
     // Who does not know the high watermark is told at once (version 18).
-    let mut request = observer.request(20_000);
+    let mut request = observer.request(i32::MAX);
     request.topics[0].partitions[0].high_watermark = observer.next_offset - 1;
     let fetched = observer.take(client.call(&request, 18));
     assert_eq!(fetched.high_watermark, observer.next_offset);
@@ -136,9 +137,8 @@ fn a_fetch_of_the_metadata_waits_for_what_comes_and_says_where_logs_differ() {
 
 #[test]
 fn an_envelope_holds_a_request_for_the_controller_and_its_answer() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
-    let mut client = Client::to(node.controller);
+    let node = start();
+    let mut client = Client::to(node.address(CONTROLLER));
     let envelope = |data: Vec<u8>, address: &'static [u8]| {
         EnvelopeRequest::default()
             .with_request_data(data.into())
@@ -160,7 +160,10 @@ fn an_envelope_holds_a_request_for_the_controller_and_its_answer() {
     assert_eq!((quorum.error_code, quorum.leader_id), (0, BrokerId(1)));
     assert!(quorum.high_watermark > 0);
     assert_eq!(quorum.current_voters.len(), 1);
-    assert_eq!(described.nodes[0].listeners[0].port, node.controller.port());
+    assert_eq!(
+        described.nodes[0].listeners[0].port,
+        node.address(CONTROLLER).port()
+    );
 
     let invalid = ResponseError::InvalidRequest.code();
     let no_address = client.call(&envelope(inside(&describe), &[1, 2]), 0);
@@ -175,27 +178,29 @@ fn an_envelope_holds_a_request_for_the_controller_and_its_answer() {
 
 #[test]
 fn controllers_describe_themselves() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::on(dir.path());
+    let node = start();
     let describe = |address, endpoint_type| {
         let request = DescribeClusterRequest::default().with_endpoint_type(endpoint_type);
         Client::to(address).call(&request, 1)
     };
-    let controllers = describe(node.controller, 2);
+    let controllers = describe(node.address(CONTROLLER), 2);
     assert_eq!((controllers.error_code, controllers.endpoint_type), (0, 2));
     assert_eq!(controllers.controller_id, BrokerId(1));
     assert_eq!(
         controllers.brokers[0].port,
-        i32::from(node.controller.port())
+        i32::from(node.address(CONTROLLER).port())
     );
-    let brokers = describe(node.clients, 1);
+    let brokers = describe(node.address(CLIENTS), 1);
     assert_eq!((brokers.error_code, brokers.endpoint_type), (0, 1));
-    assert_eq!(brokers.brokers[0].port, i32::from(node.clients.port()));
+    assert_eq!(
+        brokers.brokers[0].port,
+        i32::from(node.address(CLIENTS).port())
+    );
     let mismatched = ResponseError::MismatchedEndpointType.code();
-    assert_eq!(describe(node.controller, 1).error_code, mismatched);
-    assert_eq!(describe(node.clients, 2).error_code, mismatched);
+    assert_eq!(describe(node.address(CONTROLLER), 1).error_code, mismatched);
+    assert_eq!(describe(node.address(CLIENTS), 2).error_code, mismatched);
 
-    let mut client = Client::to(node.controller);
+    let mut client = Client::to(node.address(CONTROLLER));
     let registration = ControllerRegistrationRequest::default()
         .with_controller_id(1)
         .with_incarnation_id(Uuid::from_u128(3))
@@ -206,7 +211,7 @@ fn controllers_describe_themselves() {
                 .with_port(9093),
         ]);
     assert_eq!(client.call(&registration, 0).error_code, 0);
-    let registered = describe(node.controller, 2);
+    let registered = describe(node.address(CONTROLLER), 2);
     assert_eq!(registered.brokers[0].host.as_str(), "controller.example");
 
     let feature = update_features_request::FeatureUpdateKey::default()
@@ -216,7 +221,7 @@ fn controllers_describe_themselves() {
         .with_max_version_level(0);
     let update = |upgrade_type: i8| {
         UpdateFeaturesRequest::default()
-            .with_timeout_ms(10_000)
+            .with_timeout_ms(PATIENCE_MS)
             .with_feature_updates(vec![feature.clone().with_upgrade_type(upgrade_type)])
     };
     let refused = client.call(&update(1), 2);
@@ -227,19 +232,18 @@ fn controllers_describe_themselves() {
     assert!(refused.error_message.unwrap().contains("Can't downgrade"));
     let only_judged = client.call(&update(2).with_validate_only(true), 2);
     assert_eq!(only_judged.error_code, 0);
-    assert!(node.broker.broker().image().is_elr_enabled());
+    assert!(node.broker().image().is_elr_enabled());
     assert_eq!(client.call(&update(2), 2).error_code, 0);
-    assert!(!node.broker.broker().image().is_elr_enabled());
+    assert!(!node.broker().image().is_elr_enabled());
     node.stop();
 }
 
 #[test]
 fn a_controller_without_the_broker_role_takes_up_what_is_configured_at_run_time() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Node::with(dir.path(), "controller", "CONTROLLER://127.0.0.1:0");
+    let node = start_as("controller", "CONTROLLER://127.0.0.1:0");
     let key = "unclean.leader.election.enable";
     let in_effect = || {
-        let config = node.broker.broker().config.current();
+        let config = node.broker().config.current();
         config.topic_defaults.get(key).cloned()
     };
     assert_ne!(in_effect().as_deref(), Some("true"));
@@ -250,7 +254,7 @@ fn a_controller_without_the_broker_role_takes_up_what_is_configured_at_run_time(
         .with_resource_type(4)
         .with_configs(vec![entry]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![of_all_brokers]);
-    let altered = Client::to(node.controller).call(&request, 1);
+    let altered = Client::to(node.address(CONTROLLER)).call(&request, 1);
     assert_eq!(altered.responses[0].error_code, 0, "{altered:?}");
     assert_eq!(in_effect().as_deref(), Some("true"));
     node.stop();

@@ -5,9 +5,9 @@ mod unreadable_records;
 
 use std::path::Path;
 
-use crate::client::Client;
+use crate::client::{Client, PATIENCE_MS, text};
+use crate::node::Node;
 use bytes::{BufMut, Bytes};
-use highwater::EmbeddedBroker;
 use highwater::api::api;
 use highwater::network::ListenerKind;
 use kafka_protocol::ResponseError;
@@ -27,31 +27,15 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Message, Request, StrBytes};
+use test_kit::wait::{PATIENCE, eventually, until};
 
-struct Started {
-    broker: EmbeddedBroker,
-}
-
-impl Started {
-    fn on(dir: &Path) -> Self {
-        let entries = [
-            ("log.dirs", dir.to_str().unwrap()),
-            ("listeners", "PLAINTEXT://127.0.0.1:0"),
-            ("group.initial.rebalance.delay.ms", "0"),
-            ("offsets.topic.num.partitions", "3"),
-            ("offsets.topic.replication.factor", "1"),
-        ];
-        let broker = EmbeddedBroker::start_with(&entries).unwrap();
-        Started { broker }
-    }
-
-    fn connect(&self) -> Client {
-        Client::to(self.broker.listeners()[0].local_address)
-    }
-
-    fn stop(self) {
-        self.broker.stop().unwrap();
-    }
+fn start_in(dir: &Path) -> Node {
+    let settings = [
+        ("group.initial.rebalance.delay.ms", "0"),
+        ("offsets.topic.num.partitions", "3"),
+        ("offsets.topic.replication.factor", "1"),
+    ];
+    Node::start_in(dir, &settings)
 }
 
 impl Client {
@@ -65,7 +49,7 @@ impl Client {
             .with_num_partitions(2)
             .with_replication_factor(1);
         let request = CreateTopicsRequest::default()
-            .with_timeout_ms(10_000)
+            .with_timeout_ms(PATIENCE_MS)
             .with_topics(vec![topic]);
         assert_eq!(self.latest(&request).topics[0].error_code, 0);
     }
@@ -73,7 +57,7 @@ impl Client {
     fn delete_topic(&mut self, name: &str) {
         let topic = DeleteTopicState::default().with_name(Some(TopicName(text(name))));
         let request = DeleteTopicsRequest::default()
-            .with_timeout_ms(10_000)
+            .with_timeout_ms(PATIENCE_MS)
             .with_topics(vec![topic]);
         assert_eq!(self.latest(&request).responses[0].error_code, 0);
     }
@@ -119,10 +103,6 @@ impl Client {
     }
 }
 
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
-
 fn group_id(name: &str) -> GroupId {
     GroupId(text(name))
 }
@@ -133,8 +113,8 @@ fn join(group: &str, member_id: &str) -> JoinGroupRequest {
         .with_metadata(Bytes::from_static(&[0, 0, 0, 0, 0, 1, 0, 1, b't']));
     JoinGroupRequest::default()
         .with_group_id(group_id(group))
-        .with_session_timeout_ms(10_000)
-        .with_rebalance_timeout_ms(10_000)
+        .with_session_timeout_ms(600_000)
+        .with_rebalance_timeout_ms(600_000)
         .with_member_id(text(member_id))
         .with_protocol_type(text("consumer"))
         .with_protocols(vec![protocol])
@@ -175,8 +155,8 @@ fn at_every_version<R: Request>(
 #[test]
 fn every_version_of_every_group_api_is_answered() {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let client = &mut started.connect();
+    let node = start_in(dir.path());
+    let client = &mut node.connect();
     client.create_topic("t");
     at_every_version(
         client,
@@ -244,8 +224,8 @@ fn every_version_of_every_group_api_is_answered() {
 #[test]
 fn every_version_of_every_api_of_offsets_and_groups_is_answered() {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let client = &mut started.connect();
+    let node = start_in(dir.path());
+    let client = &mut node.connect();
     client.create_topic("t");
     client.find_coordinator();
     at_every_version(
@@ -347,8 +327,8 @@ fn every_version_of_every_api_of_offsets_and_groups_is_answered() {
 #[test]
 fn a_group_lives_through_a_restart_of_its_broker() {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let mut client = started.connect();
+    let node = start_in(dir.path());
+    let mut client = node.connect();
     client.create_topic("t");
     client.find_coordinator();
     let member_id = client.join_alone("g");
@@ -356,10 +336,10 @@ fn a_group_lives_through_a_restart_of_its_broker() {
         commit_error(&client.latest(&commit("g", &member_id, 1, 41))),
         0
     );
-    started.stop();
+    node.stop();
 
-    let started = Started::on(dir.path());
-    let mut client = started.connect();
+    let node = start_in(dir.path());
+    let mut client = node.connect();
     let heartbeat = HeartbeatRequest::default()
         .with_group_id(group_id("g"))
         .with_generation_id(1)
@@ -367,12 +347,10 @@ fn a_group_lives_through_a_restart_of_its_broker() {
     assert_eq!(client.latest(&heartbeat).error_code, 0);
     // While the groups are loaded a heartbeat is let pass, other requests are asked to come again.
     let loading = ResponseError::CoordinatorLoadInProgress.code();
-    let answer = loop {
+    let answer = eventually(PATIENCE, "the groups are loaded", || {
         let response = client.latest(&commit("g", &member_id, 1, 42));
-        if commit_error(&response) != loading {
-            break commit_error(&response);
-        }
-    };
+        Some(commit_error(&response)).filter(|error| *error != loading)
+    });
     assert_eq!(answer, 0);
     assert_eq!(client.committed("g"), 42);
     let stale = client.latest(&commit("g", &member_id, 2, 43));
@@ -384,14 +362,14 @@ fn a_group_lives_through_a_restart_of_its_broker() {
     let described = client.latest(&describe);
     assert_eq!(&*described.groups[0].group_state, "Stable");
     assert_eq!(&*described.groups[0].members[0].member_assignment, b"mine");
-    started.stop();
+    node.stop();
 }
 
 #[test]
 fn a_parked_join_is_answered_while_its_connection_goes_on() {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let (mut first, mut second) = (started.connect(), started.connect());
+    let node = start_in(dir.path());
+    let (mut first, mut second) = (node.connect(), node.connect());
     first.find_coordinator();
     let member_id = first.join_alone("g");
     second.send(&join("g", ""), 3);
@@ -400,20 +378,22 @@ fn a_parked_join_is_answered_while_its_connection_goes_on() {
         .with_group_id(group_id("g"))
         .with_generation_id(1)
         .with_member_id(member_id.clone());
-    while first.latest(&heartbeat).error_code != ResponseError::RebalanceInProgress.code() {}
+    until("the rebalance has begun", || {
+        first.latest(&heartbeat).error_code == ResponseError::RebalanceInProgress.code()
+    });
     let joined = first.latest(&join("g", &member_id));
     let other = second.receive::<JoinGroupRequest>(3);
     assert_eq!((joined.generation_id, other.generation_id), (2, 2));
     assert_eq!(joined.members.len(), 2);
     assert!(other.members.is_empty());
-    started.stop();
+    node.stop();
 }
 
 #[test]
 fn stopping_answers_a_parked_join() {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let (mut first, mut second) = (started.connect(), started.connect());
+    let node = start_in(dir.path());
+    let (mut first, mut second) = (node.connect(), node.connect());
     first.find_coordinator();
     let member_id = first.join_alone("g");
     second.send(&join("g", ""), 3);
@@ -421,8 +401,10 @@ fn stopping_answers_a_parked_join() {
         .with_group_id(group_id("g"))
         .with_generation_id(1)
         .with_member_id(member_id);
-    while first.latest(&heartbeat).error_code != ResponseError::RebalanceInProgress.code() {}
-    started.stop();
+    until("the rebalance has begun", || {
+        first.latest(&heartbeat).error_code == ResponseError::RebalanceInProgress.code()
+    });
+    node.stop();
     let response = second.receive::<JoinGroupRequest>(3);
     assert_eq!(response.error_code, ResponseError::NotCoordinator.code());
 }
@@ -430,13 +412,13 @@ fn stopping_answers_a_parked_join() {
 #[test]
 fn a_topic_that_is_made_again_has_no_committed_offsets() {
     let dir = tempfile::tempdir().unwrap();
-    let started = Started::on(dir.path());
-    let mut client = started.connect();
+    let node = start_in(dir.path());
+    let mut client = node.connect();
     client.create_topic("t");
     client.find_coordinator();
     assert_eq!(commit_error(&client.latest(&commit("g", "", -1, 7))), 0);
     assert_eq!(client.committed("g"), 7);
-    let old_id = started.broker.broker().image().topic("t").unwrap().id;
+    let old_id = node.broker().image().topic("t").unwrap().id;
     client.delete_topic("t");
     client.create_topic("t");
     assert_eq!(client.committed("g"), -1);
@@ -458,7 +440,7 @@ fn a_topic_that_is_made_again_has_no_committed_offsets() {
         ResponseError::UnknownTopicId.code()
     );
     assert_eq!(client.committed("g"), -1);
-    started.stop();
+    node.stop();
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! Records in the topics of the three coordinators that are damaged, or of a later release.
 
-use std::time::{Duration, Instant};
-
 use highwater_storage::record_batch::RecordBatchBuilder;
 use kafka_protocol::protocol::Encodable;
 
@@ -13,11 +11,9 @@ const SHARE_STATE: &str = "__share_group_state";
 /// The key of a record whose type no release has.
 const UNKNOWN_TYPE: &[u8] = b"\x7f\x00";
 
-fn start(dir: &Path, prune_interval_ms: &str) -> Started {
+fn start(dir: &Path, prune_interval_ms: &str) -> Node {
     let entries = [
         ("offsets.retention.check.interval.ms", "10"),
-        ("log.dirs", dir.to_str().unwrap()),
-        ("listeners", "PLAINTEXT://127.0.0.1:0"),
         ("offsets.topic.num.partitions", "1"),
         ("transaction.state.log.num.partitions", "1"),
         ("share.coordinator.state.topic.num.partitions", "1"),
@@ -26,20 +22,10 @@ fn start(dir: &Path, prune_interval_ms: &str) -> Started {
             prune_interval_ms,
         ),
     ];
-    let broker = EmbeddedBroker::start_with(&entries).unwrap();
-    Started { broker }
+    Node::start_in(dir, &entries)
 }
 
-#[track_caller]
-fn until(mut condition: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !condition() {
-        assert!(start.elapsed().as_secs() < 120, "waited in vain");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
-impl Started {
+impl Node {
     /// Appends a record to the first partition of an internal topic, under the client id that may.
     fn append_as_admin(&self, topic: &str, key: &[u8], value: &[u8]) {
         use produce_request::{PartitionProduceData, TopicProduceData};
@@ -56,7 +42,7 @@ impl Started {
         let mut frame = Vec::new();
         header.encode(&mut frame, 2).unwrap();
         request.encode(&mut frame, 9).unwrap();
-        until(|| {
+        until("the record is written", || {
             let mut client = self.connect();
             client.send_frame(&frame);
             let response = client.receive::<ProduceRequest>(9);
@@ -69,19 +55,26 @@ impl Client {
     fn create_topic_of_coordinator(&mut self, key_type: i8, key: &str) {
         let find = FindCoordinatorRequest::default().with_key_type(key_type);
         let find = find.with_coordinator_keys(vec![text(key)]);
-        until(|| self.call(&find, 6).coordinators[0].error_code == 0);
+        until("the coordinator is found", || {
+            self.call(&find, 6).coordinators[0].error_code == 0
+        });
     }
 
-    /// Whether the coordinator with this topic answers.
-    fn is_served(&mut self, topic: &str) -> bool {
+    /// The error of the coordinator with this topic, or `None` if it answers.
+    fn coordinator_error(&mut self, topic: &str) -> Option<i16> {
         if topic == OFFSETS {
             let describe = DescribeGroupsRequest::default().with_groups(vec![group_id("g")]);
-            return self.call(&describe, 5).groups[0].error_code == 0;
+            let error_code = self.call(&describe, 5).groups[0].error_code;
+            return (error_code != 0).then_some(error_code);
         }
         let ids = vec![text("x").into()];
         let describe = DescribeTransactionsRequest::default().with_transactional_ids(ids);
         let error_code = self.call(&describe, 0).transaction_states[0].error_code;
-        error_code == ResponseError::TransactionalIdNotFound.code()
+        (error_code != ResponseError::TransactionalIdNotFound.code()).then_some(error_code)
+    }
+
+    fn is_served(&mut self, topic: &str) -> bool {
+        self.coordinator_error(topic).is_none()
     }
 }
 
@@ -108,13 +101,13 @@ fn a_coordinator_passes_over_an_unknown_type_of_record_but_not_over_one_that_it_
     ];
     for (topic, other, key, value, is_flipped) in cases {
         let dir = tempfile::tempdir().unwrap();
-        let started = start(dir.path(), "300000");
-        let client = &mut started.connect();
+        let node = start(dir.path(), "300000");
+        let client = &mut node.connect();
         client.create_topic_of_coordinator(0, "g");
         client.create_topic_of_coordinator(1, "x");
-        started.append_as_admin(topic, key, value);
-        started.append_as_admin(other, UNKNOWN_TYPE, b"");
-        started.stop();
+        node.append_as_admin(topic, key, value);
+        node.append_as_admin(other, UNKNOWN_TYPE, b"");
+        node.stop();
         if is_flipped {
             let path = dir.path().join(format!("{topic}-0/{:020}.log", 0));
             let mut bytes = std::fs::read(&path).unwrap();
@@ -122,28 +115,33 @@ fn a_coordinator_passes_over_an_unknown_type_of_record_but_not_over_one_that_it_
             std::fs::write(path, bytes).unwrap();
         }
 
-        let started = start(dir.path(), "300000");
-        let client = &mut started.connect();
-        until(|| client.is_served(other));
-        for _ in 0..20 {
-            assert!(!client.is_served(topic), "{topic} {value:?}");
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        started.stop();
+        let node = start(dir.path(), "300000");
+        let client = &mut node.connect();
+        until("the other coordinator is loaded", || {
+            client.is_served(other)
+        });
+        // After a later change of the metadata both have begun to load, so NOT_COORDINATOR means that loading has failed.
+        client.create_topic("later");
+        until("the coordinator gives up", || {
+            let error = client.coordinator_error(topic);
+            assert!(error.is_some(), "{topic} {value:?}");
+            error == Some(ResponseError::NotCoordinator.code())
+        });
+        node.stop();
     }
 }
 
 #[test]
 fn a_record_in_another_format_affects_only_its_own_group_or_transactional_id() {
     let dir = tempfile::tempdir().unwrap();
-    let started = start(dir.path(), "300000");
-    let client = &mut started.connect();
+    let node = start(dir.path(), "300000");
+    let client = &mut node.connect();
     client.create_topic("t");
     client.create_topic_of_coordinator(0, "g");
     client.create_topic_of_coordinator(1, "x");
     // The epoch of a share group as Kafka 4.0 wrote it, and an unreadable member of the consumer group `g`.
-    started.append_as_admin(OFFSETS, b"\0\x0b\0\x01s", b"\0\0\0\0\0\x01\0");
-    started.append_as_admin(OFFSETS, b"\0\x05\0\x01g\0\x01m", b"\0\0\x09");
+    node.append_as_admin(OFFSETS, b"\0\x0b\0\x01s", b"\0\0\0\0\0\x01\0");
+    node.append_as_admin(OFFSETS, b"\0\x05\0\x01g\0\x01m", b"\0\0\x09");
     // Offset 7 of `t-0`, committed in 1970.
     let long_ago = [
         &b"\0\0"[..],
@@ -156,15 +154,17 @@ fn a_record_in_another_format_affects_only_its_own_group_or_transactional_id() {
         b"\0\x01\0\x01g\0\x01t\0\0\0\0",
         b"\0\x01\0\x01h\0\x01t\0\0\0\0",
     ] {
-        started.append_as_admin(OFFSETS, key, &long_ago);
+        node.append_as_admin(OFFSETS, key, &long_ago);
     }
-    started.append_as_admin(TRANSACTIONS, b"\0\0\0\x01y", b"\0\x09 a later version");
-    started.stop();
+    node.append_as_admin(TRANSACTIONS, b"\0\0\0\x01y", b"\0\x09 a later version");
+    node.stop();
 
-    let started = start(dir.path(), "300000");
-    let client = &mut started.connect();
-    until(|| client.is_served(OFFSETS) && client.is_served(TRANSACTIONS));
-    until(|| client.committed("h") == -1);
+    let node = start(dir.path(), "300000");
+    let client = &mut node.connect();
+    until("both coordinators are loaded", || {
+        client.is_served(OFFSETS) && client.is_served(TRANSACTIONS)
+    });
+    until("the offset has expired", || client.committed("h") == -1);
     assert_eq!(client.committed("g"), 7);
     let mut init = |id| {
         let request = InitProducerIdRequest::default().with_transaction_timeout_ms(60_000);
@@ -172,9 +172,9 @@ fn a_record_in_another_format_affects_only_its_own_group_or_transactional_id() {
             .call(&request.with_transactional_id(Some(text(id).into())), 2)
             .error_code
     };
-    until(|| init("x") == 0);
+    until("the producer has an id", || init("x") == 0);
     assert_eq!(init("y"), ResponseError::CoordinatorNotAvailable.code());
-    started.stop();
+    node.stop();
 }
 
 #[test]
@@ -184,8 +184,8 @@ fn share_state_is_pruned_only_up_to_a_record_of_an_unknown_type() {
     const EARLIEST: i64 = -2;
 
     let dir = tempfile::tempdir().unwrap();
-    let started = start(dir.path(), "300000");
-    let client = &mut started.connect();
+    let node = start(dir.path(), "300000");
+    let client = &mut node.connect();
     client.create_topic("t");
     client.create_topic_of_coordinator(2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0");
     let topics = client
@@ -198,15 +198,18 @@ fn share_state_is_pruned_only_up_to_a_record_of_an_unknown_type() {
     let initialize = InitializeShareGroupStateRequest::default()
         .with_group_id(text("g"))
         .with_topics(vec![state]);
-    let mut write_snapshot =
-        || until(|| client.call(&initialize, 0).results[0].partitions[0].error_code == 0);
+    let mut write_snapshot = || {
+        until("the snapshot is written", || {
+            client.call(&initialize, 0).results[0].partitions[0].error_code == 0
+        })
+    };
     write_snapshot();
-    started.append_as_admin(SHARE_STATE, UNKNOWN_TYPE, b"");
+    node.append_as_admin(SHARE_STATE, UNKNOWN_TYPE, b"");
     write_snapshot();
-    started.stop();
+    node.stop();
 
-    let started = start(dir.path(), "10");
-    let client = &mut started.connect();
+    let node = start(dir.path(), "10");
+    let client = &mut node.connect();
     let topic = ListOffsetsTopic::default()
         .with_name(text(SHARE_STATE).into())
         .with_partitions(vec![
@@ -215,7 +218,7 @@ fn share_state_is_pruned_only_up_to_a_record_of_an_unknown_type() {
     let list =
         (ListOffsetsRequest::default().with_replica_id(BrokerId(-1))).with_topics(vec![topic]);
     let mut start_offset = || client.call(&list, 7).topics[0].partitions[0].offset;
-    until(|| start_offset() > 0);
+    until("the state is pruned", || start_offset() > 0);
     assert_eq!(start_offset(), 1);
-    started.stop();
+    node.stop();
 }

@@ -21,7 +21,7 @@ fn each_record_of_any_codec_may_inflate_to_max_decompressed_message_bytes() {
 
     // Below and above the size of the window through which records are read.
     for limit in [1000, 256 * KIB] {
-        let node = Node::with(&[("max.decompressed.message.bytes", &limit.to_string())]);
+        let node = node_with(&[("max.decompressed.message.bytes", &limit.to_string())]);
         node.create_topic("t", 1, &[]);
         for codec in [Gzip, Lz4, Snappy, Zstd] {
             let mut many = RecordBatchBuilder::new().compression(codec);
@@ -55,7 +55,7 @@ fn in_the_topics_of_coordinators_a_batch_may_inflate_only_to_max_message_bytes()
     const LIMIT: usize = MIB + 12;
     const TOPIC: i8 = 2;
 
-    let node = Node::with(&[]).with_coordinators();
+    let node = node_with(&[]).with_coordinators();
     node.create_topic("t", 1, &[]);
     let [within, beyond] =
         [LIMIT - RECORD_OVERHEAD, LIMIT].map(|bytes| zeros(Compression::Zstd, bytes));
@@ -67,7 +67,9 @@ fn in_the_topics_of_coordinators_a_batch_may_inflate_only_to_max_message_bytes()
     ] {
         // A topic that stores its batches uncompressed would refuse the larger one for its stored size alone.
         node.configure(TOPIC, topic, &[("compression.type", "producer")]);
-        until(|| append_as_admin(&node, topic, &within) == 0);
+        until("the smaller batch is taken", || {
+            append_as_admin(&node, topic, &within) == 0
+        });
         assert_eq!(append_as_admin(&node, topic, &beyond), error, "{topic}");
     }
 }
@@ -76,7 +78,7 @@ fn in_the_topics_of_coordinators_a_batch_may_inflate_only_to_max_message_bytes()
 fn more_expensive_batches_and_searches_than_may_run_at_once_are_all_served() {
     use list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 
-    let node = Node::with(&[]);
+    let node = node_with(&[]);
     node.create_topic("t", 1, &[]);
     let expensive = produce("t", 0..1, &zeros(Compression::Zstd, 17 * MIB));
     let mut clients = [(); 14].map(|()| node.connect());

@@ -14,7 +14,7 @@ fn a_login_may_fill_the_largest_frame_and_no_more() {
         highwater_sasl::Mechanism::Plain.login_module(),
         "x".repeat(1000)
     );
-    let node = Node::with(&[
+    let node = node_with(&[
         (
             "listeners",
             "SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0",
@@ -40,7 +40,7 @@ fn strangers_may_have_a_quarter_of_the_descriptors() {
     use rustix::process::{Resource, Rlimit, setrlimit};
     use std::sync::atomic::Ordering::Relaxed;
 
-    if !crate::is_alone_in_its_process() {
+    if !crate::child::is_alone_in_its_process() {
         return;
     }
     let limit = Rlimit {
@@ -48,11 +48,13 @@ fn strangers_may_have_a_quarter_of_the_descriptors() {
         maximum: Some(400),
     };
     setrlimit(Resource::Nofile, limit).unwrap();
-    let node = Node::with(&[]);
-    let connections = &node.broker.broker().network_metrics.connections;
+    let node = node_with(&[]);
+    let connections = &node.broker().network_metrics.connections;
     let mut strangers = Vec::from_iter((1..=100).map(|count| {
         let stranger = node.connect();
-        until(|| connections.load(Relaxed) == count);
+        until("the stranger is accepted", || {
+            connections.load(Relaxed) == count
+        });
         stranger
     }));
     assert_eq!(node.refused(CloseReason::MadeRoom), 0);

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_fetch_has_a_session_within_their_budget_and_is_served_without_one_above_it() {
-    let node = Node::with(&[("fetch.sessions.max.bytes", &(10 * 512).to_string())]);
+    let node = node_with(&[("fetch.sessions.max.bytes", &(10 * 512).to_string())]);
     node.create_topic("t", 11, &[]);
     let batch = zeros(Compression::None, 1);
     assert_eq!(node.append("t", &batch), 0);
@@ -45,6 +45,11 @@ fn endless_fetch(partitions: i32) -> FetchRequest {
 
 /// The consumers get a record that is produced only after the broker has looked at what they hold.
 fn assert_they_wait(node: &Node, consumers: &mut [Client]) {
+    let partition = node.broker().replicas.partition("t", 0).unwrap();
+    until("all fetches wait", || {
+        partition.high_watermark_watch().waiting() >= consumers.len()
+    });
+    // Connections look once a second, so their timers expire before the broker ends this fetch.
     let pause = endless_fetch(1).with_max_wait_ms(1500);
     assert_eq!(fetched(&node.connect().call(&pause, 12)).len(), 0);
     let batch = zeros(Compression::None, 1);
@@ -57,7 +62,7 @@ fn assert_they_wait(node: &Node, consumers: &mut [Client]) {
 
 #[test]
 fn above_the_budget_a_waiting_fetch_is_answered_early_and_a_small_one_waits() {
-    let node = Node::with(&[("queued.max.waiting.bytes", "8192")]);
+    let node = node_with(&[("queued.max.waiting.bytes", "8192")]);
     node.create_topic("t", MANY, &[]);
     let (mut small, mut large) = (node.connect(), node.connect());
     small.send(&endless_fetch(1), 12);
@@ -73,7 +78,7 @@ fn above_the_budget_a_waiting_fetch_is_answered_early_and_a_small_one_waits() {
 #[test]
 fn within_the_budget_fetches_wait_for_their_records() {
     let budget = 20 * MANY * 256;
-    let node = Node::with(&[("queued.max.waiting.bytes", &budget.to_string())]);
+    let node = node_with(&[("queued.max.waiting.bytes", &budget.to_string())]);
     node.create_topic("t", MANY, &[]);
     let mut consumers = [(); 20].map(|()| node.connect());
     for consumer in &mut consumers {
@@ -85,7 +90,7 @@ fn within_the_budget_fetches_wait_for_their_records() {
 #[test]
 fn a_response_has_up_to_fetch_max_bytes_and_the_rest_comes_with_the_next() {
     let batch = zeros(Compression::None, KIB);
-    let node = Node::with(&[("fetch.max.bytes", &(2 * batch.len()).to_string())]);
+    let node = node_with(&[("fetch.max.bytes", &(2 * batch.len()).to_string())]);
     node.create_topic("t", 1, &[]);
     let larger = zeros(Compression::None, 10 * KIB);
     for batch in [&batch, &batch, &batch, &batch, &larger] {

@@ -21,7 +21,7 @@ fn join(group: &str, metadata_bytes: usize) -> JoinGroupRequest {
 #[test]
 fn the_members_of_a_classic_group_all_join_however_small_the_budget_of_waiting_requests() {
     const MEMBERS: usize = 100;
-    let node = Node::with(&[("queued.max.waiting.bytes", "8192")]).with_coordinators();
+    let node = node_with(&[("queued.max.waiting.bytes", "8192")]).with_coordinators();
     let request = join("g", 16 * KIB);
     let mut leader = node.connect();
     let leader_id = leader.call(&request, 3).member_id;
@@ -30,7 +30,9 @@ fn the_members_of_a_classic_group_all_join_however_small_the_budget_of_waiting_r
         member.send(&request, 3);
     }
     let describe = DescribeGroupsRequest::default().with_groups(vec![text("g").into()]);
-    until(|| leader.call(&describe, 5).groups[0].members.len() == MEMBERS);
+    until("all members have joined", || {
+        leader.call(&describe, 5).groups[0].members.len() == MEMBERS
+    });
     let joined = leader.call(&request.with_member_id(leader_id), 3);
     assert_eq!((joined.error_code, joined.members.len()), (0, MEMBERS));
     for member in &mut others {
@@ -41,7 +43,7 @@ fn the_members_of_a_classic_group_all_join_however_small_the_budget_of_waiting_r
 
 #[test]
 fn a_full_consumer_group_takes_only_its_members() {
-    let node = Node::with(&[("group.consumer.max.size", "2")]).with_coordinators();
+    let node = node_with(&[("group.consumer.max.size", "2")]).with_coordinators();
     let mut client = node.connect();
     let errors = ["a", "b", "c", "b"].map(|member| {
         let request = ConsumerGroupHeartbeatRequest::default()
@@ -59,7 +61,7 @@ fn a_full_consumer_group_takes_only_its_members() {
 fn a_commit_may_fill_one_batch() {
     use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 
-    let node = Node::with(&[("message.max.bytes", "65536")]).with_coordinators();
+    let node = node_with(&[("message.max.bytes", "65536")]).with_coordinators();
     node.create_topic("t", 16, &[]);
     let commit = |partitions| {
         let offset = OffsetCommitRequestPartition::default();
@@ -78,7 +80,7 @@ fn a_commit_may_fill_one_batch() {
 
 #[test]
 fn a_classic_group_may_fill_one_batch_and_a_join_8_mib() {
-    let node = Node::with(&[]).with_coordinators();
+    let node = node_with(&[]).with_coordinators();
     let mut client = node.connect();
     for (group, bytes, error) in [("a", MIB - KIB, 0), ("b", MIB, UNKNOWN_SERVER_ERROR)] {
         let joined = client.call(&join(group, 0), 3);
@@ -103,7 +105,7 @@ fn offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again() {
     use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     use offset_fetch_request::OffsetFetchRequestGroup;
 
-    let node = Node::within(32 * MIB, &[]).with_coordinators();
+    let node = node_within(32 * MIB, &[]).with_coordinators();
     node.create_topic("t", 64, &[]);
     let mut client = node.connect();
     let offset =
@@ -148,14 +150,16 @@ fn offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again() {
 /// With 48 MiB its subscriptions may have 4 MiB.
 #[test]
 fn a_classic_group_may_be_as_large_as_can_be_described() {
-    let node = Node::within(48 * MIB, &[("message.max.bytes", "5000000")]).with_coordinators();
+    let node = node_within(48 * MIB, &[("message.max.bytes", "5000000")]).with_coordinators();
     let request = join("g", 1000 * KIB);
     let mut leader = node.connect();
     let leader_id = leader.call(&request, 3).member_id;
     let mut others = [(); 3].map(|()| node.connect());
     others.iter_mut().for_each(|other| other.send(&request, 3));
     let describe = DescribeGroupsRequest::default().with_groups(vec![text("g").into()]);
-    until(|| leader.call(&describe, 5).groups[0].members.len() == 4);
+    until("four members have joined", || {
+        leader.call(&describe, 5).groups[0].members.len() == 4
+    });
     let refused = node.connect().call(&request, 3);
     assert_eq!(
         refused.error_code,
@@ -168,7 +172,9 @@ fn a_classic_group_may_be_as_large_as_can_be_described() {
     let mut swapping = node.connect();
     small.member_id = swapping.call(&small, 4).member_id;
     swapping.send(&small, 4);
-    until(|| leader.call(&describe, 5).groups[0].members.len() == 5);
+    until("the fifth has joined", || {
+        leader.call(&describe, 5).groups[0].members.len() == 5
+    });
     let large = join("g", 990 * KIB).with_member_id(small.member_id);
     assert_eq!(
         node.connect().call(&large, 4).error_code,

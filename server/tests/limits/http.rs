@@ -1,55 +1,46 @@
 //! Requests and connections of the HTTP port.
 
 use std::net::SocketAddr;
+use std::sync::mpsc;
 
 use highwater::broker::BrokerPages;
 use highwater::web::{BrokerSite, WebServer};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::time;
+use test_kit::http::HttpClient;
+use test_kit::wait::PATIENCE;
+use tokio::net::TcpListener;
 
 use super::*;
+use crate::runtime::{BLOCKING_THREADS, TestRuntime};
 
-/// Runs `test` beside the HTTP port of a broker that has one record in the topic `t`. Both share one thread and its clock.
-fn with_port(test: impl AsyncFnOnce(SocketAddr)) {
-    let node = Node::with(&[
+/// Runs `test` while `runtime` serves the HTTP port of a broker that has one record in the topic `t`.
+fn with_port(runtime: &TestRuntime, test: impl FnOnce(SocketAddr)) {
+    let node = node_with(&[
         ("http.console.access", "read"),
         ("http.listeners", "127.0.0.1:0"),
     ]);
     node.create_topic("t", 1, &[]);
     assert_eq!(node.append("t", &zeros(Compression::None, 1)), 0);
-    let mut builder = tokio::runtime::Builder::new_current_thread();
-    let runtime = highwater_host::task::build_runtime(&mut builder).unwrap();
-    runtime.block_on(async {
+    let broker = Arc::clone(node.broker());
+    let opening = runtime.handle.spawn(async {
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let pages = BrokerPages::new(Arc::clone(node.broker.broker()));
-        let server = WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap();
-        test(server.addresses()[0]).await;
+        let pages = BrokerPages::new(broker);
+        WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap()
     });
+    let server = runtime.join("the HTTP port is open", opening);
+    test(server.addresses()[0]);
 }
 
-async fn send(address: SocketAddr, request: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(address).await.unwrap();
-    stream.write_all(request.as_bytes()).await.unwrap();
-    stream
+/// Sends a call of the console, and leaves its response unread.
+fn send(address: SocketAddr, name: &str, body: &str) -> HttpClient {
+    let mut client = HttpClient::connect(address).unwrap();
+    let route = format!("POST /console/{name}");
+    client.begin(&route, Some(body.len())).unwrap();
+    client.write(body.as_bytes()).unwrap();
+    client
 }
 
-async fn status(stream: &mut TcpStream) -> u16 {
-    let mut line = [0; 12];
-    stream.read_exact(&mut line).await.unwrap();
-    str::from_utf8(&line[9..]).unwrap().parse().unwrap()
-}
-
-/// The head of a call of the console, without the empty line at its end.
-fn head(name: &str, body_bytes: usize) -> String {
-    format!(
-        "POST /console/{name} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
-         Content-Length: {body_bytes}\r\n"
-    )
-}
-
-fn call(name: &str, body: &str) -> String {
-    format!("{}\r\n{body}", head(name, body.len()))
+fn ask_for_records(address: SocketAddr) -> HttpClient {
+    send(address, "records", r#"{"topic": "t", "start": "newest"}"#)
 }
 
 #[test]
@@ -61,65 +52,62 @@ fn a_head_may_have_16_kib_and_the_body_of_a_call_2_mib() {
             "x".repeat(16 * KIB - begun.len() - end.len())
         )
     };
-    let call_of = |bytes: usize| call("topics", &format!("{}{{}}", " ".repeat(bytes - 2)));
-    with_port(async |address| {
-        for (request, expected) in [
-            (head_of("\r\n\r\n"), 200),
-            (head_of(""), 431),
-            (call_of(2 * MIB), 200),
-            (call_of(2 * MIB + 1), 400),
-        ] {
-            assert_eq!(status(&mut send(address, &request).await).await, expected);
+    with_port(&TestRuntime::paused(), |address| {
+        for (end, expected) in [("\r\n\r\n", 200), ("", 431)] {
+            let mut client = HttpClient::connect(address).unwrap();
+            client.write(head_of(end).as_bytes()).unwrap();
+            assert_eq!(client.receive_head().unwrap().status, expected);
+        }
+        for (bytes, expected) in [(2 * MIB, 200), (2 * MIB + 1, 400)] {
+            let mut client = send(address, "topics", &(" ".repeat(bytes - 2) + "{}"));
+            assert_eq!(client.receive_head().unwrap().status, expected);
         }
     });
 }
 
 #[test]
 fn a_call_whose_body_never_comes_is_closed_at_the_end_of_its_lifetime() {
-    with_port(async |address| {
-        let request = head("topics", 2) + "Expect: 100-continue\r\n\r\n";
-        let mut stream = send(address, &request).await;
-        assert_eq!(status(&mut stream).await, 100);
-        time::pause();
-        time::advance(Duration::from_secs(30)).await;
-        time::resume();
-        let mut rest = String::new();
-        let closed = time::timeout(PATIENCE, stream.read_to_string(&mut rest));
-        closed.await.unwrap().unwrap();
-        assert_eq!(rest, " Continue\r\n\r\n");
+    let runtime = TestRuntime::paused();
+    with_port(&runtime, |address| {
+        let mut client = HttpClient::connect(address)
+            .unwrap()
+            .with_header("Expect", "100-continue");
+        client.begin("POST /console/topics", Some(2)).unwrap();
+        assert_eq!(client.receive().unwrap().status, 100);
+        runtime.advance(Duration::from_secs(30));
+        let end = client.receive().unwrap_err().to_string();
+        assert_eq!(end, r#"the server closed the connection after """#);
     });
 }
 
 #[test]
 fn two_calls_read_records_at_the_same_time() {
-    with_port(async |address| {
-        let request = call("records", r#"{"topic": "t", "start": "newest"}"#);
-        for mut stream in [send(address, &request).await, send(address, &request).await] {
-            assert_eq!(status(&mut stream).await, 200);
-            let mut page = String::new();
-            stream.read_to_string(&mut page).await.unwrap();
-            assert!(page.contains(r#""offset":0"#), "{page}");
+    with_port(&TestRuntime::paused(), |address| {
+        for mut client in [ask_for_records(address), ask_for_records(address)] {
+            let page = client.receive().unwrap().json().unwrap();
+            assert_eq!(page["records"][0]["offset"], 0, "{page}");
         }
     });
 }
 
 #[test]
 fn a_third_call_that_reads_records_waits_and_gives_up() {
-    with_port(async |address| {
+    let runtime = TestRuntime::real();
+    with_port(&runtime, |address| {
         // With all threads for blocking work taken, no call gets to its end.
-        let gate = Arc::new(tokio::sync::RwLock::new(()));
-        let closed = gate.write().await;
-        for gate in vec![Arc::clone(&gate); 512] {
-            highwater_host::task::spawn_blocking(move || drop(gate.blocking_read()));
+        let gate = Arc::new(parking_lot::RwLock::new(()));
+        let closed = gate.write();
+        for gate in vec![Arc::clone(&gate); BLOCKING_THREADS] {
+            runtime.handle.spawn_blocking(move || drop(gate.read()));
         }
-        let request = call("records", r#"{"topic": "t", "start": "newest"}"#);
-        let mut calls = tokio::task::JoinSet::new();
-        for _ in 0..3 {
-            let mut stream = send(address, &request).await;
-            calls.spawn(async move { status(&mut stream).await });
+        let (answered, statuses) = mpsc::channel();
+        for answered in vec![answered; 3] {
+            let mut client = ask_for_records(address);
+            std::thread::spawn(move || answered.send(client.receive().unwrap().status));
         }
-        assert_eq!(calls.join_next().await.unwrap().unwrap(), 503);
+        let next_status = || statuses.recv_timeout(PATIENCE).expect("a response");
+        assert_eq!(next_status(), 503);
         drop(closed);
-        assert_eq!(calls.join_all().await, [200; 2]);
+        assert_eq!([next_status(), next_status()], [200; 2]);
     });
 }

@@ -50,7 +50,7 @@ fn a_full_broker_takes_a_rebalance_that_adds_nothing_and_a_shorter_retention() {
     use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
     let host = Arc::new(Measured(0.into()));
-    let node = Node::on(host.clone(), &[]).with_coordinators();
+    let node = node_on(host.clone(), &[]).with_coordinators();
     node.create_topic("t", 1, &[]);
     let (mut client, mut member_id) = (node.connect(), text(""));
     assert_eq!(rebalance(&mut client, &mut member_id, 1000), 0);

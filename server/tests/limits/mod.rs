@@ -15,22 +15,21 @@ mod streams;
 mod transactions;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::client::{self, Client};
+use crate::client::{self, Client, PATIENCE_MS, text};
+use crate::node::Node;
 use bytes::Bytes;
-use highwater::EmbeddedBroker;
 use highwater::api::CloseReason;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
+use test_kit::wait::until;
 use uuid::Uuid;
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
-/// Long enough never to matter; a hang must not last for ever.
-const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A machine with so many bytes, so that no default depends on the one that runs the tests.
 struct Memory(usize);
@@ -41,51 +40,40 @@ impl highwater_host::Host for Memory {
     }
 }
 
-struct Node {
-    broker: EmbeddedBroker,
+fn node_with(settings: &[(&str, &str)]) -> Node {
+    node_within(2048 * MIB, settings)
+}
+
+fn node_within(memory_bytes: usize, settings: &[(&str, &str)]) -> Node {
+    node_on(Arc::new(Memory(memory_bytes)), settings)
+}
+
+fn node_on(host: Arc<dyn highwater_host::Host>, settings: &[(&str, &str)]) -> Node {
+    let _host = highwater_host::enter(host);
+    let quick = [
+        ("offsets.topic.num.partitions", "1"),
+        ("transaction.state.log.num.partitions", "1"),
+        ("share.coordinator.state.topic.num.partitions", "1"),
+        ("group.initial.rebalance.delay.ms", "0"),
+        ("group.streams.initial.rebalance.delay.ms", "0"),
+    ];
+    // Nothing may expire while a slow machine works on the largest requests.
+    let patient = [
+        "broker.session.timeout.ms",
+        "group.consumer.session.timeout.ms",
+        "group.consumer.max.session.timeout.ms",
+        "group.share.session.timeout.ms",
+        "group.share.max.session.timeout.ms",
+        "group.share.record.lock.duration.ms",
+        "group.share.max.record.lock.duration.ms",
+        "group.streams.session.timeout.ms",
+        "group.streams.max.session.timeout.ms",
+    ]
+    .map(|key| (key, "600000"));
+    Node::start(&[&quick[..], &patient, settings].concat())
 }
 
 impl Node {
-    fn with(settings: &[(&str, &str)]) -> Self {
-        Self::within(2048 * MIB, settings)
-    }
-
-    fn within(memory_bytes: usize, settings: &[(&str, &str)]) -> Self {
-        Self::on(Arc::new(Memory(memory_bytes)), settings)
-    }
-
-    fn on(host: Arc<dyn highwater_host::Host>, settings: &[(&str, &str)]) -> Self {
-        let _host = highwater_host::enter(host);
-        let quick = [
-            ("offsets.topic.num.partitions", "1"),
-            ("transaction.state.log.num.partitions", "1"),
-            ("share.coordinator.state.topic.num.partitions", "1"),
-            ("group.initial.rebalance.delay.ms", "0"),
-            ("group.streams.initial.rebalance.delay.ms", "0"),
-        ];
-        let broker = EmbeddedBroker::start_with(&[&quick, settings].concat()).unwrap();
-        Node { broker }
-    }
-
-    fn connect(&self) -> Client {
-        let client = Client::to(self.broker.listeners()[0].local_address);
-        client.stream.set_nodelay(true).unwrap();
-        client
-    }
-
-    /// Returns once the three coordinators have their topics, and that of groups is loaded.
-    fn with_coordinators(self) -> Self {
-        let mut client = self.connect();
-        for (key_type, key) in [(0, "g"), (1, "g"), (2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0")] {
-            let find = FindCoordinatorRequest::default().with_key_type(key_type);
-            let find = find.with_coordinator_keys(vec![text(key)]);
-            until(|| client.call(&find, 6).coordinators[0].error_code == 0);
-        }
-        let describe = DescribeGroupsRequest::default().with_groups(vec![text("g").into()]);
-        until(|| client.call(&describe, 5).groups[0].error_code == 0);
-        self
-    }
-
     /// Returns the topic's id once all of its partitions are served.
     fn create_topic(&self, name: &str, partitions: i32, settings: &[(&str, &str)]) -> Uuid {
         use create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -103,7 +91,7 @@ impl Node {
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
         let created = client.call(&request, 7).topics.remove(0);
         assert_eq!(created.error_code, 0, "{:?}", created.error_message);
-        until(|| {
+        until("all partitions are served", || {
             let response = client.call(&fetch(name, 0..partitions, 0), 12);
             let mut partitions = response.responses[0].partitions.iter();
             partitions.all(|partition| partition.error_code == 0)
@@ -131,14 +119,6 @@ impl Node {
         let response = self.connect().call(&produce(topic, 0..1, batch), 9);
         response.responses[0].partition_responses[0].error_code
     }
-
-    fn refused(&self, reason: CloseReason) -> u64 {
-        self.broker.broker().network_metrics.refused(reason)
-    }
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 fn letters(count: usize) -> StrBytes {
@@ -161,7 +141,7 @@ fn produce(topic: &str, partitions: std::ops::Range<i32>, batch: &Bytes) -> Prod
         .with_partition_data(partitions.collect());
     ProduceRequest::default()
         .with_acks(-1)
-        .with_timeout_ms(PATIENCE.as_millis() as i32)
+        .with_timeout_ms(PATIENCE_MS)
         .with_topic_data(vec![topic])
 }
 
@@ -187,14 +167,4 @@ fn fetched(response: &FetchResponse) -> Vec<u8> {
         partition.records.iter().flatten()
     });
     records.copied().collect()
-}
-
-/// Waits for what must come about by itself.
-#[track_caller]
-fn until(mut condition: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !condition() {
-        assert!(start.elapsed() < PATIENCE, "waited in vain");
-        std::thread::sleep(Duration::from_millis(10));
-    }
 }

@@ -4,21 +4,21 @@ use super::*;
 
 #[test]
 fn a_fetch_may_weigh_an_eighth_of_the_memory() {
-    let node = Node::within(64 * MIB, &[]);
+    let node = node_within(64 * MIB, &[]);
     let mut client = node.connect();
     let response = client.call(&fetch("t", 0..16_000, 0), 12);
     assert_eq!(response.responses[0].partitions.len(), 16_000);
     let response = client.call(&fetch("t", 0..16_384, 0), 12);
     assert_eq!(response.error_code, ResponseError::InvalidRequest.code());
     assert!(client.is_closed());
-    let mut counts = node.broker.broker().network_metrics.refused_for_memory();
+    let mut counts = node.broker().network_metrics.refused_for_memory();
     assert!(counts.any(|count| count == ("request_too_heavy", 1)));
 }
 
 #[test]
 fn a_request_may_have_a_million_elements_and_strings_of_32_767_bytes() {
     // The setting lets so many elements pass by their weight.
-    let node = Node::with(&[("queued.max.request.bytes", &(1024 * MIB).to_string())]);
+    let node = node_with(&[("queued.max.request.bytes", &(1024 * MIB).to_string())]);
     let forgetting = |name_bytes, elements: usize| {
         let topic = fetch_request::ForgottenTopic::default()
             .with_topic(letters(name_bytes).into())
@@ -39,7 +39,7 @@ fn a_request_may_have_a_million_elements_and_strings_of_32_767_bytes() {
 
 #[test]
 fn a_response_lists_1000_invalid_records_of_a_batch_and_5000_in_all() {
-    let node = Node::with(&[]);
+    let node = node_with(&[]);
     node.create_topic("t", 6, &[("cleanup.policy", "compact")]);
     let listed = |partitions, records| {
         let mut without_keys = RecordBatchBuilder::new();
@@ -62,7 +62,7 @@ fn a_response_lists_1000_invalid_records_of_a_batch_and_5000_in_all() {
 fn partitions_beyond_the_size_of_a_page_come_with_the_next() {
     use describe_topic_partitions_request::{Cursor, TopicRequest};
 
-    let node = Node::with(&[("max.request.partition.size.limit", "3")]);
+    let node = node_with(&[("max.request.partition.size.limit", "3")]);
     node.create_topic("three", 3, &[]);
     node.create_topic("four", 4, &[]);
     let page = |name: &str, from| {

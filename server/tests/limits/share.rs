@@ -22,7 +22,7 @@ fn subscribe(node: &Node, partitions: i32, settings: &[(&str, &str)]) -> Uuid {
         .with_group_id(text("g").into())
         .with_member_id(text("m"))
         .with_subscribed_topic_names(Some(vec![text("t").into()]));
-    until(|| {
+    until("all partitions are assigned", || {
         let response = client.call(&heartbeat, 1);
         assert_eq!(response.error_code, 0);
         heartbeat.member_epoch = response.member_epoch;
@@ -57,7 +57,7 @@ fn opening(member: &str, topic_id: Uuid, partitions: i32) -> ShareFetchRequest {
 /// Repeats `request` in its session until so many records are acquired, and returns their offsets.
 fn acquire(client: &mut Client, request: &mut ShareFetchRequest, count: usize) -> Vec<i64> {
     let mut offsets = Vec::new();
-    until(|| {
+    until("the records are acquired", || {
         let response = client.call(request, 1);
         assert_eq!(response.error_code, 0);
         request.share_session_epoch += 1;
@@ -81,7 +81,7 @@ fn assert_names_the_budget(response: &ShareFetchResponse) {
 /// A session takes 2 KiB and 48 bytes for each partition. One may have 32 KiB here, and all together 512 KiB.
 #[test]
 fn share_sessions_may_fill_their_budget_and_a_small_one_is_served_beyond_it() {
-    let node = Node::with(&[("share.sessions.max.bytes", "1048576")]).with_coordinators();
+    let node = node_with(&[("share.sessions.max.bytes", "1048576")]).with_coordinators();
     let topic_id = subscribe(&node, 1, &[]);
     let (mut client, unknown) = (node.connect(), Uuid::from_u128(7));
     assert_names_the_budget(&client.call(&opening("large", unknown, 640), 1));
@@ -101,7 +101,7 @@ fn share_sessions_may_fill_their_budget_and_a_small_one_is_served_beyond_it() {
 /// The session takes 3 KiB and each share partition 2 KiB, so the fifteenth uses up the budget.
 #[test]
 fn share_partitions_beyond_the_budget_are_refused_and_the_others_deliver() {
-    let node = Node::with(&[("share.sessions.max.bytes", "32768")]).with_coordinators();
+    let node = node_with(&[("share.sessions.max.bytes", "32768")]).with_coordinators();
     let topic_id = subscribe(&node, 20, &[]);
     let (mut client, mut request) = (node.connect(), opening("m", topic_id, 20));
     let response = client.call(&request, 1);
@@ -126,7 +126,7 @@ fn share_partitions_beyond_the_budget_are_refused_and_the_others_deliver() {
 
 #[test]
 fn a_broker_has_up_to_max_share_sessions() {
-    let node = Node::with(&[
+    let node = node_with(&[
         ("group.share.max.share.sessions", "2"),
         ("group.share.max.size", "2"),
     ]);
@@ -144,7 +144,7 @@ fn a_dead_letter_has_a_copy_of_its_record_only_if_that_fits_its_topic() {
     const REJECT: i8 = 3;
     const FITTING: usize = 63 * KIB;
 
-    let node = Node::with(&[]).with_coordinators();
+    let node = node_with(&[]).with_coordinators();
     let of_topic = [
         ("errors.deadletterqueue.group.enable", "true"),
         ("max.message.bytes", "65536"),
@@ -172,7 +172,7 @@ fn a_dead_letter_has_a_copy_of_its_record_only_if_that_fits_its_topic() {
     );
 
     let mut letters = Vec::new();
-    until(|| {
+    until("three dead letters are written", || {
         let request = fetch("dlq.t", 0..1, letters.len() as i64);
         let batches = Bytes::from(fetched(&client.call(&request, 12)));
         for batch in Batches::new(&batches) {
@@ -204,7 +204,7 @@ fn a_dead_letter_has_a_copy_of_its_record_only_if_that_fits_its_topic() {
 
 #[test]
 fn partitions_take_turns_whatever_lies_between_the_fetches_that_acquire() {
-    let node = Node::with(&[]).with_coordinators();
+    let node = node_with(&[]).with_coordinators();
     let topic_id = subscribe(&node, 2, &[]);
     let (mut client, mut request) = (node.connect(), opening("m", topic_id, 2));
     let batch = zeros(Compression::None, 1);
@@ -221,7 +221,7 @@ fn partitions_take_turns_whatever_lies_between_the_fetches_that_acquire() {
     };
     // Both share partitions have to load first.
     for index in [0, 1] {
-        until(|| fetch(1) == Some(index));
+        until("the partition delivers", || fetch(1) == Some(index));
     }
     let served = [(); 4].map(|()| [fetch(0), fetch(1)]);
     assert_eq!(served, [0, 1, 0, 1].map(|index| [None, Some(index)]));

@@ -15,7 +15,7 @@ const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
 
 /// A broker whose coordinator can store the largest topology and the largest assignment.
 fn roomy() -> Node {
-    Node::with(&[("message.max.bytes", &(8 * MIB).to_string())]).with_coordinators()
+    node_with(&[("message.max.bytes", &(8 * MIB).to_string())]).with_coordinators()
 }
 
 fn reading(id: &str, topic: &str) -> Subtopology {
@@ -70,7 +70,7 @@ fn run(
     mut request: StreamsGroupHeartbeatRequest,
 ) -> (StreamsGroupHeartbeatRequest, usize) {
     let mut tasks = 0;
-    until(|| {
+    until("the member has tasks", || {
         let response = client.call(&request, 0);
         assert_eq!(response.error_code, 0, "{:?}", response.error_message);
         for status in response.status.iter().flatten() {
@@ -85,7 +85,7 @@ fn run(
 
 #[test]
 fn a_new_group_is_not_refused_for_the_assignment_of_a_deleted_one() {
-    let node = Node::with(&[("group.streams.initial.rebalance.delay.ms", "1000")]);
+    let node = node_with(&[("group.streams.initial.rebalance.delay.ms", "1000")]);
     let node = node.with_coordinators();
     node.create_topic("t", 33, &[]);
     let mut client = node.connect();
@@ -93,9 +93,24 @@ fn a_new_group_is_not_refused_for_the_assignment_of_a_deleted_one() {
     let mut request = joining("g", too_many.collect());
     request.member_epoch = client.call(&request, 0).member_epoch;
     request.topology = None;
-    // The timer is the first to make the assignment, unless the machine is slow.
-    std::thread::sleep(Duration::from_millis(1500));
-    until(|| client.call(&request, 0).error_code == ResponseError::UnknownServerError.code());
+    // The timer has to make the assignment before a heartbeat does. Its turn comes before that of a later group.
+    let later = joining("later", vec![reading("0", "t")]);
+    assert_eq!(client.call(&later, 0).error_code, 0);
+    let describe = StreamsGroupDescribeRequest {
+        group_ids: vec![later.group_id],
+        ..Default::default()
+    };
+    until(
+        "the timer has assigned the tasks of the later group",
+        || {
+            let members = client.call(&describe, 0).groups.remove(0).members;
+            !members[0].target_assignment.active_tasks.is_empty()
+        },
+    );
+    assert_eq!(
+        client.call(&request, 0).error_code,
+        ResponseError::UnknownServerError.code()
+    );
     request.member_epoch = -1;
     assert_eq!(client.call(&request, 0).error_code, 0);
     let delete = DeleteGroupsRequest::default().with_groups_names(vec![text("g").into()]);
@@ -155,7 +170,7 @@ fn a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes() {
 fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
     let parts = |count| Vec::from_iter((0..count).map(|id: usize| reading(&id.to_string(), "t")));
     let start = |memory_bytes, settings: &[_]| {
-        let node = Node::within(memory_bytes, settings).with_coordinators();
+        let node = node_within(memory_bytes, settings).with_coordinators();
         node.create_topic("t", 64, &[]);
         node
     };
@@ -185,7 +200,7 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
         ("group.streams.initial.rebalance.delay.ms", "0"),
         ("group.streams.assignment.interval.ms", "0"),
     ];
-    let node = Node::within(64 * MIB, &settings).with_coordinators();
+    let node = node_within(64 * MIB, &settings).with_coordinators();
     node.create_topic("t", 64, &[]);
     node.create_topic("changelog", 64, &[]);
     let stateful = |id: usize| Subtopology {
@@ -211,7 +226,7 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
             group_ids: vec![text(&group)],
             ..Default::default()
         };
-        until(|| {
+        until("the second member has its target", || {
             let members = client.call(&describe, 0).groups.remove(0).members;
             let target = &members[1].target_assignment;
             let counts = [&target.active_tasks, &target.standby_tasks]
@@ -225,7 +240,7 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
 #[test]
 fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
     let largest = (8 * MIB).to_string();
-    let node = Node::within(560 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
+    let node = node_within(560 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
     node.create_topic("t", 100, &[]);
     let mut client = node.connect();
     let parts = Vec::from_iter((0..1200).map(|id| reading(&id.to_string(), "t")));
@@ -261,7 +276,7 @@ fn what_a_member_sends_may_reach_each_of_its_limits() {
             it.client_tags = Some(pairs(256, bytes))
         }),
     ];
-    let node = Node::with(&[]).with_coordinators();
+    let node = node_with(&[]).with_coordinators();
     let mut client = node.connect();
     for (group, limit, change) in changes {
         let errors = [limit + 1, limit].map(|amount| {
@@ -316,7 +331,7 @@ fn changelogs_that_need_more_metadata_records_than_one_request_may_write_are_all
         state_changelog_topics: changelogs.collect(),
         ..reading("0", "t")
     };
-    let node = Node::with(&[]).with_coordinators();
+    let node = node_with(&[]).with_coordinators();
     node.create_topic("t", 1, &[]);
     let mut client = node.connect();
     assert_eq!(run(&mut client, joining("g", vec![part])).1, 1);

@@ -5,14 +5,14 @@ use super::*;
 #[test]
 fn a_transaction_with_more_markers_than_may_be_on_their_way_completes() {
     // There is room for 170 markers.
-    let node = Node::with(&[("coordinator.state.max.bytes", "1048576")]).with_coordinators();
+    let node = node_with(&[("coordinator.state.max.bytes", "1048576")]).with_coordinators();
     node.create_topic("t", 300, &[]);
     let (mut client, id) = (node.connect(), TransactionalId(text("g")));
     let init = InitProducerIdRequest::default()
         .with_transactional_id(Some(id.clone()))
         .with_transaction_timeout_ms(600_000);
     let mut producer = InitProducerIdResponse::default();
-    until(|| {
+    until("the producer has an id", || {
         producer = client.call(&init, 2);
         producer.error_code == 0
     });
@@ -34,7 +34,7 @@ fn a_transaction_with_more_markers_than_may_be_on_their_way_completes() {
     assert_eq!(client.call(&end, 3).error_code, 0);
 
     let describe = DescribeTransactionsRequest::default().with_transactional_ids(vec![id]);
-    until(|| {
+    until("the commit is complete", || {
         let described = client.call(&describe, 0).transaction_states.remove(0);
         described.transaction_state.as_str() == "CompleteCommit"
     });

@@ -1,7 +1,7 @@
 //! Each API of a broker's listener, in its first and last version, repeated for as long as the broker's memory grows.
 
 use std::collections::BTreeSet;
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 
 use highwater::api::apis;
 use highwater::network::ListenerKind;
@@ -57,24 +57,24 @@ fn all_series(seed: u64) -> [Series; 5] {
 fn is_answered(client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
     let header = client.header(api.key(), version, api.is_flexible(version));
     let (stream, mut length) = (&mut client.stream, [0; 4]);
-    stream
+    let answered = stream
         .write_all(&client::with_length(&[&header, body].concat()))
-        .is_ok()
-        && stream.read_exact(&mut length).is_ok()
-        && stream
-            .read_exact(&mut vec![0; u32::from_be_bytes(length) as usize])
-            .is_ok()
+        .and_then(|()| stream.read_exact(&mut length))
+        .and_then(|()| stream.read_exact(&mut vec![0; u32::from_be_bytes(length) as usize]))
+        .map_err(|error| error.kind());
+    assert_ne!(answered, Err(ErrorKind::WouldBlock), "{} hangs", api.name());
+    answered.is_ok()
 }
 
 /// Whether the request is answered, and is not too heavy.
-fn is_served(node: &Node, client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
-    let metrics = &node.broker.broker().network_metrics;
+fn is_served(node: &Metered, client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
+    let metrics = &node.broker().network_metrics;
     let before = Vec::from_iter(metrics.refused_for_memory());
     is_answered(client, api, version, body) && metrics.refused_for_memory().eq(before)
 }
 
 /// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
-fn repeat(node: &Node, api: Api, version: i16, maker: &mut Maker) -> Client {
+fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     let mut client = node.connect();
     while !is_served(node, &mut client, api, version, &maker.next_body()) {
         client = node.connect();
@@ -110,7 +110,7 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
         |name: &str| std::env::var("HIGHWATER_MEMORY_API").map_or(true, |api| api == name);
     let (mut filled, mut faults, mut seed) = (BTreeSet::new(), Vec::new(), first_seed);
     for entry in apis(ListenerKind::Broker).filter(|entry| is_chosen(entry.name)) {
-        let (api, mut node) = (Api::of(entry.key).unwrap(), Node::within(MEMORY));
+        let (api, mut node) = (Api::of(entry.key).unwrap(), Metered::within(MEMORY));
         let mut has_filled_by_lists = false;
         let (first, last) = (entry.min_version, entry.max_version);
         for (index, version) in [
@@ -165,7 +165,7 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
                 }
                 is_fault |= loaded > kept + kept / 4 || peak > MEMORY;
                 drop(node);
-                node = Node::within(MEMORY);
+                node = Metered::within(MEMORY);
             }
             faults.extend(is_fault.then_some(line));
         }
@@ -199,7 +199,7 @@ fn no_response_about_a_full_broker_takes_it_beyond_its_memory() {
         ("ConsumerGroupHeartbeat", 1, 4096),
     ];
     for (name, version, name_bytes) in fillers {
-        let node = Node::within(MEMORY);
+        let node = Metered::within(MEMORY);
         let entry = readers.iter().find(|entry| entry.name == name).unwrap();
         let api = Api::of(entry.key).unwrap();
         let inner = if (name, name_bytes) == ("OffsetCommit", 16) {

@@ -27,13 +27,17 @@ fn join(client: &mut Client, group: &str, member: &str) -> ConsumerGroupHeartbea
 fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let _turn = take_turn();
     let half = MEMORY / 2..MEMORY / 8 * 5;
-    flood_of_groups(&Node::start(), half.clone(), "the node is short of memory");
     flood_of_groups(
-        &Node::embedded(&[]),
+        &Metered::start(),
+        half.clone(),
+        "the node is short of memory",
+    );
+    flood_of_groups(
+        &Metered::embedded(&[]),
         half.start..MEMORY / 4 * 3,
         "the node is short of memory",
     );
-    let set = Node::embedded(&[("coordinator.state.max.bytes", "16777216")]);
+    let set = Metered::embedded(&[("coordinator.state.max.bytes", "16777216")]);
     flood_of_groups(
         &set,
         8 * MIB..12 * MIB,
@@ -41,7 +45,7 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     );
 }
 
-fn flood_of_groups(node: &Node, admitted: std::ops::Range<usize>, cause: &str) {
+fn flood_of_groups(node: &Metered, admitted: std::ops::Range<usize>, cause: &str) {
     let mut client = node.connect();
     assert_eq!(commit(&mut client, "known", 1), 0);
     assert_eq!(join(&mut client, "consumers", "first").error_code, 0);
@@ -67,7 +71,9 @@ fn flood_of_groups(node: &Node, admitted: std::ops::Range<usize>, cause: &str) {
         let names = names.iter().map(|name| text(name).into()).collect();
         client.call(&DeleteGroupsRequest::default().with_groups_names(names), 2);
     }
-    until(|| commit(&mut client, "new", 1) == 0 && node.meter.in_use() < before + taken / 20);
+    until("the memory has come back", || {
+        commit(&mut client, "new", 1) == 0 && node.meter.in_use() < before + taken / 20
+    });
 }
 
 /// Names of three bytes are the shortest of which there are many, and their hashes are larger than they are.
@@ -76,7 +82,7 @@ fn flood_of_groups(node: &Node, admitted: std::ops::Range<usize>, cause: &str) {
 fn classic_groups_that_complete_together_stay_within_the_budget() {
     const TOPICS: u32 = 100_000;
     let _turn = take_turn();
-    let node = Node::start();
+    let node = Metered::start();
     let mut subscription = [&[0, 0][..], &TOPICS.to_be_bytes()].concat();
     for index in 0..TOPICS {
         subscription.extend([0, 3]);
@@ -107,7 +113,7 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
         client.send(&join(group, &subscription), 3);
         client.stream.set_nonblocking(true).unwrap();
         let describe = DescribeGroupsRequest::default().with_groups(vec![first.group_id.clone()]);
-        until(|| {
+        until("the second member waits or is refused", || {
             client.stream.peek(&mut [0]).is_ok()
                 || leader.call(&describe, 5).groups[0].members.len() == 2
         });
@@ -130,8 +136,8 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
 #[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_flood_of_producers_stops_no_known_one_and_no_new_group() {
     let _turn = take_turn();
-    assert!(flood_of_producers(&Node::start(), "the node is short of memory") > 100_000);
-    let set = Node::embedded(&[("producer.state.max.bytes", "2560000")]);
+    assert!(flood_of_producers(&Metered::start(), "the node is short of memory") > 100_000);
+    let set = Metered::embedded(&[("producer.state.max.bytes", "2560000")]);
     assert_eq!(
         flood_of_producers(&set, "producer.state.max.bytes=2560000"),
         6_464
@@ -139,7 +145,7 @@ fn a_flood_of_producers_stops_no_known_one_and_no_new_group() {
 }
 
 /// Returns how many pairs of a producer and a partition were admitted.
-fn flood_of_producers(node: &Node, cause: &str) -> i64 {
+fn flood_of_producers(node: &Metered, cause: &str) -> i64 {
     use highwater_storage::record_batch::RecordBatchBuilder;
     use produce_request::{PartitionProduceData, TopicProduceData};
 
@@ -182,7 +188,7 @@ fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
     use write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 
     let _turn = take_turn();
-    let node = Node::start();
+    let node = Metered::start();
     let mut client = node.connect();
     let mut abort = |producer_id: i64| {
         let topic = WritableTxnMarkerTopic::default()
@@ -210,7 +216,7 @@ fn a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted() {
     use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
     let _turn = take_turn();
-    let node = Node::start();
+    let node = Metered::start();
     let mut client = node.connect();
     let create = |client: &mut Client, name: &str| create_topic(client, name, 2000);
     assert_eq!(create(&mut client, "a").error_code, 0);
@@ -232,7 +238,10 @@ fn a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted() {
     assert_eq!(client.call(&request, 1).responses[0].error_code, 0);
     let request = DeleteTopicsRequest::default().with_topic_names(vec![text("a").into()]);
     assert_eq!(
-        client.call(&request.with_timeout_ms(60_000), 5).responses[0].error_code,
+        client
+            .call(&request.with_timeout_ms(PATIENCE_MS), 5)
+            .responses[0]
+            .error_code,
         0
     );
     assert_eq!(create(&mut client, "b").error_code, 0);

@@ -9,20 +9,23 @@ mod allocations;
 mod client;
 mod every_api;
 mod honest;
+#[path = "../support/node.rs"]
+mod node;
 mod requests;
 mod routes;
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use allocations::Meter;
-use client::Client;
-use highwater::EmbeddedBroker;
+use client::{Client, PATIENCE_MS, text};
 use highwater::broker::BrokerPages;
 use highwater::web::Pages as _;
 use kafka_protocol::messages::*;
-use kafka_protocol::protocol::StrBytes;
+use node::Node;
 use parking_lot::{Mutex, MutexGuard};
 use tempfile::TempDir;
+use test_kit::wait::{PATIENCE, eventually, until};
 use uuid::Uuid;
 
 const MIB: usize = 1 << 20;
@@ -51,20 +54,16 @@ fn take_turn() -> MutexGuard<'static, ()> {
     TURN.lock()
 }
 
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
-
-/// A broker whose coordinators are loaded, with [`TOPIC`].
-struct Node {
-    broker: EmbeddedBroker,
+/// A broker whose coordinators are loaded, with [`TOPIC`] and the meter of its memory.
+struct Metered {
+    node: Node,
     topic_id: Uuid,
     meter: Meter,
     dir: TempDir,
     memory: usize,
 }
 
-impl Node {
+impl Metered {
     fn start() -> Self {
         Self::within(MEMORY)
     }
@@ -82,8 +81,7 @@ impl Node {
         let _host = highwater_host::enter(Arc::new(Small(memory, is_measured.then_some(meter))));
         let partitions = PARTITIONS.to_string();
         let own = [
-            ("log.dirs", dir.path().to_str().unwrap()),
-            ("num.partitions", &partitions),
+            ("num.partitions", partitions.as_str()),
             ("offsets.topic.num.partitions", "2"),
             ("transaction.state.log.num.partitions", "2"),
             ("share.coordinator.state.topic.num.partitions", "2"),
@@ -98,53 +96,40 @@ impl Node {
             ("http.console.principal", "User:ANONYMOUS"),
             ("http.listeners", "127.0.0.1:0"),
         ];
-        let broker = EmbeddedBroker::start_with(&[&own, settings].concat());
-        let mut node = Node {
-            broker: broker.unwrap(),
-            topic_id: Uuid::nil(),
-            meter,
-            dir,
-            memory,
-        };
+        let node = Node::start_in(dir.path(), &[&own, settings].concat()).with_coordinators();
         let mut client = node.connect();
         let topic =
             metadata_request::MetadataRequestTopic::default().with_name(Some(text(TOPIC).into()));
         let metadata = MetadataRequest::default().with_topics(Some(vec![topic]));
-        until(|| {
-            node.topic_id = client.call(&metadata, 12).topics[0].topic_id;
-            !node.topic_id.is_nil()
+        let topic_id = eventually(PATIENCE, "the topic exists", || {
+            Some(client.call(&metadata, 12).topics[0].topic_id).filter(|id| !id.is_nil())
         });
-        for (key_type, key) in [(0, "g"), (1, "g"), (2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0")] {
-            let find = FindCoordinatorRequest::default().with_key_type(key_type);
-            let find = find.with_coordinator_keys(vec![text(key)]);
-            until(|| client.call(&find, 6).coordinators[0].error_code == 0);
-        }
-        until(|| {
+        until("all coordinators are loaded", || {
             client.call(&ListGroupsRequest::default(), 4).error_code == 0
                 && client
                     .call(&ListTransactionsRequest::default(), 0)
                     .error_code
                     == 0
-                && is_share_state_loaded(&mut client, node.topic_id)
+                && is_share_state_loaded(&mut client, topic_id)
         });
-        node
-    }
-
-    fn connect(&self) -> Client {
-        let client = Client::to(self.broker.listeners()[0].local_address);
-        client.stream.set_nodelay(true).unwrap();
-        client
+        Metered {
+            node,
+            topic_id,
+            meter,
+            dir,
+            memory,
+        }
     }
 
     fn restart(self) -> Self {
-        self.broker.stop().unwrap();
+        self.node.stop();
         Self::start_in(self.dir, self.memory, true, &[])
     }
 
     /// The coarse counts of the budgets whose names end with `suffix`, added up.
     fn counted(&self, suffix: &str) -> usize {
         let _host = highwater_host::enter(Arc::new(Small(self.memory, Some(self.meter))));
-        let page = BrokerPages::new(Arc::clone(self.broker.broker()))
+        let page = BrokerPages::new(Arc::clone(self.broker()))
             .metrics()
             .unwrap();
         let used = page
@@ -154,6 +139,14 @@ impl Node {
         values
             .map(|(_, value)| value.parse::<usize>().unwrap())
             .sum()
+    }
+}
+
+impl Deref for Metered {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
     }
 }
 
@@ -186,13 +179,4 @@ fn is_share_state_loaded(client: &mut Client, topic_id: Uuid) -> bool {
         .partitions
         .iter()
         .all(|each| each.error_code == 0)
-}
-
-/// Waits for what must come about by itself.
-fn until(mut condition: impl FnMut() -> bool) {
-    let start = std::time::Instant::now();
-    while !condition() {
-        assert!(start.elapsed().as_secs() < 120, "waited in vain");
-        std::thread::sleep(std::time::Duration::from_millis(2));
-    }
 }

@@ -1,12 +1,12 @@
 //! Each route of the HTTP port, many times at once, on a broker that has a record of twice its memory; and the largest
 //! chart.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 
 use highwater::web::{BrokerSite, WebServer};
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use serde_json::{Value, json};
+use test_kit::http::HttpClient;
 use tokio::runtime::Runtime;
 
 use super::*;
@@ -21,7 +21,7 @@ fn arms(source: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Stores a value of so many zeros in a batch of a few kilobytes.
-fn produce_zeros(node: &Node, partition: i32, bytes: usize) {
+fn produce_zeros(node: &Metered, partition: i32, bytes: usize) {
     let mut batch = RecordBatchBuilder::new().compression(Compression::Zstd);
     batch.append(
         highwater_host::clock::now_ms(),
@@ -39,30 +39,27 @@ fn produce_zeros(node: &Node, partition: i32, bytes: usize) {
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
 }
 
-/// The status, and the length of the whole response. An endless one is left after its head.
+/// The status, and the length of the body. An endless one is left unread.
 fn ask(address: SocketAddr, path: &str, arguments: Option<&Value>) -> (u16, usize) {
     let body = arguments.map(Value::to_string).unwrap_or_default();
-    let (method, length) = (arguments.map_or("GET", |_| "POST"), body.len());
-    let mut stream = TcpStream::connect(address).unwrap();
-    let head =
-        format!("Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {length}");
-    write!(stream, "{method} {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
-    let mut response = vec![0; 12];
-    stream.read_exact(&mut response).unwrap();
-    if path != "/events" {
-        stream.read_to_end(&mut response).unwrap();
-    }
-    let status = str::from_utf8(&response[9..12]).unwrap().parse().unwrap();
-    (status, response.len())
+    let route = format!("{} {path}", arguments.map_or("GET", |_| "POST"));
+    let mut client = HttpClient::connect(address).unwrap();
+    let response = if path == "/events" {
+        client.begin(&route, Some(0)).unwrap();
+        client.receive_head().unwrap()
+    } else {
+        client.call(&route, &body).unwrap()
+    };
+    (response.status, response.body.len())
 }
 
-fn serve_pages(node: &Node) -> (Runtime, WebServer) {
+fn serve_pages(node: &Metered) -> (Runtime, WebServer) {
     let runtime =
         highwater_host::task::build_runtime(&mut tokio::runtime::Builder::new_multi_thread())
             .unwrap();
     let server = runtime.block_on(async {
         let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let pages = BrokerPages::new(Arc::clone(node.broker.broker()));
+        let pages = BrokerPages::new(Arc::clone(node.broker()));
         WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap()
     });
     (runtime, server)
@@ -72,7 +69,7 @@ fn serve_pages(node: &Node) -> (Runtime, WebServer) {
 #[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn no_route_takes_a_broker_beyond_its_budgets() {
     let _turn = take_turn();
-    let node = Node::start();
+    let node = Metered::start();
     produce_zeros(&node, 0, 2 * MEMORY);
     produce_zeros(&node, 1, MEMORY / 8);
     let _host = highwater_host::enter(Arc::new(Small(MEMORY, Some(node.meter))));
@@ -117,14 +114,14 @@ fn no_route_takes_a_broker_beyond_its_budgets() {
     assert_eq!(ask(address, "/console/records", Some(&arguments[4])).0, 200);
     assert_eq!(ask(address, "/console/download", Some(&record(0))).0, 409);
     let (status, bytes) = ask(address, "/console/download", Some(&record(1)));
-    assert!(status == 200 && bytes > MEMORY / 8);
+    assert!(status == 200 && bytes >= MEMORY / 8);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "needs --release")]
 fn a_chart_may_have_20_000_partitions() {
     let _turn = take_turn();
-    let node = Node::within(2048 * MIB);
+    let node = Metered::within(2048 * MIB);
     let (_runtime, server) = serve_pages(&node);
     let chart = |wanted| ask(server.addresses()[0], "/console/traffic", Some(&wanted)).0;
     let half = (20_000 - PARTITIONS) / 2;
@@ -133,7 +130,9 @@ fn a_chart_may_have_20_000_partitions() {
             create_topic(&mut node.connect(), name, partitions).error_code,
             0
         );
-        until(|| chart(json!({"topic": name})) == 200);
+        until("the topic has a chart", || {
+            chart(json!({"topic": name})) == 200
+        });
         assert_eq!(chart(json!({})), expected, "with {name}");
     }
 }

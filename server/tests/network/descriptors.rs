@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use highwater::api::table::Dispatched;
@@ -15,6 +15,7 @@ use highwater::network::{
 use kafka_protocol::messages::ApiVersionsResponse;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Protocol, Socket, Type};
+use test_kit::wait::{PATIENCE, until};
 
 /// Answers every request with its correlation id.
 struct Echo;
@@ -44,15 +45,13 @@ fn sockets(count: usize) -> Vec<Socket> {
 fn connect(socket: Socket, address: SocketAddr) -> TcpStream {
     socket.connect(&address.into()).unwrap();
     let stream = TcpStream::from(socket);
-    stream
-        .set_read_timeout(Some(Duration::from_secs(30)))
-        .unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
     stream
 }
 
 #[test]
 fn without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some() {
-    if !crate::is_alone_in_its_process() {
+    if !crate::child::is_alone_in_its_process() {
         return;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -101,14 +100,9 @@ fn without_descriptors_clients_are_turned_away_and_served_again_when_there_are_s
     assert!(is_served(&mut first), "a connection that was there goes on");
 
     drop(streams);
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while metrics.connections.load(Ordering::Relaxed) > 1 {
-        assert!(
-            Instant::now() < deadline,
-            "the server keeps closed connections"
-        );
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    until("the closed connections are gone", || {
+        metrics.connections.load(Ordering::Relaxed) <= 1
+    });
     let mut late = late.into_iter().map(|socket| connect(socket, address));
     assert!(late.any(|mut stream| is_served(&mut stream)));
     setrlimit(Resource::Nofile, before).unwrap();

@@ -1,7 +1,5 @@
 //! What bounds connections before their login, clients above a quota, and the memory of requests.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use highwater::config::settings::ListenerLimits;
 use highwater::network::{ListenerSasl, ListenerSecurity, OfferedMechanism};
 use highwater_sasl::{Mechanism, NoCredentials, ServerMechanism};
@@ -10,7 +8,7 @@ use super::*;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// A listener with PLAIN and frames of up to 100 bytes before the login.
+/// A paused server with PLAIN and frames of up to 100 bytes before the login.
 fn with_sasl(config: NetworkConfig) -> Served {
     with_sasl_frames(config, 100)
 }
@@ -33,7 +31,7 @@ fn with_sasl_frames(config: NetworkConfig, max_frame_bytes: usize) -> Served {
         tls: None,
         sasl: Some(Arc::new(sasl)),
     };
-    let served = Served::with(config);
+    let served = Served::paused(config);
     let settings = served.server.as_ref().unwrap().settings();
     settings.set_security([("PLAINTEXT".to_owned(), security)].into());
     served
@@ -47,13 +45,16 @@ impl Client {
 
     /// SaslHandshake of version 0, then a bare token.
     fn log_in(&mut self) {
-        self.log_in_slowly(Duration::ZERO);
+        self.shake_hands();
+        self.send_token();
     }
 
-    fn log_in_slowly(&mut self, pause: Duration) {
+    fn shake_hands(&mut self) {
         self.write_frame(b"\0\x11\0\0\0\0\0\x07\xff\xff\0\x05PLAIN");
         assert_eq!(self.receive(), 7);
-        std::thread::sleep(pause);
+    }
+
+    fn send_token(&mut self) {
         self.write_frame(b"\0a\x001");
         let mut empty_token = [1; 4];
         self.stream.read_exact(&mut empty_token).unwrap();
@@ -110,7 +111,8 @@ fn connections_that_do_not_log_in_are_few_and_leave_the_others_alone() {
     });
     let mut client = served.connect();
     client.log_in();
-    let [mut oldest, mut younger] = [served.connect(), served.connect()];
+    let [mut oldest, mut younger] = [served.connect_accepted(), served.connect_accepted()];
+    served.runtime.advance(Duration::from_secs(1));
     served.connect().log_in();
     oldest.expect_end();
     assert_eq!(served.metrics.refused(CloseReason::TooManyLogins), 1);
@@ -149,9 +151,7 @@ fn at_max_connections_the_address_that_has_most_makes_room_for_another() {
         .bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into())
         .unwrap();
     socket.connect(&served.address.into()).unwrap();
-    socket
-        .set_read_timeout(Some(Duration::from_secs(30)))
-        .unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut other = Client {
         stream: socket.into(),
         next_id: 1,
@@ -163,10 +163,10 @@ fn at_max_connections_the_address_that_has_most_makes_room_for_another() {
 
 #[test]
 fn a_request_that_may_not_overlap_a_parked_one_waits_for_its_answer() {
-    let served = Served::start();
+    let served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     let ids = client.send(&[Ask::Park, Ask::Park, Ask::Read, Ask::Answer]);
-    served.wait_until("two are parked", |served| served.handled().len() >= 2);
+    until("two are parked", || served.handled().len() >= 2);
     served.connect().expect_service();
     assert_eq!(served.handled(), [1, 2, 1]);
     served.open_gate();
@@ -179,16 +179,20 @@ fn a_login_that_is_not_finished_in_time_is_ended() {
         connections_max_login: Duration::from_millis(20),
         ..NetworkConfig::default()
     });
-    served.connect().expect_end();
+    let mut client = served.connect_accepted();
+    served.runtime.advance(Duration::from_millis(20));
+    client.expect_end();
     assert_eq!(served.metrics.refused(CloseReason::LoginTimedOut), 1);
 }
 
 #[test]
 fn a_muted_connection_is_answered_at_once_and_then_not_read() {
-    let served = Served::start();
+    let served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     let ids = client.send(&[Ask::MuteBriefly, Ask::Answer, Ask::MuteForLong, Ask::Answer]);
-    assert_eq!(client.receive_many(3), ids[..3]);
+    assert_eq!(client.receive(), ids[0]);
+    served.runtime.advance(Duration::from_millis(5));
+    assert_eq!(client.receive_many(2), ids[1..3]);
     served.connect().expect_service();
     assert_eq!(served.handled(), [1, 2, 3, 1]);
 }
@@ -200,7 +204,7 @@ fn a_muted_connection_ends_with_its_client() {
     client.send(&[Ask::MuteForLong]);
     client.receive();
     drop(client);
-    served.wait_until("it is gone", |served| served.connections() == 0);
+    until("it is gone", || served.connections() == 0);
 }
 
 #[test]
@@ -214,17 +218,17 @@ fn a_large_request_waits_for_memory_and_small_ones_do_not() {
     let (begin, rest) = request.split_at(BYTES - 10);
     let mut clients = [(); 4].map(|()| served.connect());
     std::thread::scope(|scope| {
-        let (go_on, served) = (served.script.gate.subscribe(), &served);
+        let go_on = served.script.gate.subscribe();
         for client in &mut clients {
             let go_on = go_on.clone();
             scope.spawn(move || {
                 client.stream.write_all(begin).unwrap();
-                served.wait_until("the gate opens", |_| *go_on.borrow());
+                until("the gate opens", || *go_on.borrow());
                 client.stream.write_all(rest).unwrap();
                 assert_eq!(client.receive(), 9);
             });
         }
-        served.wait_until("one waits", |served| {
+        until("one waits", || {
             served.metrics.memory_waits.load(Relaxed) > 0
         });
         served.connect().expect_service();
@@ -239,11 +243,14 @@ fn a_fleet_that_returns_at_once_logs_in_in_turn() {
         socket_listen_backlog_size: 128,
         ..NetworkConfig::default()
     });
+    let mut fleet = [(); 100].map(|()| served.connect());
     std::thread::scope(|scope| {
-        for _ in 0..100 {
+        for client in &mut fleet {
             scope.spawn(|| {
-                let mut client = served.connect();
-                client.log_in_slowly(Duration::from_millis(50));
+                client.shake_hands();
+                // All logins together take less than the second after which a client counts as silent.
+                served.runtime.advance(Duration::from_millis(9));
+                client.send_token();
                 client.expect_service();
             });
         }
@@ -253,26 +260,21 @@ fn a_fleet_that_returns_at_once_logs_in_in_turn() {
 
 #[test]
 fn a_stranger_cannot_keep_its_place_with_a_byte_now_and_then() {
-    let served = with_sasl(NetworkConfig {
+    let config = NetworkConfig {
         max_connections_before_login: 1,
-        connections_max_login: Duration::from_secs(3600),
+        connections_max_login: HOUR,
         ..NetworkConfig::default()
+    };
+    let served = with_sasl_frames(config, 100_000);
+    let mut trickling = served.connect_accepted().stream;
+    trickling.write_all(&100_000_u32.to_be_bytes()).unwrap();
+    let mut client = served.connect();
+    served.runtime.advance_until("the stranger is closed", || {
+        trickling.write_all(&[0]).is_err()
     });
-    let mut trickling = served.connect();
-    trickling
-        .stream
-        .write_all(&100_000_u32.to_be_bytes())
-        .unwrap();
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while trickling.stream.write_all(&[0]).is_ok() {
-                std::thread::sleep(Duration::from_millis(100));
-            }
-        });
-        let mut client = served.connect();
-        client.log_in_slowly(Duration::ZERO);
-        client.expect_service();
-    });
+    assert_eq!(served.metrics.refused(CloseReason::TooManyLogins), 1);
+    client.log_in();
+    client.expect_service();
 }
 
 #[test]
@@ -281,9 +283,11 @@ fn each_step_of_a_login_has_its_own_time() {
         connections_max_login: Duration::from_secs(5),
         ..NetworkConfig::default()
     });
-    let mut client = served.connect();
-    std::thread::sleep(Duration::from_secs(3));
-    client.log_in_slowly(Duration::from_secs(3));
+    let mut client = served.connect_accepted();
+    served.runtime.advance(Duration::from_secs(3));
+    client.shake_hands();
+    served.runtime.advance(Duration::from_secs(3));
+    client.send_token();
     client.expect_service();
 }
 
@@ -295,9 +299,14 @@ fn the_time_that_the_broker_takes_does_not_count_against_a_login() {
         ..NetworkConfig::default()
     });
     let mut client = served.connect();
-    client.write_frame(b"\0\x11\0\0\0\0\0\x07\xff\xff\0\x05PLAIN");
-    assert_eq!(client.receive(), 7);
+    client.shake_hands();
     client.write_frame(b"\0a\0wrong");
+    until("the login has failed", || {
+        served.metrics.logins_failed.load(Relaxed) == 1
+    });
+    served
+        .runtime
+        .advance_until("the connection is gone", || served.connections() == 0);
     client.expect_end();
     assert_eq!(served.metrics.refused(CloseReason::LoginTimedOut), 0);
 }
@@ -312,10 +321,13 @@ fn strangers_whose_bytes_find_no_memory_are_ended_too() {
     let served = with_sasl_frames(config, 500_000);
     let start = [&500_000_u32.to_be_bytes()[..], &[0; 60_000]].concat();
     let strangers = [(); 20].map(|()| {
-        let mut stranger = served.connect();
+        let mut stranger = served.connect_accepted();
         stranger.stream.write_all(&start).unwrap();
         stranger
     });
+    served
+        .runtime
+        .advance_until("all are gone", || served.connections() == 0);
     for mut stranger in strangers {
         let ended = stranger.stream.read(&mut [0]).map_err(|error| error.kind());
         let is_ended = matches!(ended, Ok(0) | Err(std::io::ErrorKind::ConnectionReset));
@@ -329,7 +341,7 @@ fn a_listener_at_its_own_limit_accepts_again_when_a_connection_ends() {
         max_connections: Some(1),
         ..ListenerLimits::default()
     };
-    let served = Served::with(NetworkConfig {
+    let served = Served::paused(NetworkConfig {
         listener_limits: [("PLAINTEXT".to_owned(), limits)].into(),
         ..NetworkConfig::default()
     });
@@ -337,6 +349,7 @@ fn a_listener_at_its_own_limit_accepts_again_when_a_connection_ends() {
     first.expect_service();
     let mut second = served.connect();
     second.send(&[Ask::Answer]);
+    served.runtime.advance(Duration::from_secs(1));
     first.expect_service();
     assert_eq!(served.metrics.connections_accepted.load(Relaxed), 1);
     drop(first);

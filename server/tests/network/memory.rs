@@ -1,7 +1,5 @@
 //! What connections can make a server hold, in a process that may use 64 MiB.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use super::*;
 
 const MIB: usize = 1 << 20;
@@ -75,14 +73,15 @@ fn a_client_that_only_trickles_loses_its_memory_to_one_that_waits() {
     let mut trickling = served.connect();
     let begun = framed(&request(Ask::Answer, 1, 4 * MIB));
     trickling.stream.write_all(&begun[..2 * MIB]).unwrap();
-    served.wait_until("it is read", |served| {
+    until("it is read", || {
         served.metrics.bytes_in.load(Relaxed) == 2 * MIB as u64
     });
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            while trickling.stream.write_all(&[0; 512]).is_ok() {
+            until("the trickling client is closed", || {
                 std::thread::sleep(Duration::from_millis(100));
-            }
+                trickling.stream.write_all(&[0; 512]).is_err()
+            });
         });
         let mut client = served.connect();
         client.write_frame(&request(Ask::Answer, 9, 4 * MIB));
@@ -106,12 +105,12 @@ fn among_many_connections_small_frames_count_too() {
         let begun = framed(&request(Ask::Answer, 1, 8000));
         client.stream.write_all(&begun[..7000]).unwrap();
     }
-    served.wait_until("their account is full", |served| {
+    until("their account is full", || {
         served.metrics.bytes_in.load(Relaxed) >= before + MIB as u64
     });
     let mut beyond = Vec::from_iter((0..20).map(connect));
     // They are closed once somebody needs their memory.
-    served.wait_until("the silent ones give way", |served| {
+    until("the silent ones give way", || {
         beyond[0].write_frame(&request(Ask::Answer, 9, 100_000));
         assert_eq!(beyond[0].receive(), 9);
         served.closed_for("request_stalled") > 0
@@ -127,7 +126,7 @@ fn responses_that_nobody_reads_are_bounded_over_all_connections() {
         // More than the kernel's buffers take.
         client.send(&[Ask::Describe; 8]);
     }
-    served.wait_until("one is left", |served| {
+    until("one is left", || {
         served.closed_for("unread_responses") >= 3 && served.connections() <= 1
     });
     served.connect().expect_service();
@@ -160,9 +159,9 @@ fn a_handler_learns_which_responses_have_ended_with_their_connection() {
     client.send(&[Ask::Describe]);
     assert_eq!(client.receive(), 1);
     client.send(&[Ask::Describe]);
-    served.wait_until("it is answered", |served| served.handled().len() == 2);
+    until("it is answered", || served.handled().len() == 2);
     drop(client);
-    served.wait_until("it is gone", |served| served.connections() == 0);
+    until("it is gone", || served.connections() == 0);
     assert_eq!(*served.script.unsent.lock(), [2]);
 }
 
@@ -172,10 +171,12 @@ fn a_response_to_a_client_that_has_just_gone_counts_as_unsent() {
     let served = Served::start();
     let mut client = served.connect();
     client.write_frame(&request(Ask::Grind, 2048, 5));
-    served.wait_until("it runs", |served| served.handled().len() == 1);
+    until("it runs", || served.handled().len() == 1);
+    // Dropping alone sends no FIN while a child that another test is starting has a copy of the socket.
+    client.stream.shutdown(Shutdown::Both).unwrap();
     drop(client);
     served.open_gate();
-    served.wait_until("it is gone", |served| served.connections() == 0);
+    until("it is gone", || served.connections() == 0);
     assert_eq!(*served.script.unsent.lock(), [2048]);
 }
 
@@ -206,7 +207,7 @@ fn above_the_budget_heavy_requests_wait_unhandled_and_light_ones_do_not() {
     let mut heavy: Vec<_> = (0..6).map(|_| served.connect()).collect();
     for (index, client) in heavy.iter_mut().enumerate() {
         client.write_frame(&request(Ask::Heavy, 5 * 1024, 5));
-        served.wait_until("it is parked or waits", |served| {
+        until("it is parked or waits", || {
             served.handled().len() + served.metrics.memory_waits.load(Relaxed) as usize > index
         });
         served.connect().expect_service();
@@ -225,25 +226,23 @@ fn above_the_budget_long_polls_are_answered_early_and_within_it_they_wait() {
     let [mut light, mut old, mut new] = [(); 3].map(|()| served.connect());
     light.write_frame(&request(Ask::LongPoll, 4, 5));
     old.write_frame(&request(Ask::LongPoll, 5 * 1024, 5));
-    served.wait_until("both are parked", |served| served.handled().len() == 2);
+    until("both are parked", || served.handled().len() == 2);
     new.write_frame(&request(Ask::LongPoll, 5 * 1024, 5));
     std::thread::scope(|scope| {
-        let asking = scope.spawn(|| {
-            while served.handled().last() != Some(&1) {
+        scope.spawn(|| {
+            until("the gate opens", || {
                 new.receive();
                 new.write_frame(&request(Ask::LongPoll, 5 * 1024, 5));
                 // Once the other has made room, this one stays.
                 new.stream.peek(&mut [0]).unwrap();
-            }
+                *served.script.gate.borrow()
+            });
         });
         assert_eq!(old.receive(), 5 * 1024);
         light.stream.set_nonblocking(true).unwrap();
         assert!(light.stream.peek(&mut [0]).is_err());
         served.open_gate();
-        while !asking.is_finished() {
-            old.next_id = 1;
-            old.expect_service();
-        }
+        old.expect_service();
     });
 }
 
@@ -265,7 +264,7 @@ fn heavy_requests_occupy_no_worker() {
         client.write_frame(&request(Ask::Grind, 2048, 5));
     }
     let answered = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-        served.wait_until("more run than there are workers", |served| {
+        until("more run than there are workers", || {
             served.handled().len() == 3
         });
         served.connect().expect_service();

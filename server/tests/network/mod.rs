@@ -8,7 +8,8 @@ mod serving;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use highwater::api::table::Dispatched;
@@ -16,12 +17,16 @@ use highwater::api::{CloseReason, Reply, RequestContext, ResponseBody};
 use highwater::network::{
     ListenerConfig, ListenerKind, NetworkConfig, NetworkMetrics, RequestHandler, SocketServer,
 };
+use highwater_host::held_port::HeldPort;
 use kafka_protocol::messages::ApiVersionsResponse;
 use parking_lot::Mutex;
+use test_kit::wait::{PATIENCE, until};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 use crate::client;
+use crate::runtime::TestRuntime;
 
 /// What a request asks for.
 #[derive(Clone, Copy)]
@@ -100,8 +105,8 @@ impl RequestHandler for Script {
             ctx.session
                 .mute(if is(Ask::MuteBriefly) { 5 } else { u32::MAX });
         }
-        while is(Ask::Grind) && !*self.gate.borrow() {
-            std::thread::sleep(Duration::from_millis(1));
+        if is(Ask::Grind) {
+            until("the gate opens", || *self.gate.borrow());
         }
         if is(Ask::RunAsync) {
             return Dispatched::Running(Box::pin(async { gated.await.into() }));
@@ -168,11 +173,13 @@ impl RequestHandler for Script {
 
 /// A server with the script, and its runtime.
 struct Served {
-    runtime: Runtime,
+    runtime: TestRuntime,
     server: Option<SocketServer>,
     script: Arc<Script>,
     metrics: Arc<NetworkMetrics>,
     address: SocketAddr,
+    /// Keeps other tests from taking the port when the server has stopped.
+    _port: HeldPort,
 }
 
 impl Served {
@@ -189,19 +196,32 @@ impl Served {
     }
 
     fn within(memory_bytes: usize, listeners: &[&str], config: NetworkConfig) -> Self {
-        let listeners: Vec<_> = listeners.iter().copied().map(listener).collect();
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(2)
-            .enable_all()
-            .build()
-            .unwrap();
+        Self::new(TestRuntime::real(), memory_bytes, listeners, config)
+    }
+
+    /// A server on one thread, for which no time passes unless the test advances its clock.
+    fn paused(config: NetworkConfig) -> Self {
+        Self::new(TestRuntime::paused(), 1 << 30, &["PLAINTEXT"], config)
+    }
+
+    fn new(
+        runtime: TestRuntime,
+        memory_bytes: usize,
+        listeners: &[&str],
+        config: NetworkConfig,
+    ) -> Self {
+        // Side by side, these tests have more than the usual 1,024 descriptors.
+        highwater_host::system::raise_open_file_limit().unwrap();
+        let port = HeldPort::take(0).unwrap();
+        let mut listeners: Vec<_> = listeners.iter().copied().map(listener).collect();
+        listeners[0].port = port.address().port();
         let script = Arc::new(Script {
             gate: watch::Sender::new(false),
             handled: Mutex::default(),
             unsent: Mutex::default(),
         });
         let metrics = Arc::new(NetworkMetrics::default());
-        let guard = runtime.enter();
+        let guard = runtime.handle.enter();
         let mut server =
             SocketServer::bind_within(memory_bytes, &listeners, config, metrics.clone()).unwrap();
         server.start(&script);
@@ -213,6 +233,7 @@ impl Served {
             script,
             metrics,
             address,
+            _port: port,
         }
     }
 
@@ -229,28 +250,27 @@ impl Served {
         self.script.handled.lock().clone()
     }
 
-    fn stop(&mut self, grace: Duration) {
-        if let Some(server) = self.server.take() {
-            self.runtime.block_on(server.stop(grace));
-        }
+    /// Has a paused server begin to stop, and returns the task that does it.
+    fn begin_stop(&mut self, grace: Duration) -> JoinHandle<()> {
+        let server = self.server.take().unwrap();
+        let stopping = self.runtime.handle.spawn(server.stop(grace));
+        until("the port is closed", || {
+            TcpStream::connect(self.address).is_err()
+        });
+        stopping
     }
 
-    /// Waits until `condition` holds; it must come about by itself.
-    fn wait_until(&self, what: &str, mut condition: impl FnMut(&Self) -> bool) {
-        let start = Instant::now();
-        while !condition(self) {
-            assert!(
-                start.elapsed() < Duration::from_secs(30),
-                "waited in vain: {what}"
-            );
-            std::thread::yield_now();
-        }
+    /// Connects, and waits until the server has accepted the connection and so started its timers.
+    fn connect_accepted(&self) -> Client {
+        let accepted = || self.metrics.connections_accepted.load(Relaxed);
+        let before = accepted();
+        let client = self.connect();
+        until("the connection is accepted", || accepted() > before);
+        client
     }
 
     fn connections(&self) -> i64 {
-        self.metrics
-            .connections
-            .load(std::sync::atomic::Ordering::Relaxed)
+        self.metrics.connections.load(Relaxed)
     }
 }
 

@@ -16,7 +16,7 @@ fn pipelined_responses_keep_the_order_of_their_requests() {
     ];
     let ids = client.send(&asks);
     // The connection goes on past a parked request, up to the asynchronous one.
-    served.wait_until("the first three are handled", |served| {
+    until("the first three are handled", || {
         served.handled().len() == 3
     });
     served.open_gate();
@@ -50,7 +50,7 @@ fn closing_sends_earlier_responses_and_then_a_fin_although_input_is_unread() {
     let served = Served::start();
     let mut client = served.connect();
     let ids = client.send(&[Ask::Park, Ask::Answer, Ask::Close, Ask::Answer, Ask::Large]);
-    served.wait_until("the request that closes is handled", |served| {
+    until("the request that closes is handled", || {
         served.handled().len() == 3
     });
     served.open_gate();
@@ -120,11 +120,11 @@ fn a_client_that_half_closes_gets_its_responses() {
     let mut client = served.connect();
     let ids = client.send(&[Ask::Park, Ask::Answer]);
     client.stream.shutdown(Shutdown::Write).unwrap();
-    served.wait_until("both are handled", |served| served.handled().len() == 2);
+    until("both are handled", || served.handled().len() == 2);
     served.open_gate();
     assert_eq!(client.receive_many(2), ids);
     client.expect_end();
-    served.wait_until("the connection is gone", |served| served.connections() == 0);
+    until("the connection is gone", || served.connections() == 0);
 }
 
 #[test]
@@ -150,6 +150,7 @@ fn a_client_that_does_not_read_is_not_read_from() {
     let mut slow = served.connect();
     let requests = 500;
     let ids = slow.send(&vec![Ask::Large; requests]);
+    until("the first is handled", || !served.handled().is_empty());
     let mut other = served.connect();
     // Whatever the kernel buffers, it is far below 500 MiB: only so many requests are taken up. Others are served.
     for _ in 0..100 {
@@ -166,10 +167,10 @@ fn a_client_that_does_not_read_is_not_read_from() {
 
 #[test]
 fn requests_in_flight_are_bounded() {
-    let served = Served::start();
+    let served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     let ids = client.send(&[Ask::Park; 1000]);
-    served.wait_until("some are handled", |served| served.handled().len() >= 128);
+    until("some are handled", || served.handled().len() >= 128);
     let mut other = served.connect();
     other.send(&[Ask::Answer]);
     other.receive();
@@ -184,19 +185,19 @@ fn an_idle_connection_is_closed_also_when_a_request_is_parked_but_not_while_a_ha
         connections_max_idle: Some(Duration::from_secs(1)),
         ..NetworkConfig::default()
     };
-    let served = Served::with(config);
+    let served = Served::paused(config);
     let (mut parked, mut running) = (served.connect(), served.connect());
     parked.send(&[Ask::Park]);
     let ids = running.send(&[Ask::RunAsync]);
-    served.wait_until("the requests are handled", |served| {
-        served.handled().len() == 2
-    });
-    let mut silent = served.connect();
+    until("the requests are handled", || served.handled().len() == 2);
+    let mut silent = served.connect_accepted();
+    served.runtime.advance(Duration::from_secs(1));
     silent.expect_end();
     parked.expect_end();
     assert_eq!(served.metrics.refused(CloseReason::Idle), 2);
     served.open_gate();
     assert_eq!(running.receive_many(1), ids);
+    served.runtime.advance(Duration::from_secs(1));
     running.expect_end();
     assert_eq!(served.metrics.refused(CloseReason::Idle), 3);
 }
@@ -221,7 +222,7 @@ fn connections_from_one_address_are_limited_and_counted_again_when_one_ends() {
         1
     );
     drop(first);
-    served.wait_until("the first is gone", |served| served.connections() == 1);
+    until("the first is gone", || served.connections() == 1);
     let mut third = served.connect();
     third.send(&[Ask::Answer]);
     third.receive();
@@ -248,12 +249,15 @@ fn at_max_connections_a_client_waits_until_another_ends() {
         max_connections: 1,
         ..NetworkConfig::default()
     };
-    let served = Served::with(config);
+    let served = Served::paused(config);
     let mut first = served.connect();
     first.send(&[Ask::Answer]);
     first.receive();
     let mut second = served.connect();
     second.send(&[Ask::Answer]);
+    served.runtime.advance(Duration::from_secs(1));
+    first.expect_service();
+    assert_eq!(served.connections(), 1);
     second.stream.set_nonblocking(true).unwrap();
     let early = second.stream.read(&mut [0; 1]);
     assert_eq!(early.unwrap_err().kind(), ErrorKind::WouldBlock);
@@ -264,6 +268,9 @@ fn at_max_connections_a_client_waits_until_another_ends() {
 
 #[test]
 fn connections_that_come_and_go_leave_nothing_behind() {
+    if !crate::child::is_alone_in_its_process() {
+        return;
+    }
     let served = Served::start();
     let descriptors = || std::fs::read_dir("/dev/fd").unwrap().count();
     let mut warm = served.connect();
@@ -273,40 +280,42 @@ fn connections_that_come_and_go_leave_nothing_behind() {
         let mut client = served.connect();
         client.stream.write_all(&[0, 0, 1]).unwrap();
     }
-    served.wait_until("all are gone", |served| served.connections() == 1);
-    // Other tests of this process open descriptors too.
+    // This one is accepted behind the others.
+    served.connect().expect_service();
+    until("all are gone", || served.connections() == 1);
     assert!(descriptors() < 500);
 }
 
 #[test]
 fn stopping_answers_what_is_parked_and_closes() {
-    let mut served = Served::start();
+    let mut served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     let ids = client.send(&[Ask::Park, Ask::Answer]);
-    served.wait_until("both are handled", |served| served.handled().len() == 2);
+    until("both are handled", || served.handled().len() == 2);
     let mut idle = served.connect();
-    served.wait_until("both are open", |served| served.connections() == 2);
-    let reader = std::thread::spawn(move || {
-        assert_eq!(client.receive_many(2), ids);
-        client.expect_end();
-        idle.expect_end();
-    });
+    until("both are open", || served.connections() == 2);
+    let stopping = served.begin_stop(Duration::from_secs(30));
+    idle.expect_end();
     served.open_gate();
-    served.stop(Duration::from_secs(30));
-    reader.join().unwrap();
+    assert_eq!(client.receive_many(2), ids);
+    client.expect_end();
+    drop((client, idle));
+    served.runtime.join("the server has stopped", stopping);
     assert_eq!(served.connections(), 0);
     assert!(TcpStream::connect(served.address).is_err());
 }
 
 #[test]
 fn stopping_cuts_off_what_does_not_end() {
-    let mut served = Served::start();
+    let mut served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     client.send(&[Ask::Park]);
-    served.wait_until("the request is handled", |served| {
-        served.handled().len() == 1
-    });
-    served.stop(Duration::from_millis(50));
+    until("the request is handled", || served.handled().len() == 1);
+    let stopping = served.begin_stop(Duration::from_millis(50));
+    served
+        .runtime
+        .advance_until("the server has stopped", || stopping.is_finished());
+    served.runtime.join("its outcome", stopping);
     assert_eq!(served.connections(), 0);
     assert!(!matches!(client.stream.read(&mut [0; 1]), Ok(1)));
 }
@@ -323,14 +332,13 @@ fn an_ipv6_listener_may_have_the_port_of_the_ipv4_wildcard() {
     let bind =
         |listeners: &[_]| SocketServer::bind(listeners, NetworkConfig::default(), Arc::default());
     let has_ipv6 = std::net::TcpListener::bind("[::1]:0").is_ok();
-    // Another test may take the port between the two binds.
-    let is_bound = (0..5).any(|_| {
-        let alone = bind(&[on("0.0.0.0", 0)]).unwrap();
-        let port = alone.listeners()[0].local_address.port();
-        assert_eq!(TcpStream::connect(("::1", port)).is_ok(), has_ipv6);
-        drop(alone);
-        bind(&[on("0.0.0.0", port), on("::1", port)]).is_ok()
-    });
+    let alone = bind(&[on("0.0.0.0", 0)]).unwrap();
+    let port = alone.listeners()[0].local_address.port();
+    assert_eq!(TcpStream::connect(("::1", port)).is_ok(), has_ipv6);
+
+    let held = HeldPort::take(0).unwrap();
+    let port = held.address().port();
+    let is_bound = bind(&[on("0.0.0.0", port), on("::1", port)]).is_ok();
     assert_eq!(is_bound, has_ipv6);
 }
 
@@ -371,11 +379,12 @@ fn listeners_know_their_real_port_and_may_advertise_another_host() {
 
 #[test]
 fn a_request_behind_a_followers_long_poll_ends_that_one_alone() {
-    let served = Served::start();
+    let served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     for round in 0..2 {
         let mut ids = client.send(&[Ask::FollowerPoll]);
-        served.wait_until("it is parked", |served| served.handled().len() > 2 * round);
+        until("it is parked", || served.handled().len() > 2 * round);
+        served.runtime.advance(Duration::from_secs(1));
         client.stream.set_nonblocking(true).unwrap();
         assert!(client.stream.peek(&mut [0]).is_err());
         client.stream.set_nonblocking(false).unwrap();

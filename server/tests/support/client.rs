@@ -2,16 +2,20 @@
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
-use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
+use test_kit::wait::PATIENCE;
 
-/// Long enough never to matter; a hang must not last for ever.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// For the timeout in a request.
+pub(crate) const PATIENCE_MS: i32 = PATIENCE.as_millis() as i32;
+
+pub(crate) fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
 
 pub(crate) struct Client {
     pub(crate) stream: TcpStream,
@@ -67,7 +71,11 @@ impl Client {
 
     /// Whether the broker closes the connection without another response.
     pub(crate) fn is_closed(&mut self) -> bool {
-        matches!(self.stream.read(&mut [0; 1]), Ok(0))
+        match self.stream.read(&mut [0; 1]) {
+            Ok(bytes) => bytes == 0,
+            Err(error) if error.kind() == ErrorKind::ConnectionReset => false,
+            Err(error) => panic!("neither a response nor the end of the connection: {error}"),
+        }
     }
 }
 

@@ -1,50 +1,6 @@
-//! A controller in this process, a client of it, and a copy of its metadata log.
+//! A copy of the controller's metadata log.
 
 use super::*;
-
-pub(super) struct Node {
-    pub(super) broker: EmbeddedBroker,
-    pub(super) clients: SocketAddr,
-    pub(super) controller: SocketAddr,
-}
-
-impl Node {
-    pub(super) fn on(dir: &Path) -> Self {
-        let listeners = "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0";
-        Self::with(dir, "broker,controller", listeners)
-    }
-
-    pub(super) fn with(dir: &Path, roles: &str, listeners: &str) -> Self {
-        let entries = [
-            ("log.dirs", dir.to_str().unwrap()),
-            ("process.roles", roles),
-            ("listeners", listeners),
-            ("controller.listener.names", "CONTROLLER"),
-        ];
-        let broker = EmbeddedBroker::start_with(&entries).unwrap();
-        let address = |name: &str| {
-            let mut listeners = broker.listeners().iter();
-            let listener = listeners.find(|listener| listener.name == name);
-            listener.map(|listener| listener.local_address)
-        };
-        let controller = address("CONTROLLER").unwrap();
-        // A controller alone has no other.
-        let clients = address("PLAINTEXT").unwrap_or(controller);
-        Node {
-            broker,
-            clients,
-            controller,
-        }
-    }
-
-    pub(super) fn cluster_id(&self) -> StrBytes {
-        StrBytes::from_string(self.broker.broker().image().cluster_id().to_string())
-    }
-
-    pub(super) fn stop(self) {
-        self.broker.stop().unwrap();
-    }
-}
 
 /// The metadata log as an observer has it.
 #[derive(Default)]
@@ -96,12 +52,10 @@ impl Observer {
 
     /// Fetches until nothing new comes.
     pub(super) fn catch_up(&mut self, client: &mut Client) {
-        loop {
+        until("the observer has caught up", || {
             let partition = self.take(client.call(&self.request(0), 17));
             let is_empty = partition.records.is_none_or(|records| records.is_empty());
-            if partition.error_code == 0 && is_empty {
-                return;
-            }
-        }
+            partition.error_code == 0 && is_empty
+        });
     }
 }

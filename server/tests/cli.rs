@@ -2,6 +2,8 @@
 
 #[path = "cli/arguments.rs"]
 mod arguments;
+#[path = "support/child.rs"]
+mod child;
 #[path = "support/client.rs"]
 mod client;
 #[path = "cli/console.rs"]
@@ -18,10 +20,14 @@ mod from_kafka;
 mod initial_topics;
 #[path = "cli/kafka_volumes.rs"]
 mod kafka_volumes;
+#[path = "support/node.rs"]
+mod node;
 #[path = "cli/nodes.rs"]
 mod nodes;
 #[path = "cli/output.rs"]
 mod output;
+#[path = "cli/pages.rs"]
+mod pages;
 #[path = "cli/probes.rs"]
 mod probes;
 #[path = "cli/process.rs"]

@@ -1,8 +1,8 @@
 //! Arguments, configuration files and what is refused before anything is touched.
 
 use std::fs;
-use std::process::Command;
 
+use super::child::{RunToEnd as _, program};
 use super::process::{highwater, run, stderr};
 use super::release::{COMMIT, VERSION};
 
@@ -11,8 +11,7 @@ fn refusal(arguments: &[&str]) -> String {
     // Listeners are bound before the directories are checked, and the default port may be in use.
     let output = highwater(arguments)
         .env("KAFKA_LISTENERS", "PLAINTEXT://127.0.0.1:0")
-        .output()
-        .expect("the binary runs");
+        .run_to_end();
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     assert!(output.stdout.is_empty());
     let text = stderr(&output);
@@ -76,8 +75,8 @@ fn a_tool_names_what_it_was_called_by() {
     let links = dir.path().to_str().expect("text");
     assert!(run(&["link-tools", links]).status.success());
     let called = |name: &str, arguments: &[&str]| {
-        let mut command = Command::new(dir.path().join(name));
-        command.args(arguments).output().expect("the tool runs")
+        let mut command = program(dir.path().join(name));
+        command.args(arguments).run_to_end()
     };
     let help = called("kafka-topics.sh", &["--help"]);
     assert!(help.status.success());
@@ -159,7 +158,7 @@ fn the_file_and_the_environment_are_judged_alike() {
 
     let mut command = highwater(&["start"]);
     command.env("KAFKA_LOG_SEGMENT_BYTES", "many");
-    let output = command.output().expect("the binary runs");
+    let output = command.run_to_end();
     assert_eq!(output.status.code(), Some(1));
     assert!(stderr(&output).contains("invalid value 'many' for log.segment.bytes"));
 }

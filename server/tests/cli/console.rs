@@ -1,13 +1,13 @@
 //! What the console's calls open, and to whom. The suite `browser` has its pages.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use test_kit::http::HttpClient;
 
-use crate::process::{Running, highwater, reserve_port, stderr, tool};
+use crate::child::{RunToEnd as _, Running};
+use crate::process::{highwater, reserve_port, stderr, tool};
 
 const AUTHORIZER: &str =
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -66,23 +66,27 @@ impl Console {
         }
     }
 
-    fn call_with(&self, headers: &str, name: &str, body: &Value) -> (u16, Value) {
-        let (mut stream, body) = (TcpStream::connect(&self.http).unwrap(), body.to_string());
-        let head =
-            format!("POST /console/{name} HTTP/1.1\r\nContent-Type: application/json\r\n{headers}");
-        let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (
-            head[9..12].parse().unwrap(),
-            serde_json::from_str(body).unwrap_or(body.into()),
-        )
+    fn call_with(
+        &self,
+        headers: &[(&'static str, &str)],
+        name: &str,
+        body: &Value,
+    ) -> (u16, Value) {
+        let mut client = HttpClient::connect(&self.http)
+            .unwrap()
+            .with_header("Host", "localhost");
+        for (name, value) in headers {
+            client = client.with_header(name, value);
+        }
+        let response = client
+            .call(&format!("POST /console/{name}"), &body.to_string())
+            .unwrap();
+        let answer = serde_json::from_str(&response.body).unwrap_or(response.body.into());
+        (response.status, answer)
     }
 
     fn call(&self, name: &str, body: Value) -> (u16, Value) {
-        self.call_with("Host: localhost", name, &body)
+        self.call_with(&[], name, &body)
     }
 
     #[track_caller]
@@ -167,7 +171,7 @@ fn a_start_that_would_be_more_open_than_it_says_is_refused() {
         ),
     ] {
         let dir = tempfile::tempdir().unwrap();
-        let output = command(dir.path(), &words).output().unwrap();
+        let output = command(dir.path(), &words).run_to_end();
         assert!(
             !output.status.success() && stderr(&output).contains(reason),
             "{words}: {}",
@@ -181,14 +185,18 @@ fn other_origins_and_foreign_host_names_are_refused() {
     let console = Console::start("--console=PORT");
     let topic = json!({"name": "u"});
     for headers in [
-        "Host: localhost:1\r\nOrigin: http://localhost:2",
-        "Host: localhost\r\nSec-Fetch-Site: cross-site",
-        "Host: rebound.test\r\nOrigin: http://rebound.test\r\nSec-Fetch-Site: same-origin",
+        &[("Host", "localhost:1"), ("Origin", "http://localhost:2")][..],
+        &[("Sec-Fetch-Site", "cross-site")],
+        &[
+            ("Host", "rebound.test"),
+            ("Origin", "http://rebound.test"),
+            ("Sec-Fetch-Site", "same-origin"),
+        ],
     ] {
         assert_eq!(
             console.call_with(headers, "create-topic", &topic).0,
             403,
-            "{headers}"
+            "{headers:?}"
         );
     }
     assert_eq!(tool(&console.server, "topics --list").unwrap().trim(), "t");
@@ -204,7 +212,7 @@ fn a_scrapers_token_reads_no_record_where_there_is_a_password() {
         file.path().display()
     );
     let status = |console: &Console, login: &str| {
-        let headers = format!("Host: localhost\r\nAuthorization: {login}");
+        let headers = [("Authorization", login)];
         console
             .call_with(
                 &headers,

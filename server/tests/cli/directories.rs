@@ -5,7 +5,10 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::process::{Running, highwater, stderr, until};
+use test_kit::wait::until;
+
+use super::child::{RunToEnd as _, Running};
+use super::process::{highwater, stderr};
 
 const METADATA: &str = "__cluster_metadata-0";
 
@@ -38,17 +41,11 @@ impl Machine {
     }
 
     fn refusal(&self, settings: &str) -> String {
-        stderr(
-            &self
-                .node(settings)
-                .arg("--until-stdin-closes")
-                .output()
-                .expect("it runs"),
-        )
+        stderr(&self.node(settings).arg("--until-stdin-closes").run_to_end())
     }
 
     fn run(&self, line: &str) -> String {
-        let output = self.command(line).output().expect("it runs");
+        let output = self.command(line).run_to_end();
         String::from_utf8_lossy(&output.stdout).into_owned() + &stderr(&output)
     }
 
@@ -140,8 +137,10 @@ fn a_move_is_throttled_cancelled_resumed_and_reported_to_the_controller() {
         "configs --alter --broker 1 --delete-config replica.alter.log.dirs.io.max.bytes.per.second";
     has(machine.tool(&node, faster), "Completed");
     // The old directory is deleted once the metadata name the new one.
-    until(|| machine.has_folder(to, "t-0") && !machine.has_folder(from, "-moved"));
-    until(|| {
+    until("the partition has moved", || {
+        machine.has_folder(to, "t-0") && !machine.has_folder(from, "-moved")
+    });
+    until("the move is reported as complete", || {
         machine
             .reassign(&node, to, "--verify")
             .contains("completed successfully")
@@ -162,7 +161,7 @@ fn a_disk_that_is_lost_before_the_controller_hears_of_a_move_is_waited_for_or_gi
         fs::create_dir(machine.path(&format!("a/t-0.{:032}-moved", 7))).expect("created");
         machine.rename("b", "unmounted");
         let mut node = machine.start(both);
-        until(|| {
+        until("the partition has no leader", || {
             machine
                 .tool(&node, "topics --describe")
                 .contains("Leader: none")
@@ -179,8 +178,12 @@ fn a_disk_that_is_lost_before_the_controller_hears_of_a_move_is_waited_for_or_gi
             node = machine.start(both);
         }
         let end = if is_given_up { "t:0:0" } else { "t:0:50" };
-        until(|| machine.tool(&node, "get-offsets --topic t").contains(end));
-        until(|| !machine.has_folder("a", "-moved"));
+        until("the partition is served", || {
+            machine.tool(&node, "get-offsets --topic t").contains(end)
+        });
+        until("the old folder is deleted", || {
+            !machine.has_folder("a", "-moved")
+        });
     }
 }
 

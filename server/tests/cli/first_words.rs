@@ -2,7 +2,8 @@
 
 use std::io::Write as _;
 
-use super::process::{Running, highwater, run, stderr, tool};
+use super::child::{RunToEnd as _, Running};
+use super::process::{highwater, run, stderr, tool};
 
 #[test]
 fn a_record_is_written_and_read_by_the_short_forms() {
@@ -19,8 +20,8 @@ fn a_record_is_written_and_read_by_the_short_forms() {
     drop(writer);
     let produced = highwater(&["produce", "orders", "--bootstrap-server", &server])
         .stdin(input)
-        .output();
-    assert!(produced.unwrap().status.success());
+        .run_to_end();
+    assert!(produced.status.success());
     assert_eq!(
         tool(&server, "consume orders --max-messages 1").unwrap(),
         "hi\n"

@@ -3,16 +3,17 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
     DescribeQuorumRequest, FindCoordinatorRequest, MetadataRequest, describe_quorum_request,
 };
 use kafka_protocol::protocol::StrBytes;
+use test_kit::wait::finish;
 
+use super::child::{RunToEnd as _, Running, program};
 use super::client::Client;
-use super::process::{Running, highwater, printed, reserve_port, start_with, stderr, tool};
+use super::process::{highwater, printed, reserve_port, start_with, stderr, tool, until_printed};
 
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
@@ -36,23 +37,6 @@ fn node(dir: &Path, id: i32, controller: SocketAddr) -> Command {
         ("KAFKA_BROKER_HEARTBEAT_INTERVAL_MS", "100"),
     ]);
     command
-}
-
-/// Waits until what `attempt` prints has all these words.
-#[track_caller]
-fn until_printed(attempt: impl Fn() -> Result<String, String>, expected: &[&str]) {
-    let began = Instant::now();
-    loop {
-        let printed = attempt();
-        if (printed.as_ref()).is_ok_and(|text| expected.iter().all(|words| text.contains(words))) {
-            return;
-        }
-        assert!(
-            began.elapsed() < Duration::from_secs(60),
-            "{expected:?}: {printed:?}"
-        );
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 #[track_caller]
@@ -96,14 +80,6 @@ fn a_script_stops_its_background_job_with_a_signal_that_the_job_began_to_ignore(
         start_with(&mut command, number, libc::SIG_IGN);
         let mut broker = Running::start(command);
         broker.signal(name);
-        let began = Instant::now();
-        while !broker.has_ended() {
-            assert!(
-                began.elapsed() < Duration::from_secs(60),
-                "SIG{name} is ignored"
-            );
-            std::thread::sleep(Duration::from_millis(20));
-        }
         let (status, log) = broker.wait();
         assert!(status.success() && log.contains(name), "{log}");
     }
@@ -113,31 +89,20 @@ fn a_script_stops_its_background_job_with_a_signal_that_the_job_began_to_ignore(
 fn a_script_stops_its_background_job_while_that_still_reads_its_settings() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("server.properties");
-    assert!(
-        Command::new("mkfifo")
-            .arg(&file)
-            .status()
-            .unwrap()
-            .success()
-    );
+    assert!(program("mkfifo").arg(&file).run_to_end().status.success());
     let mut command = highwater(&["start", file.to_str().unwrap(), "--port", "0", "--data-dir"]);
     start_with(
         command.arg(dir.path().join("data")),
         libc::SIGINT,
         libc::SIG_IGN,
     );
-    let mut broker = command.spawn().unwrap();
+    let mut broker = Running::spawn(&mut command);
     // Opening waits for the reader, which then waits for the end of the file.
-    let _writer = std::fs::File::create(&file).unwrap();
-    super::process::signal(&broker, "INT");
-    let began = Instant::now();
-    while broker.try_wait().unwrap().is_none() {
-        if began.elapsed() > Duration::from_secs(60) {
-            broker.kill().unwrap();
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    assert_eq!(broker.wait().unwrap().code(), Some(130));
+    let _writer = finish("the broker opens its settings", || {
+        std::fs::File::create(file).unwrap()
+    });
+    broker.signal("INT");
+    assert_eq!(broker.wait().0.code(), Some(130));
 }
 
 #[cfg(target_os = "linux")]
@@ -164,7 +129,8 @@ fn ctrl_c_reaches_no_background_job() {
         let mut broker = Running::start(command);
         keyboard.write_all(b"\x03").unwrap();
         // The terminal echoes `^C` after it has sent the signal.
-        keyboard.read_exact(&mut [0; 2]).unwrap();
+        let mut screen = keyboard.try_clone().unwrap();
+        finish("the echo", move || screen.read_exact(&mut [0; 2])).unwrap();
         if action == libc::SIG_IGN {
             tool(&broker.address("PLAINTEXT://"), "topics --create --topic t").unwrap();
             broker.signal("TERM");
@@ -384,9 +350,10 @@ fn bitnamis_initial_controllers_form_one_quorum() {
             ("KAFKA_HTTP_LISTENERS", ""),
             ("KAFKA_JMX_PORT", "9101"),
         ]);
-        std::thread::spawn(|| Running::start(command))
+        command
     });
-    let [mut first, _second, _third] = starts.map(|start| start.join().unwrap());
+    let mut nodes = Running::start_all(starts);
+    let first = &mut nodes[0];
     let server = first.address("PLAINTEXT://");
     until_printed(
         || {
@@ -413,9 +380,7 @@ fn a_directory_is_not_formatted_where_bitnamis_variable_forbids_it() {
         command.env("KAFKA_SKIP_KRAFT_STORAGE_INIT", "true");
         command
     };
-    assert!(
-        stderr(&forbidden().output().unwrap()).contains("KAFKA_SKIP_KRAFT_STORAGE_INIT is set")
-    );
+    assert!(stderr(&forbidden().run_to_end()).contains("KAFKA_SKIP_KRAFT_STORAGE_INIT is set"));
     Running::start(alone(dir.path())).stop();
     Running::start(forbidden()).stop();
 }

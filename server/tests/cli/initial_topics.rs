@@ -1,10 +1,10 @@
 //! `--topic`, `create.topics` and `KAFKA_CREATE_TOPICS`, in each way to start.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use crate::process::{Running, highwater, reserve_port, signal, stderr, tool};
+use crate::child::{RunToEnd as _, Running};
+use crate::process::{highwater, reserve_port, reserve_ports, stderr, tool};
 
 fn start(dir: &Path, arguments: &[&str]) -> Command {
     let mut command = highwater(&["--port", "0", "--data-dir", dir.to_str().unwrap()]);
@@ -67,7 +67,7 @@ fn a_bad_entry_stops_each_kind_of_start_with_its_position() {
         for_tests.args(topics).env("TMPDIR", dir.path());
         for mut command in [for_tests, start(&dir.path().join("data"), &topics)] {
             assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
-            let output = command.output().unwrap();
+            let output = command.run_to_end();
             let (said, position) = (
                 stderr(&output),
                 format!("create.topics, entry 2 ('{entry}'): "),
@@ -111,7 +111,7 @@ fn a_broker_that_others_can_join_waits_for_them_but_not_for_ever() {
         ]);
         command
     };
-    let said = stderr(&node(1, 300).output().unwrap());
+    let said = stderr(&node(1, 300).run_to_end());
     assert!(
         said.contains("Waiting up to 300 ms for more brokers"),
         "{said}"
@@ -121,12 +121,9 @@ fn a_broker_that_others_can_join_waits_for_them_but_not_for_ever() {
         "{said}"
     );
 
-    let first = node(1, 60_000);
-    let first = std::thread::spawn(|| Running::start(first));
-    let _second = Running::start(node(2, 60_000));
-    let first = first.join().unwrap();
+    let nodes = Running::start_all([node(1, 60_000), node(2, 60_000)]);
     assert_topic(
-        &first.address("PLAINTEXT://"),
+        &nodes[0].address("PLAINTEXT://"),
         "t",
         &["ReplicationFactor: 2"],
     );
@@ -135,37 +132,29 @@ fn a_broker_that_others_can_join_waits_for_them_but_not_for_ever() {
 #[test]
 fn the_brokers_of_a_new_cluster_share_the_partitions() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut cluster, server) = loop {
-        // The five ports after a free one may be taken. The command then ends without a line.
-        let (_reserved, address) = reserve_port();
-        let mut command = highwater(&[
-            "cluster",
-            "--log",
-            "off",
-            "--topic",
-            "t:3:1",
-            "--topic",
-            "u:1:3:[compact,delete]",
-        ]);
-        command
-            .args(["--port", &address.port().to_string(), "--data-dir"])
-            .arg(dir.path());
-        let mut child = command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        if lines.any(|line| line.unwrap().contains("brokers is ready")) {
-            break (child, address.to_string());
-        }
-        let said = stderr(&child.wait_with_output().unwrap());
-        assert!(said.contains("cannot be used"), "{said}");
-    };
+    let (_reserved, address) = reserve_ports(6);
+    let mut command = highwater(&[
+        "cluster",
+        "--log",
+        "off",
+        "--topic",
+        "t:3:1",
+        "--topic",
+        "u:1:3:[compact,delete]",
+    ]);
+    command
+        .args(["--port", &address.port().to_string(), "--data-dir"])
+        .arg(dir.path());
+    let mut cluster = Running::spawn(&mut command);
+    assert!(
+        cluster
+            .lines()
+            .any(|line| line.contains("brokers is ready"))
+    );
+    let server = address.to_string();
     let described =
         ["t", "u"].map(|topic| tool(&server, &format!("topics --describe --topic {topic}")));
-    signal(&cluster, "TERM");
-    cluster.wait().unwrap();
+    cluster.stop();
     let [t, u] = described.map(Result::unwrap);
     assert!(
         (1..=3).all(|id| t.contains(&format!("Leader: {id}"))),

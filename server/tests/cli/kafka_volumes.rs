@@ -11,7 +11,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use highwater_host::held_port::HeldPort;
 use tempfile::TempDir;
 
-use super::process::{self, Running, highwater, reserve_port, stderr};
+use super::child::{RunToEnd as _, Running};
+use super::process::{self, highwater, reserve_port, stderr};
 use super::stored_data::{tool, wait_for_level, wait_until_in_sync};
 use super::stored_nodes::{SCRAM, unpack};
 
@@ -67,7 +68,6 @@ impl Nodes {
                  log.retention.check.interval.ms=100
                  offsets.retention.minutes=2147483647
                  broker.heartbeat.interval.ms=250
-                 broker.session.timeout.ms=4000
                  {}",
                 roles.join(","),
                 listeners.join(","),
@@ -90,13 +90,13 @@ impl Nodes {
     }
 
     fn run(&self, line: &str) {
-        let output = self.command(line).output().expect("it runs");
+        let output = self.command(line).run_to_end();
         assert!(output.status.success(), "{line}: {}", stderr(&output));
     }
 
     /// Runs a command that must fail for `reason`, and returns all that it said.
     fn refusal(&self, line: &str, reason: &str) -> String {
-        let output = self.command(line).output().expect("it runs");
+        let output = self.command(line).run_to_end();
         let text = stderr(&output);
         assert_eq!(output.status.code(), Some(1), "{line}: {text}");
         assert!(text.contains(reason), "{line}: {text}");
@@ -104,14 +104,8 @@ impl Nodes {
     }
 
     fn start(&self) -> Vec<Running> {
-        std::thread::scope(|scope| {
-            let start = |id| {
-                let command = self.command(&format!("start {id}.properties"));
-                scope.spawn(|| Running::start(command))
-            };
-            let threads = Vec::from_iter(self.ports.keys().map(start));
-            Vec::from_iter(threads.into_iter().map(|it| it.join().expect("ready")))
-        })
+        let start = |id| self.command(&format!("start {id}.properties"));
+        Running::start_all(self.ports.keys().map(start))
     }
 
     fn tool(&self, line: &str) -> String {

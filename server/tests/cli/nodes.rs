@@ -1,23 +1,23 @@
 //! Several nodes as processes.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::Child;
-use std::time::{Duration, Instant};
-
-use rustix::process::{Pid, Signal, kill_process};
+use std::process::Command;
 
 use highwater_host::held_port::HeldPort;
+use test_kit::wait::until;
 
-use super::process::{Running, highwater, reserve_port, stderr, tool};
+use super::child::{RunToEnd as _, Running};
+use super::process::{highwater, reserve_port, stderr, tool};
 
 /// Brokers from 0 on, of which the first are controllers too.
 pub(super) struct Nodes {
+    /// First, so that the nodes are killed before their data is removed.
+    pub(super) running: BTreeMap<usize, Running>,
     pub(super) root: tempfile::TempDir,
     bootstrap: String,
     /// The address of each node's HTTP port.
     pub(super) http: Vec<String>,
-    pub(super) running: Vec<(usize, Child)>,
     /// A warning that may be right.
     pub(super) excused: Option<&'static str>,
     _reserved_ports: Vec<HeldPort>,
@@ -51,63 +51,44 @@ impl Nodes {
             root,
             bootstrap: addresses[0].to_string(),
             http,
-            running: Vec::new(),
+            running: BTreeMap::new(),
             excused: None,
             _reserved_ports: reserved,
         }
     }
 
-    fn log_path(&self, id: usize) -> PathBuf {
-        self.root.path().join(format!("{id}.log"))
+    fn command(&self, id: usize) -> Command {
+        let mut command = highwater(&["start", "--cluster-id", "5L6g3nShT-eMCtK--X86sw"]);
+        command
+            .arg(format!("{id}.properties"))
+            .current_dir(&self.root);
+        command
     }
 
-    pub(super) fn log(&self, id: usize) -> String {
-        fs::read_to_string(self.log_path(id)).expect("read")
-    }
-
-    pub(super) fn until(&self, id: usize, holds: impl Fn(&str) -> bool) {
-        let deadline = Instant::now() + Duration::from_secs(90);
-        while !holds(&self.log(id)) {
-            assert!(Instant::now() < deadline, "{}", self.log(id));
-            std::thread::sleep(Duration::from_millis(100));
-        }
-    }
-
-    pub(super) fn spawn(&mut self, ids: &[usize]) {
-        for &id in ids {
-            let log = File::create(self.log_path(id)).expect("created");
-            let mut command = highwater(&["start", "--cluster-id", "5L6g3nShT-eMCtK--X86sw"]);
-            command
-                .arg(format!("{id}.properties"))
-                .current_dir(&self.root);
-            command.stdout(log.try_clone().expect("cloned")).stderr(log);
-            self.running.push((id, command.spawn().expect("it starts")));
-        }
+    pub(super) fn spawn(&mut self, id: usize) {
+        self.running
+            .insert(id, Running::spawn(&mut self.command(id)));
     }
 
     pub(super) fn start(&mut self, ids: &[usize]) {
-        self.spawn(ids);
-        for &id in ids {
-            self.until(id, |log| log.contains(" is ready on "));
-        }
+        let started = Running::start_all(ids.iter().map(|id| self.command(*id)));
+        self.running.extend(ids.iter().copied().zip(started));
     }
 
     pub(super) fn kill(&mut self, id: usize) {
-        for (_, mut child) in self.running.extract_if(.., |(own, _)| *own == id) {
-            child.kill().expect("killed");
-            child.wait().expect("ended");
-        }
+        self.running.remove(&id);
     }
 
     pub(super) fn stop_quietly(&mut self, ids: &[usize]) {
-        for (_, child) in self.running.iter().filter(|(id, _)| ids.contains(id)) {
-            kill_process(Pid::from_child(child), Signal::TERM).expect("sent");
+        for id in ids {
+            self.running[id].signal("TERM");
         }
-        for (_, mut child) in self.running.extract_if(.., |(id, _)| ids.contains(id)) {
-            assert!(child.wait().expect("ended").success());
-        }
-        for &id in ids {
-            let log = self.log(id);
+        for id in ids {
+            let mut node = self.running.remove(id).expect("it runs");
+            let (status, mut log) = node.wait();
+            assert!(status.success(), "node {id}: {status}");
+            log += &node.ready_line;
+            log.extend(node.lines());
             for line in log
                 .lines()
                 .filter(|line| self.excused.is_none_or(|text| !line.contains(text)))
@@ -116,7 +97,7 @@ impl Nodes {
                 let is_noise = [" WARN ", " ERROR ", "partition=", "Some(", "=None", " { "]
                     .iter()
                     .any(|text| line.contains(text));
-                assert!(!is_noise, "node {id}: {line}\nin\n{log}");
+                assert!(!is_noise, "node {id}: {line}");
             }
         }
     }
@@ -127,8 +108,7 @@ impl Nodes {
         command.stdin(File::open(self.root.path().join("0.properties")).expect("opened"));
         let output = command
             .args(["--bootstrap-server", &self.bootstrap])
-            .output()
-            .expect("it runs");
+            .run_to_end();
         assert!(output.status.success(), "{line}: {}", stderr(&output));
         String::from_utf8(output.stdout).expect("text")
     }
@@ -144,19 +124,10 @@ impl Nodes {
     }
 
     pub(super) fn until_in_sync(&self) {
-        self.until(0, |_| {
+        until("all replicas are in sync", || {
             self.tool("topics --describe --under-replicated-partitions")
                 .is_empty()
         });
-    }
-}
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        for (_, child) in &mut self.running {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }
 
@@ -173,10 +144,9 @@ fn a_rebalance_without_moves_needs_no_right_to_the_brokers_settings() {
     let server = running.address("PLAINTEXT://");
     let allow = "acls --add --allow-principal User:ANONYMOUS --operation Describe --cluster";
     tool(&server, allow).expect("added");
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while tool(&server, "configs --describe --broker 1").is_ok() {
-        assert!(Instant::now() < deadline, "the ACL has no effect");
-    }
+    until("the ACL has its effect", || {
+        tool(&server, "configs --describe --broker 1").is_err()
+    });
     for line in ["rebalance", "rebalance --execute"] {
         let plan = tool(&server, line).expect("a plan");
         assert!(plan.ends_with("Nothing to do.\n"), "{plan}");

@@ -1,11 +1,12 @@
 //! Output that cannot be written: a full disk, or a pipe whose reader has ended.
 
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
-use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Stdio;
 
-use super::process::{Running, highwater, reserve_port, signal, tool};
+use test_kit::http::get;
+use test_kit::wait::until;
+
+use super::child::{RunToEnd as _, Running};
+use super::process::{highwater, reserve_port, tool};
 
 /// The ways in which an output can be broken, each as a function that makes one.
 fn broken_outputs() -> Vec<fn() -> Stdio> {
@@ -16,23 +17,6 @@ fn broken_outputs() -> Vec<fn() -> Stdio> {
     outputs
 }
 
-fn get(address: SocketAddr, path: &str) -> Option<String> {
-    let mut stream = TcpStream::connect(address).ok()?;
-    write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").ok()?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text).ok()?;
-    text.contains(" 200 OK").then_some(text)
-}
-
-struct Killed(Child);
-
-impl Drop for Killed {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 fn a_broker_counts_the_lines_that_it_cannot_write_and_stops_cleanly() {
     for output in broken_outputs() {
@@ -41,21 +25,18 @@ fn a_broker_counts_the_lines_that_it_cannot_write_and_stops_cleanly() {
         let mut command = highwater(&["--port", &kafka.port().to_string(), "--data-dir"]);
         command.arg(dir.path()).stdout(output()).stderr(output());
         command.env("KAFKA_HTTP_LISTENERS", http.to_string());
-        let mut broker = Killed(command.spawn().unwrap());
-        let began = Instant::now();
-        while get(http, "/ready").is_none() {
-            assert_eq!(broker.0.try_wait().unwrap(), None);
-            assert!(began.elapsed() < Duration::from_secs(60));
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        let mut broker = Running::spawn(&mut command);
+        until("the broker is ready", || {
+            assert!(!broker.has_ended());
+            get(http, "/ready").is_ok_and(|response| response.status == 200)
+        });
         tool(&kafka.to_string(), "topics --create --topic t").unwrap();
         let metrics = get(http, "/metrics").unwrap();
-        let mut lines = metrics.lines();
+        let mut lines = metrics.body.lines();
         let count = lines.find_map(|it| it.strip_prefix("highwater_log_lines_left_out_total "));
         assert_ne!(count.unwrap().parse::<f64>().unwrap(), 0.0);
 
-        signal(&broker.0, "TERM");
-        assert_eq!(broker.0.wait().unwrap().code(), Some(0));
+        broker.stop();
         assert!(dir.path().join(".kafka_cleanshutdown").exists());
     }
 }
@@ -84,7 +65,11 @@ fn no_command_panics_on_its_output() {
     for line in lines {
         for output in broken_outputs() {
             let mut command = highwater(&Vec::from_iter(line.split(' ')));
-            let status = command.stdout(output()).stderr(output()).status().unwrap();
+            let status = command
+                .stdout(output())
+                .stderr(output())
+                .run_to_end()
+                .status;
             assert!(matches!(status.code(), Some(0..=2)), "{line}: {status}");
         }
     }
@@ -94,7 +79,7 @@ fn no_command_panics_on_its_output() {
 #[test]
 fn a_command_says_that_its_result_was_not_written() {
     let full = std::fs::File::create("/dev/full").unwrap();
-    let output = highwater(&["config-docs"]).stdout(full).output().unwrap();
+    let output = highwater(&["config-docs"]).stdout(full).run_to_end();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(said.contains("cannot write to stdout: No space"), "{said}");
     assert_eq!(output.status.code(), Some(1));

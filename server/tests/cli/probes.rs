@@ -3,34 +3,36 @@
 use std::fs;
 use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use test_kit::wait::{PATIENCE, poll_at_least_every, until_ok};
+
+use super::child::{RunToEnd as _, Running, program};
 use super::nodes::Nodes;
-use super::process::{Running, highwater, reserve_port, stderr};
-use super::running::get;
+use super::pages::get;
+use super::process::{highwater, reserve_port, stderr};
 
 impl Nodes {
     /// The status and the body, as in `200 ready`.
     fn probe(&self, id: usize, path: &str) -> String {
         let response = get(&self.http[id], path);
-        let (head, body) = response.split_once("\r\n\r\n").expect("a body");
-        format!("{} {}", &head[9..12], body.trim())
+        format!("{} {}", response.status, response.body.trim())
     }
 
     fn until_probe(&self, id: usize, path: &str, answer: &str) {
-        self.until(id, |_| TcpStream::connect(&self.http[id]).is_ok());
-        self.until(id, |_| self.probe(id, path).starts_with(answer));
+        until_ok("the HTTP port is open", || {
+            TcpStream::connect(&self.http[id])
+        });
+        until_ok(&format!("{path} of node {id} says {answer}"), || {
+            let said = self.probe(id, path);
+            said.starts_with(answer).then_some(()).ok_or(said)
+        });
     }
 
     /// What `highwater health` says against the node.
     fn health(&self, id: usize, flags: &[&str]) -> Result<(), String> {
         let mut command = highwater(&["health", &format!("{id}.properties")]);
-        let output = command
-            .args(flags)
-            .current_dir(&self.root)
-            .output()
-            .expect("it runs");
+        let output = command.args(flags).current_dir(&self.root).run_to_end();
         output.status.success().then_some(()).ok_or(stderr(&output))
     }
 
@@ -71,7 +73,7 @@ fn only_a_controller(properties: &str) -> String {
 #[test]
 fn a_node_that_waits_for_the_others_is_alive_and_says_so() {
     let mut nodes = Nodes::new(3, 3, "");
-    nodes.spawn(&[0]);
+    nodes.spawn(0);
     let state = "kafka_server_kafkaserver_brokerstate 1\n";
     nodes.assert_starting(0, "waiting for an active controller", state);
     nodes.start(&[1, 2]);
@@ -102,14 +104,8 @@ fn a_node_that_waits_for_its_disk_is_alive_and_says_so() {
             .path()
             .join(format!("0/{folder}/partition.metadata"));
         fs::remove_file(&file).expect("removed");
-        assert!(
-            Command::new("mkfifo")
-                .arg(file)
-                .status()
-                .expect("it runs")
-                .success()
-        );
-        nodes.spawn(&[0]);
+        assert!(program("mkfifo").arg(file).run_to_end().status.success());
+        nodes.spawn(0);
         nodes.assert_starting(0, reason, metric);
     }
 }
@@ -150,7 +146,7 @@ fn a_controller_with_a_new_disk_has_caught_up_when_it_votes_again() {
     nodes.start(&[0, 1, 2]);
     nodes.kill(2);
     fs::remove_dir_all(nodes.root.path().join("2")).expect("removed");
-    nodes.spawn(&[2]);
+    nodes.spawn(2);
     nodes.until_probe(2, "/caught-up", "200 caught up");
     // The other two are a majority only if it does.
     nodes.kill(1);
@@ -163,7 +159,7 @@ fn a_node_that_is_only_a_controller_has_not_caught_up_without_a_quorum() {
     let file = nodes.root.path().join("0.properties");
     let text = fs::read_to_string(&file).expect("read");
     fs::write(&file, only_a_controller(&text)).expect("written");
-    nodes.spawn(&[0]);
+    nodes.spawn(0);
     nodes.until_probe(0, "/ready", "200 ready");
     nodes.until_probe(0, "/caught-up", "503 this controller does not vote yet");
     nodes.start(&[1, 2]);
@@ -185,15 +181,19 @@ fn an_emptied_voter_does_not_pass_for_an_observer_while_it_replays_the_time_befo
     fs::write(&files[0], of_first).expect("written");
     fs::write(&files[1], only_a_controller(&of_last)).expect("written");
     nodes.start(&[0, 1, 2]);
-    nodes.until(2, |log| log.contains("this controller is a voter"));
+    nodes.running[&2].until_logged("this controller is a voter");
 
     nodes.kill(2);
     fs::remove_dir_all(nodes.root.path().join("2")).expect("removed");
     nodes.start(&[2]);
-    let deadline = Instant::now() + Duration::from_secs(90);
-    while !nodes.probe(2, "/caught-up").starts_with("200") {
-        assert!(Instant::now() < deadline, "{}", nodes.log(2));
-    }
+    // Without a pause, because a wrong answer would last only a moment.
+    let has_caught_up = || {
+        nodes
+            .probe(2, "/caught-up")
+            .starts_with("200")
+            .then_some(())
+    };
+    poll_at_least_every(Duration::ZERO, PATIENCE, has_caught_up).expect("it catches up");
     // The other two are a majority only if it votes.
     nodes.kill(1);
     nodes.tool("topics --create --topic t --replication-factor 1");
@@ -216,14 +216,14 @@ fn a_controller_that_only_observes_needs_no_vote_to_have_caught_up() {
     fs::write(&file, text).expect("written");
     nodes.start(&[1]);
     nodes.until_probe(1, "/caught-up", "200 caught up");
-    assert!(!nodes.log(1).contains("this controller is a voter"));
+    let mut observer = nodes.running.remove(&1).expect("it runs");
+    observer.signal("KILL");
+    assert!(!observer.wait().1.contains("this controller is a voter"));
 }
 
 #[test]
 fn without_an_http_port_nobody_can_say_whether_a_node_has_caught_up() {
-    let output = highwater(&["health", "--caught-up"])
-        .output()
-        .expect("it runs");
+    let output = highwater(&["health", "--caught-up"]).run_to_end();
     assert_eq!(output.status.code(), Some(1));
     assert!(stderr(&output).contains("http.listeners is not set"));
 }
@@ -232,9 +232,7 @@ fn without_an_http_port_nobody_can_say_whether_a_node_has_caught_up() {
 fn systemd_hears_of_the_start_and_the_stop() {
     let dir = tempfile::tempdir().expect("a directory");
     let systemd = UnixDatagram::bind(dir.path().join("notify")).expect("bound");
-    systemd
-        .set_read_timeout(Some(Duration::from_secs(60)))
-        .expect("set");
+    systemd.set_read_timeout(Some(PATIENCE)).expect("set");
     let mut command = highwater(&["start", "--port", "0"]);
     command
         .current_dir(&dir)

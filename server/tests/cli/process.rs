@@ -1,19 +1,18 @@
-//! Running the binary.
+//! Commands for the binary, and the ports and terminals that they need.
 
-use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, ChildStdout, Command, ExitStatus, Output, Stdio};
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::process::{Command, Output};
 
 use highwater_host::held_port::HeldPort;
-use rustix::process::{Pid, Signal, kill_process};
+use test_kit::wait::{PATIENCE, eventually, until_ok};
+
+use super::child::{RunToEnd as _, program};
 
 /// A command for the binary without any of the variables that it reads.
 pub(crate) fn highwater(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
-    command.args(arguments).stdin(Stdio::null());
+    let mut command = program(env!("CARGO_BIN_EXE_highwater"));
+    command.args(arguments);
     // The tests may themselves run in the background or under nohup, and the binary would inherit that.
     for signal in [libc::SIGINT, libc::SIGHUP] {
         start_with(&mut command, signal, libc::SIG_DFL);
@@ -60,7 +59,7 @@ pub(crate) fn open_terminal() -> [std::fs::File; 2] {
 
 /// Runs the binary to its end.
 pub(crate) fn run(arguments: &[&str]) -> Output {
-    highwater(arguments).output().expect("the binary runs")
+    highwater(arguments).run_to_end()
 }
 
 /// Runs a tool with arguments that have no blanks; its output, or all that it wrote if it fails.
@@ -99,126 +98,24 @@ pub(crate) fn reserve_port() -> (HeldPort, SocketAddr) {
     (port, address)
 }
 
-/// Sends a signal by its name.
-pub(crate) fn signal(child: &Child, name: &str) {
-    let signal = match name {
-        "CONT" => Signal::CONT,
-        "HUP" => Signal::HUP,
-        "INT" => Signal::INT,
-        "KILL" => Signal::KILL,
-        "STOP" => Signal::STOP,
-        "TERM" => Signal::TERM,
-        _ => panic!("no signal {name}"),
-    };
-    kill_process(Pid::from_child(child), signal).expect("sent");
+/// Reserves so many ports in a row, as `highwater cluster` takes them. Also returns the first one's address.
+pub(crate) fn reserve_ports(count: u16) -> (Vec<HeldPort>, SocketAddr) {
+    let ports: Vec<_> = eventually(PATIENCE, "free ports in a row", || {
+        // At a distance from the free one: macOS gives out ports in order, and holding one takes the next.
+        let free = reserve_port().1.port();
+        let take = |step| HeldPort::take_unused(free.checked_add(100 + step)?).ok();
+        (0..count).map(take).collect()
+    });
+    let address = ports[0].address();
+    (ports, address)
 }
 
-/// A broker that is ready; it is killed if the test ends before it does.
-pub(crate) struct Running {
-    child: Child,
-    stdout: BufReader<ChildStdout>,
-    stderr: Option<JoinHandle<String>>,
-    /// The first line that it printed.
-    pub(crate) ready_line: String,
-}
-
-impl Running {
-    /// Starts the broker on free ports of 127.0.0.1 and waits until it says that it is ready.
-    pub(crate) fn start(mut command: Command) -> Self {
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the binary starts");
-        let mut stdout = BufReader::new(child.stdout.take().expect("piped"));
-        let mut errors = child.stderr.take().expect("piped");
-        let stderr = std::thread::spawn(move || {
-            let mut text = String::new();
-            let _ = errors.read_to_string(&mut text);
-            text
-        });
-        let mut ready_line = String::new();
-        stdout.read_line(&mut ready_line).expect("stdout is text");
-        let mut running = Running {
-            child,
-            stdout,
-            stderr: Some(stderr),
-            ready_line,
-        };
-        if !running.ready_line.contains(" is ready on ") {
-            let (status, log) = running.wait();
-            panic!("not ready, {status}: {log}");
-        }
-        running
-    }
-
-    /// Process id.
-    pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
-    }
-
-    /// The address after `scheme` in what it printed so far.
-    pub(crate) fn address(&self, scheme: &str) -> String {
-        let rest = self
-            .ready_line
-            .split_once(scheme)
-            .expect("the scheme is named")
-            .1;
-        rest.chars()
-            .take_while(|character| !" ,/\n".contains(*character))
-            .collect()
-    }
-
-    /// The next line on stdout.
-    pub(crate) fn line(&mut self) -> String {
-        let mut line = String::new();
-        self.stdout.read_line(&mut line).expect("stdout is text");
-        line
-    }
-
-    /// Sends a signal by its name.
-    pub(crate) fn signal(&self, name: &str) {
-        signal(&self.child, name);
-    }
-
-    /// Whether it has ended.
-    pub(crate) fn has_ended(&mut self) -> bool {
-        self.child.try_wait().expect("a child").is_some()
-    }
-
-    /// Ends its stdin, where that is a pipe.
-    pub(crate) fn close_stdin(&mut self) {
-        drop(self.child.stdin.take().expect("piped"));
-    }
-
-    /// Stops it in order.
-    pub(crate) fn stop(mut self) {
-        self.signal("TERM");
-        let (status, log) = self.wait();
-        assert_eq!(status.code(), Some(0), "{log}");
-    }
-
-    /// Waits for its end; gives the status and the log.
-    pub(crate) fn wait(&mut self) -> (ExitStatus, String) {
-        let status = self.child.wait().expect("waited for");
-        let log = self
-            .stderr
-            .take()
-            .map(|reader| reader.join().expect("read"));
-        (status, log.unwrap_or_default())
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // Ended already in most tests.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
+/// Waits until what `attempt` prints has all these words.
 #[track_caller]
-pub(super) fn until(is_done: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !is_done() {
-        assert!(Instant::now() < deadline, "waited in vain");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+pub(crate) fn until_printed(attempt: impl Fn() -> Result<String, String>, expected: &[&str]) {
+    until_ok(&format!("{expected:?} is printed"), || {
+        let printed = attempt()?;
+        let has_all = expected.iter().all(|words| printed.contains(words));
+        has_all.then_some(()).ok_or(printed)
+    });
 }

@@ -3,7 +3,8 @@
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
-use crate::process::{Running, highwater, reserve_port, run, stderr, tool};
+use crate::child::{RunToEnd as _, Running};
+use crate::process::{highwater, reserve_port, run, stderr, tool};
 
 #[test]
 fn a_variable_that_asks_in_vain_stops_the_start_with_its_name() {
@@ -21,7 +22,7 @@ fn a_variable_that_asks_in_vain_stops_the_start_with_its_name() {
         // Were it to start, it would end with its stdin.
         let mut start = highwater(&["--until-stdin-closes", "--override", &log_dirs]);
         start.args(["--override", "listeners=PLAINTEXT://127.0.0.1:0"]);
-        let output = start.env(name, OsStr::from_bytes(value)).output().unwrap();
+        let output = start.env(name, OsStr::from_bytes(value)).run_to_end();
         let said = stderr(&output);
         assert!(
             output.status.code() == Some(1) && said.contains(name),
@@ -76,8 +77,7 @@ fn a_tool_reads_the_options_that_its_script_would_hand_to_java() {
         )
         .env("KAFKA_OPTS", "-Dp=b")
         .env("EXTRA_ARGS", "-Dp=of-the-server")
-        .output()
-        .unwrap();
+        .run_to_end();
     assert!(output.status.success(), "{}", stderr(&output));
     running.signal("TERM");
     running.wait();

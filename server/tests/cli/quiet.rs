@@ -1,6 +1,6 @@
 //! A normal start and stop logs no warning and no line for each partition.
 
-use rustix::process::{Pid, Signal, kill_process};
+use test_kit::wait::until;
 
 use super::nodes::Nodes;
 
@@ -12,7 +12,7 @@ fn one_node_starts_and_restarts_quietly() {
     nodes.stop_quietly(&[0]);
     nodes.start(&[0]);
     nodes.consume();
-    nodes.until(0, |log| log.contains("leads=35 follows=0"));
+    nodes.running[&0].until_logged("leads=35 follows=0");
     nodes.stop_quietly(&[0]);
 }
 
@@ -39,16 +39,12 @@ fn three_nodes_start_roll_and_stop_quietly() {
 
 #[test]
 fn partitions_that_stay_without_a_leader_share_one_warning() {
-    let mut nodes = Nodes::new(
-        2,
-        1,
-        "broker.session.timeout.ms=4000\nbroker.heartbeat.interval.ms=200",
-    );
+    let mut nodes = Nodes::new(2, 1, "broker.heartbeat.interval.ms=200");
     nodes.start(&[0, 1]);
     nodes.tool("topics --create --topic t --replica-assignment 1,0,1");
-    kill_process(Pid::from_child(&nodes.running[1].1), Signal::TERM).expect("sent");
-    nodes.until(0, |log| {
-        log.lines().any(|line| {
+    nodes.running[&1].signal("TERM");
+    until("one warning names both partitions", || {
+        nodes.running[&0].log().lines().any(|line| {
             line.contains(" WARN ") && line.ends_with("partitions=2 examples=\"t-0,t-2\"")
         })
     });

@@ -2,19 +2,17 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
-use highwater::EmbeddedBroker;
 use highwater_storage::TopicPartition;
 use kafka_protocol::messages::AlterConfigsRequest;
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use test_kit::wait::{PATIENCE, until};
 
 use super::client::Client;
-use super::process::{reserve_port, tool, until};
+use super::node::Node;
+use super::process::{reserve_port, tool};
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
-fn set(broker: &EmbeddedBroker, settings: &str) -> Result<String, String> {
+fn set(broker: &Node, settings: &str) -> Result<String, String> {
     tool(
         &broker.bootstrap_servers(),
         &format!("configs --alter --broker 1 --add-config {settings}"),
@@ -52,14 +50,13 @@ fn refused_of(server: &str, changes: &[[&'static str; 3]]) -> Vec<String> {
 
 #[test]
 fn producers_expire_and_the_cleaner_wakes_as_the_new_values_say() {
-    let broker = EmbeddedBroker::start_with(&[
+    let broker = Node::start(&[
         ("log.cleaner.backoff.ms", "86400000"),
         ("log.cleaner.io.max.bytes.per.second", "1"),
         ("internal.log.segment.bytes", "400"),
         ("log.initial.task.delay.ms", "0"),
         ("log.retention.check.interval.ms", "10"),
-    ])
-    .unwrap();
+    ]);
     let server = broker.bootstrap_servers();
     tool(&server, "topics --create --topic t").unwrap();
     let produce = "producer-perf-test --topic t --num-records 9 --record-size 200 --throughput -1";
@@ -77,7 +74,9 @@ fn producers_expire_and_the_cleaner_wakes_as_the_new_values_say() {
 
     assert_eq!(log.active_producers().len(), 1);
     set(&broker, "producer.id.expiration.ms=1").unwrap();
-    until(|| log.active_producers().is_empty());
+    until("the producer has expired", || {
+        log.active_producers().is_empty()
+    });
 
     // Compaction drops records without a key.
     let size = log.size_in_bytes();
@@ -87,18 +86,17 @@ fn producers_expire_and_the_cleaner_wakes_as_the_new_values_say() {
     )
     .unwrap();
     set(&broker, "log.cleaner.io.max.bytes.per.second=100000000").unwrap();
-    until(|| log.size_in_bytes() < size);
+    until("the log is compacted", || log.size_in_bytes() < size);
 }
 
 #[test]
 fn a_broker_judges_its_own_listeners_and_follows_them() {
-    let controller = EmbeddedBroker::start_with(&[
+    let controller = Node::start(&[
         ("node.id", "9"),
         ("process.roles", "controller"),
         ("listeners", "C://127.0.0.1:0"),
         ("controller.listener.names", "C"),
-    ])
-    .unwrap();
+    ]);
     let dir = tempfile::tempdir().unwrap();
     let cluster_id = controller.broker().image().cluster_id().to_string();
     let identity = format!(
@@ -106,7 +104,7 @@ fn a_broker_judges_its_own_listeners_and_follows_them() {
     );
     std::fs::write(dir.path().join("meta.properties"), identity).unwrap();
     let start = || {
-        EmbeddedBroker::start_with(&[
+        Node::start(&[
             ("process.roles", "broker"),
             ("log.dirs", dir.path().to_str().unwrap()),
             ("controller.listener.names", "C"),
@@ -117,7 +115,6 @@ fn a_broker_judges_its_own_listeners_and_follows_them() {
             ("broker.heartbeat.interval.ms", "100"),
             ("num.replica.fetchers", "4"),
         ])
-        .unwrap()
     };
     let broker = start();
     let changes = [
@@ -126,10 +123,14 @@ fn a_broker_judges_its_own_listeners_and_follows_them() {
     ];
     assert_eq!(refused_of(&broker.bootstrap_servers(), &changes), ["1"]);
     let config = || broker.broker().config.current();
-    until(|| config().topic_defaults.get("min.insync.replicas") == Some(&"2".to_owned()));
+    until("the default is in effect", || {
+        config().topic_defaults.get("min.insync.replicas") == Some(&"2".to_owned())
+    });
     assert_eq!(config().num_replica_fetchers, 4);
     set(&broker, "num.replica.fetchers=8").unwrap();
-    until(|| config().num_replica_fetchers == 8);
+    until("there are eight fetchers", || {
+        config().num_replica_fetchers == 8
+    });
 
     let ((_held, first), (_held_too, second)) = (reserve_port(), reserve_port());
     let listen = |address| {
@@ -139,7 +140,7 @@ fn a_broker_judges_its_own_listeners_and_follows_them() {
             &format!("listeners=[PLAINTEXT://127.0.0.1:0,X://{address}],{map}"),
         )
         .unwrap();
-        until(|| served(address).is_ok());
+        until("the listener serves", || served(address).is_ok());
     };
     listen(first);
     tool(&first.to_string(), "topics --create --topic t").unwrap();
@@ -148,14 +149,14 @@ fn a_broker_judges_its_own_listeners_and_follows_them() {
     connection.read_to_end(&mut Vec::new()).expect("closed");
     assert!(served(first).is_err());
 
-    broker.stop().unwrap();
+    broker.stop();
     assert!(served(second).is_err());
     let broker = start();
-    until(|| served(second).is_ok());
+    until("the stored listener serves", || served(second).is_ok());
     tool(
         &broker.bootstrap_servers(),
         "configs --alter --broker 1 --delete-config listeners",
     )
     .unwrap();
-    until(|| served(second).is_err());
+    until("the listener is closed", || served(second).is_err());
 }

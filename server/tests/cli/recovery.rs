@@ -3,28 +3,23 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::PathBuf;
-use std::process::{Child, Command, Output};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output};
 
 use highwater_host::held_port::HeldPort;
 
-use super::process::{highwater, reserve_port, stderr};
+use super::child::{RunToEnd as _, Running, program};
+use super::process::{highwater, printed, reserve_port, stderr, until_printed};
 
 const HINT: &str = "highwater recover-metadata";
 
 /// Nodes 1 to 3, with their data in directories named after them.
 struct Cluster {
+    /// First, so that the nodes are killed before their data is removed.
+    running: BTreeMap<i32, Running>,
     root: tempfile::TempDir,
     /// The addresses of each node for clients and for controllers.
     addresses: BTreeMap<i32, [String; 2]>,
-    running: BTreeMap<i32, Child>,
     _reserved_ports: Vec<HeldPort>,
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        self.kill(&[1, 2, 3]);
-    }
 }
 
 impl Cluster {
@@ -79,41 +74,29 @@ impl Cluster {
     }
 
     fn run(&self, line: &str) -> String {
-        succeeded(self.command(line).output().expect("it runs"))
+        succeeded(self.command(line).run_to_end())
     }
 
     fn assert_refused(&self, line: &str, reason: &str) {
-        let output = self.command(line).output().expect("it runs");
+        let output = self.command(line).run_to_end();
         assert_eq!(output.status.code(), Some(1), "{line}");
         assert!(stderr(&output).contains(reason), "{}", stderr(&output));
     }
 
-    /// Starts nodes, and waits until each has printed `text`.
-    fn start_until(&mut self, ids: &[i32], text: &str) {
-        for id in ids {
-            let log = File::create(self.path(&format!("{id}.log"))).expect("created");
-            let mut command = self.command(&format!(
-                "start {id}.properties --cluster-id 5L6g3nShT-eMCtK--X86sw"
-            ));
-            command.stdout(log.try_clone().expect("cloned")).stderr(log);
-            self.running
-                .insert(*id, command.spawn().expect("it starts"));
-        }
-        for id in ids {
-            until(text, || {
-                fs::read_to_string(self.path(&format!("{id}.log"))).expect("read")
-            });
-        }
+    fn node(&self, id: i32) -> Command {
+        self.command(&format!(
+            "start {id}.properties --cluster-id 5L6g3nShT-eMCtK--X86sw"
+        ))
     }
 
     fn start(&mut self, ids: &[i32]) {
-        self.start_until(ids, " is ready");
+        let started = Running::start_all(ids.iter().map(|id| self.node(*id)));
+        self.running.extend(ids.iter().copied().zip(started));
     }
 
     fn kill(&mut self, ids: &[i32]) {
-        for mut child in ids.iter().filter_map(|id| self.running.remove(id)) {
-            child.kill().expect("killed");
-            child.wait().expect("ended");
+        for id in ids {
+            self.running.remove(id);
         }
     }
 
@@ -126,7 +109,7 @@ impl Cluster {
             id,
             &format!("topics --create --topic {topic} --replica-assignment {replicas}"),
         ));
-        until(topic, || self.run(&self.tool(id, "topics --list")));
+        until_printed(|| printed(&self.tool(id, "topics --list")), &[topic]);
     }
 
     fn produce(&self, topic: &str, lines: &str) {
@@ -136,7 +119,7 @@ impl Cluster {
             &format!("console-producer --topic {topic} --message-send-max-retries 1000"),
         ));
         command.stdin(File::open(self.path("input")).expect("opened"));
-        succeeded(command.output().expect("it runs"));
+        succeeded(command.run_to_end());
     }
 
     fn assert_records(&self, topic: &str, lines: &str) {
@@ -159,18 +142,6 @@ impl Cluster {
 fn succeeded(output: Output) -> String {
     assert!(output.status.success(), "{}", stderr(&output));
     String::from_utf8(output.stdout).expect("text")
-}
-
-fn until(wanted: &str, read: impl Fn() -> String) {
-    let deadline = Instant::now() + Duration::from_secs(90);
-    loop {
-        let text = read();
-        if text.contains(wanted) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "no '{wanted}' in: {text}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]
@@ -224,11 +195,12 @@ fn a_restored_controller_is_refused_and_rebuilt_from_a_broker() {
     let mut cluster = Cluster::new(&[1, 2], &[3]);
     cluster.start(&[3, 1, 2]);
     cluster.kill(&[2, 3]);
-    let copied = Command::new("cp")
+    let copied = program("cp")
         .arg("-r")
         .args([cluster.path("3"), cluster.path("backup")])
-        .status();
-    assert!(copied.expect("cp runs").success());
+        .run_to_end()
+        .status;
+    assert!(copied.success());
     cluster.start(&[3]);
     cluster.create(1, "orders", "1");
     cluster.produce("orders", "a\nb\n");
@@ -264,9 +236,8 @@ fn the_most_complete_replica_leads_whatever_the_copy_says_of_the_isr() {
     cluster.produce("orders", "a\n");
     // In the copy of broker 2, it leads for ever.
     cluster.kill(&[2]);
-    until("Leader: 1", || {
-        cluster.run(&cluster.tool(1, "topics --describe --topic orders"))
-    });
+    let describe = cluster.tool(1, "topics --describe --topic orders");
+    until_printed(|| printed(&describe), &["Leader: 1"]);
     cluster.produce("orders", "b\n");
     cluster.kill(&[1, 3]);
     for dir in ["1/__cluster_metadata-0", "3"] {
@@ -289,8 +260,11 @@ fn nodes_with_records_but_no_metadata_start_no_new_cluster() {
     for dir in ["2", "3"] {
         fs::remove_dir_all(cluster.path(dir).join("__cluster_metadata-0")).expect("removed");
     }
-    cluster.start_until(&[2, 3], HINT);
-    cluster.kill(&[2, 3]);
+    let emptied = [2, 3].map(|id| Running::spawn(&mut cluster.node(id)));
+    for node in &emptied {
+        node.until_logged(HINT);
+    }
+    drop(emptied);
     // Node 1 keeps its old quorum log, and installs the snapshot.
     cluster.run("recover-metadata 2 3 --from 1");
     cluster.start(&[1, 2, 3]);

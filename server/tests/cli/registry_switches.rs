@@ -1,14 +1,15 @@
 //! The ways to turn the schema registry on. `python/tests` has those of the test cluster, with faults.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use highwater::{EmbeddedBroker, EmbeddedCluster};
+use test_kit::http::HttpClient;
+use test_kit::wait::until;
 
-use crate::process::{Running, highwater, reserve_port, stderr, until};
-use crate::security_flags::reserve_ports;
+use crate::child::{RunToEnd as _, Running};
+use crate::process::{highwater, reserve_port, reserve_ports, stderr};
 
 const READY: &str = "Schema registry on ";
 
@@ -20,19 +21,14 @@ fn command(line: &str, dir: &Path) -> Command {
 
 /// Registers a primitive Avro type under its own name, and returns its id.
 fn register(url: &str, name: &str) -> u64 {
-    let mut stream = TcpStream::connect(url.strip_prefix("http://").unwrap()).unwrap();
+    let mut client = HttpClient::connect(url.strip_prefix("http://").unwrap()).unwrap();
     let body = format!(r#"{{"schema": "\"{name}\""}}"#);
-    let request = format!(
-        "POST /subjects/{name}/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
-         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    stream.write_all(request.as_bytes()).unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    let (_, body) = response.split_once("\r\n\r\n").unwrap();
-    let answer: serde_json::Value = serde_json::from_str(body).unwrap();
-    answer["id"].as_u64().expect(&response)
+    let response = client
+        .call(&format!("POST /subjects/{name}/versions"), &body)
+        .unwrap();
+    response.json().unwrap()["id"]
+        .as_u64()
+        .expect(&response.body)
 }
 
 #[test]
@@ -54,8 +50,8 @@ fn https_takes_the_certificate_that_the_same_startup_generates() {
     assert!(running.line().starts_with(&format!("{READY}https://")));
     running.stop();
 
-    let output = command(&line.replace(" --tls", ""), dir.path()).output();
-    assert!(stderr(&output.unwrap()).contains("https in schema.registry.listeners"));
+    let output = command(&line.replace(" --tls", ""), dir.path()).run_to_end();
+    assert!(stderr(&output).contains("https in schema.registry.listeners"));
 }
 
 #[test]
@@ -92,7 +88,7 @@ fn a_refused_startup_names_the_cause_and_writes_nothing() {
         ),
     ] {
         let dir = tempfile::tempdir().unwrap();
-        let output = command(&line, dir.path()).output().unwrap();
+        let output = command(&line, dir.path()).run_to_end();
         assert!(!output.status.success(), "{line}");
         assert!(stderr(&output).contains(reason), "{line}: {output:?}");
         assert_eq!(dir.path().read_dir().unwrap().count(), 0, "{line}");
@@ -102,23 +98,18 @@ fn a_refused_startup_names_the_cause_and_writes_nothing() {
 #[test]
 fn each_broker_of_a_cluster_takes_the_next_port() {
     let dir = tempfile::tempdir().unwrap();
-    let ((_held, brokers), (registries, first)) = (reserve_ports(), reserve_ports());
+    let ((_held, brokers), (registries, first)) = (reserve_ports(3), reserve_ports(3));
     let (brokers, first) = (brokers.port(), first.port());
     let line = format!("cluster --brokers 2 --port {brokers} --schema-registry={first}");
-    let mut child = command(&line, dir.path())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let urls: Vec<_> = (lines.by_ref().map(Result::unwrap))
-        .take_while(|line| !line.contains("Ctrl-C") && !line.contains("ended"))
-        .filter_map(|line| Some(line.strip_prefix(READY)?.to_owned()))
-        .collect();
-    let ids = std::panic::catch_unwind(|| [register(&urls[0], "int"), register(&urls[1], "long")]);
     // The brokers end with it.
-    child.kill().unwrap();
-    child.wait().unwrap();
-    assert_eq!(ids.unwrap(), [1, 2]);
+    let mut cluster = Running::spawn(&mut command(&line, dir.path()));
+    let urls: Vec<_> = cluster
+        .lines()
+        .take_while(|line| !line.contains("Ctrl-C") && !line.contains("ended"))
+        .filter_map(|line| Some(line.trim().strip_prefix(READY)?.to_owned()))
+        .collect();
+    let ids = [register(&urls[0], "int"), register(&urls[1], "long")];
+    assert_eq!(ids, [1, 2]);
     assert_eq!(urls[1], format!("http://{}", registries[1].address()));
 }
 
@@ -131,7 +122,9 @@ fn an_embedded_broker_serves_it_until_it_stops() {
     assert_eq!(register(broker.schema_registry_url().unwrap(), "int"), 1);
     broker.stop().unwrap();
     // A child that another test has just forked holds a copy of the socket until it executes its program.
-    until(|| TcpStream::connect(address).is_err());
+    until("the port is closed", || {
+        TcpStream::connect(address).is_err()
+    });
 }
 
 #[test]

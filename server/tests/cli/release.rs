@@ -1,7 +1,8 @@
 //! The release is named wherever somebody may look for it.
 
-use super::process::{Running, highwater};
-use super::running::get;
+use super::child::Running;
+use super::pages::get;
+use super::process::highwater;
 
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) const COMMIT: &str = env!("HIGHWATER_COMMIT");
@@ -15,7 +16,7 @@ fn the_first_log_line_and_a_metric_have_version_and_commit() {
     let console = running.line();
     let address = console.split('/').nth(2).expect("the console's address");
     let metric = format!(r#"highwater_build_info{{version="{VERSION}",commit="{COMMIT}"}} 1"#);
-    let page = get(address, "/metrics");
+    let page = get(address, "/metrics").body;
     assert!(page.contains(&metric), "{page}");
 
     running.signal("TERM");

@@ -2,13 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use super::process::{Running, highwater, stderr};
+use test_kit::wait::{PATIENCE, eventually, until};
+
+use super::child::{RunToEnd as _, Running};
+use super::client::Client;
+use super::pages::{Events, get};
+use super::process::{highwater, reserve_ports, stderr};
 
 /// A start on free ports with its data in `dir`.
 fn start_in(dir: &Path, overrides: &[&str]) -> Command {
@@ -23,7 +28,7 @@ fn start_in(dir: &Path, overrides: &[&str]) -> Command {
 }
 
 fn refused(mut command: Command) -> String {
-    let output = command.output().expect("the binary runs");
+    let output = command.run_to_end();
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     stderr(&output)
 }
@@ -41,21 +46,13 @@ fn properties(dir: &Path) -> Vec<String> {
 
 /// ApiVersions v0 with correlation id 7; the answer's correlation id and error code.
 pub(super) fn api_versions(address: &str) -> (i32, i16) {
-    let mut stream = TcpStream::connect(address).expect("connected");
+    let mut stream = Client::to(address).stream;
     let request: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff];
     stream.write_all(&request).expect("sent");
     let mut response = [0; 10];
     stream.read_exact(&mut response).expect("answered");
     let [_, _, _, _, a, b, c, d, e, f] = response;
     (i32::from_be_bytes([a, b, c, d]), i16::from_be_bytes([e, f]))
-}
-
-pub(super) fn get(address: &str, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).expect("connected");
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: test\r\n\r\n").expect("sent");
-    let mut response = String::new();
-    stream.read_to_string(&mut response).expect("answered");
-    response
 }
 
 #[test]
@@ -259,14 +256,14 @@ fn console_metrics_and_health_are_served_when_asked_for() {
         "{line}"
     );
     assert_eq!(api_versions(&running.address("PLAINTEXT://")), (7, 0));
-    assert!(get(http, "/health").starts_with("HTTP/1.1 200 "));
-    assert!(get(http, "/ready").starts_with("HTTP/1.1 200 "));
+    assert_eq!(get(http, "/health").status, 200);
+    assert_eq!(get(http, "/ready").status, 200);
     let console = get(http, "/");
     assert!(
-        console.starts_with("HTTP/1.1 200 ") && console.ends_with("</html>\n"),
-        "{console}"
+        console.status == 200 && console.body.ends_with("</html>\n"),
+        "{console:?}"
     );
-    let metrics = get(http, "/metrics");
+    let metrics = get(http, "/metrics").body;
     for line in [
         "kafka_network_requestmetrics_requests_total{request=\"ApiVersions\"} 1",
         "kafka_server_kafkaserver_brokerstate 3",
@@ -280,13 +277,8 @@ fn console_metrics_and_health_are_served_when_asked_for() {
         );
     }
     // It asks the broker over the wire, so that the counts above come first.
-    let mut watcher = TcpStream::connect(http).expect("connected");
-    watcher
-        .write_all(b"GET /events HTTP/1.1\r\nHost: x\r\n\r\n")
-        .expect("sent");
-    let mut events = BufReader::new(watcher).lines().map_while(Result::ok);
-    let first = events.find(|line| line.starts_with("data: "));
-    let first = first.expect("an event");
+    let mut events = Events::watch(http);
+    let first = eventually(PATIENCE, "an event", || events.poll());
     assert!(
         first.contains(r#""broker/00000001""#) && first.contains(r#""state":"active""#),
         "{first}"
@@ -316,7 +308,7 @@ fn stalled_client(address: &str) -> TcpStream {
         request.extend(NAME_LENGTH.to_be_bytes());
         write!(request, "{number:03}{filler}").expect("in memory");
     }
-    let mut stream = TcpStream::connect(address).expect("connected");
+    let mut stream = Client::to(address).stream;
     let size = u32::try_from(request.len()).expect("small enough");
     stream.write_all(&size.to_be_bytes()).expect("sent");
     stream.write_all(&request).expect("sent");
@@ -332,10 +324,11 @@ fn two_signals_a_moment_apart_are_one_stop() {
     let mut running = Running::start(start_in(dir.path(), &[]));
     // Keeps it busy with stopping for seconds.
     let _stalled = stalled_client(&running.address("PLAINTEXT://"));
-    // What `timeout` does: one to the process, one to its group.
-    running.signal("TERM");
-    running.signal("TERM");
-    running.signal("INT");
+    // What `timeout` does: one to the process, one to its group. It is frozen meanwhile, so that the signals reach it
+    // within a second however slow this thread is.
+    for name in ["STOP", "TERM", "TERM", "INT", "CONT"] {
+        running.signal(name);
+    }
     let (status, log) = running.wait();
     assert_eq!(status.code(), Some(0), "{log}");
     assert!(!log.contains("stopping at once"), "{log}");
@@ -349,10 +342,10 @@ fn a_second_signal_ends_it_at_once() {
     let _stalled = stalled_client(&running.address("PLAINTEXT://"));
     running.signal("TERM");
     // Those of the first second count as repeats, and the stalled client gets three seconds.
-    while !running.has_ended() {
+    until("the broker has ended", || {
         running.signal("INT");
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+        running.has_ended()
+    });
     let (status, log) = running.wait();
     assert!(matches!(status.code(), Some(130 | 143)), "{status}: {log}");
     assert!(log.contains("stopping at once"), "{log}");
@@ -380,7 +373,7 @@ fn the_end_of_stdin_stops_a_broker_that_was_told_so() {
         .stdin(std::process::Stdio::piped());
     let mut running = Running::start(command);
     assert_eq!(api_versions(&running.address("PLAINTEXT://")), (7, 0));
-    running.close_stdin();
+    drop(running.take_stdin());
     let (status, log) = running.wait();
     assert_eq!(status.code(), Some(0), "{log}");
     assert!(data.join(".kafka_cleanshutdown").exists());
@@ -406,18 +399,17 @@ fn a_cluster_leaves_the_files_of_nodes_that_run_as_they_are() {
 fn a_cluster_with_a_port_in_use_makes_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let data = dir.path().join("cluster");
-    // Below the ephemeral ports: the command listens on the five before it, which other tests must not have reserved.
-    let taken = (20_000..30_000).find_map(|port| TcpListener::bind(("127.0.0.1", port)).ok());
-    let taken = taken.expect("a port");
-    let port = taken.local_addr().expect("an address").port();
+    let (ports, first) = reserve_ports(6);
     // That of the third broker's controller.
-    let first = (port - 5).to_string();
+    let taken = ports[5].address();
+    let _listener = TcpListener::bind(taken).expect("bound");
+    let first = first.port().to_string();
     let mut command = highwater(&["cluster", "--brokers", "3", "--port", &first, "--data-dir"]);
     command.arg(&data);
     let error = refused(command);
-    // Others may have taken one of the five before it meanwhile.
     assert!(
-        error.starts_with("highwater: port ") && error.contains("(choose others with --port)"),
+        error.starts_with(&format!("highwater: port {} ", taken.port()))
+            && error.contains("(choose others with --port)"),
         "{error}"
     );
     assert_eq!(error.lines().count(), 1, "{error}");
@@ -432,7 +424,7 @@ fn a_flood_of_refusals_is_logged_in_part() {
     let address = running.address("PLAINTEXT://");
     let began = std::time::Instant::now();
     for input in [&b"GET "[..], b"\0\0\0\x01x"].repeat(FLOOD / 2) {
-        let mut stream = TcpStream::connect(&address).expect("connected");
+        let mut stream = Client::to(&address).stream;
         stream.write_all(input).expect("sent");
         assert_eq!(stream.read(&mut [0]).expect("an end"), 0);
     }

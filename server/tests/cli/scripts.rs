@@ -3,12 +3,13 @@
 use std::fs;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use highwater_host::held_port::HeldPort;
 use tempfile::TempDir;
+use test_kit::wait::until;
 
-use crate::process::{Running, highwater, reserve_port, run, stderr};
+use crate::child::{RunToEnd as _, Running, program};
+use crate::process::{highwater, reserve_port, run, stderr};
 
 const FORMAT: &str = "bin/kafka-storage.sh format -c server.properties";
 const INFO: &str = "bin/kafka-storage.sh info -c server.properties";
@@ -49,7 +50,7 @@ impl Installation {
     }
 
     fn shell(&self, line: &str) -> Command {
-        let mut shell = Command::new("sh");
+        let mut shell = program("sh");
         shell
             .args(["-c", line])
             .current_dir(&self.dir)
@@ -68,7 +69,7 @@ impl Installation {
     /// Standard output, then standard error.
     #[track_caller]
     fn exits(&self, code: i32, line: &str) -> String {
-        let output = self.shell(line).output().unwrap();
+        let output = self.shell(line).run_to_end();
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &stderr(&output);
         assert_eq!(output.status.code(), Some(code), "{line}: {text}");
         text
@@ -83,18 +84,14 @@ impl Installation {
     }
 
     fn wait_until(&self, line: &str) {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        while !self.shell(line).status().unwrap().success() {
-            assert!(Instant::now() < deadline, "{line}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        until(line, || self.shell(line).run_to_end().status.success());
     }
 }
 
 impl Drop for Installation {
     fn drop(&mut self) {
         // The daemon of a test that failed.
-        let _ = self.shell(STOP).env("SIGNAL", "KILL").output();
+        self.shell(STOP).env("SIGNAL", "KILL").run_to_end();
     }
 }
 
@@ -351,7 +348,7 @@ fn every_script_answers_without_its_suffix() {
     let kafka = Installation::new();
     for script in kafka.exits(0, "ls bin").lines() {
         let name = script.trim_end_matches(".sh");
-        let help = highwater(&["--help"]).arg0(name).output().unwrap();
+        let help = highwater(&["--help"]).arg0(name).run_to_end();
         let help = String::from_utf8_lossy(&help.stdout);
         assert!(help.contains(&format!("Usage: {name} ")), "{help}");
         assert!(!help.contains("playground"), "{help}");

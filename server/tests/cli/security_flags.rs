@@ -1,14 +1,11 @@
 //! `--tls`, `--sasl`, `certs`, and the variables of other images for stores.
 
-use std::io::{BufRead as _, BufReader};
-use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use highwater_host::held_port::HeldPort;
-
-use crate::process::{Running, highwater, reserve_port, run, stderr, tool};
+use crate::child::{RunToEnd as _, Running};
+use crate::process::{highwater, reserve_port, reserve_ports, run, stderr, tool};
 
 /// With what properties files and JAAS entries must escape.
 const PASSWORD: &str = r#"hunter2 "ü\:;"#;
@@ -29,7 +26,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 fn assert_healthy(mut health: Command) {
-    let output = health.args(["--timeout-ms", "60000"]).output().unwrap();
+    let output = health.args(["--timeout-ms", "60000"]).run_to_end();
     assert!(output.status.success(), "{}", stderr(&output));
 }
 
@@ -93,9 +90,7 @@ fn the_flags_secure_a_node_and_write_what_its_clients_need() {
         }
         running.signal("TERM");
         let (_, log) = running.wait();
-        let printed: String = std::iter::repeat_with(|| running.line())
-            .take_while(|line| !line.is_empty())
-            .collect();
+        let printed: String = running.lines().collect();
         assert!(
             printed.contains(&format!("security.protocol={protocol}\n")),
             "{printed}"
@@ -117,23 +112,10 @@ fn the_flags_secure_a_node_and_write_what_its_clients_need() {
     }
 }
 
-/// Three ports in a row, as two brokers take.
-pub(crate) fn reserve_ports() -> (Vec<HeldPort>, SocketAddr) {
-    loop {
-        // At a distance from the free one: macOS gives out ports in order, and holding one takes the next.
-        let free = reserve_port().1.port();
-        let ports = (100..103).map(|step| HeldPort::take_unused(free.checked_add(step)?).ok());
-        if let Some(ports) = ports.collect::<Option<Vec<_>>>() {
-            let address = ports[0].address();
-            return (ports, address);
-        }
-    }
-}
-
 #[test]
 fn a_cluster_gets_both_from_its_variables() {
     let dir = tempfile::tempdir().unwrap();
-    let (_ports, address) = reserve_ports();
+    let (_ports, address) = reserve_ports(3);
     let mut cluster = command(&format!(
         "cluster --brokers 2 --port {} --data-dir {}",
         address.port(),
@@ -142,12 +124,10 @@ fn a_cluster_gets_both_from_its_variables() {
     cluster
         .env("HIGHWATER_TLS", "true")
         .env("HIGHWATER_SASL", "alice:hunter2");
-    let mut child = cluster.stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap())
+    // The brokers end with it.
+    let mut cluster = Running::spawn(&mut cluster);
+    let printed: String = cluster
         .lines()
-        .map(Result::unwrap);
-    let printed: Vec<_> = lines
-        .by_ref()
         .take_while(|line| !line.contains("Ctrl-C") && !line.contains("ended"))
         .collect();
     let client = dir.path().join("client.properties");
@@ -156,10 +136,6 @@ fn a_cluster_gets_both_from_its_variables() {
         client.display()
     );
     let created = tool(&address.to_string(), &create);
-    // The brokers end with it.
-    child.kill().unwrap();
-    child.wait().unwrap();
-    let printed = printed.join("\n");
     assert!(created.is_ok(), "{created:?}\n{printed}");
     assert!(
         printed.contains("is ready on SASL_SSL://") && !printed.contains("hunter2"),
@@ -176,8 +152,7 @@ fn made_certificates_serve_under_the_variables_of_apaches_image() {
         "certs {} --host kafka1,192.0.2.1 --client alice",
         dir.path().display()
     ))
-    .output()
-    .unwrap();
+    .run_to_end();
     assert!(made.status.success(), "{}", stderr(&made));
     std::fs::write(file("credentials"), "changeit\n").unwrap();
     let ((_port, address), (_http_port, http)) = (reserve_port(), reserve_port());
@@ -212,8 +187,7 @@ fn made_certificates_serve_under_the_variables_of_apaches_image() {
         let listed = list
             .arg(file("copy"))
             .env("SSL_CERT_FILE", file(bundle))
-            .output()
-            .unwrap();
+            .run_to_end();
         assert_eq!(listed.status.success(), is_trusted, "{}", stderr(&listed));
     }
     assert_healthy(with_variables("health --container"));
@@ -270,11 +244,7 @@ fn a_new_quorum_logs_in_by_scram_as_the_user_that_it_is_started_with() {
         start.env("CLUSTER_ID", "Highwater-with-scram-w");
         start
     });
-    // None is ready before the others run.
-    let _running = std::thread::scope(|scope| {
-        let starting = commands.map(|start| scope.spawn(|| Running::start(start)));
-        starting.map(|started| started.join().unwrap())
-    });
+    let _running = Running::start_all(commands);
 
     let settings =
         format!("security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\n{trust}\n{login}");
@@ -293,7 +263,7 @@ fn a_new_quorum_logs_in_by_scram_as_the_user_that_it_is_started_with() {
 
 /// The failure of a start.
 fn refusal(line: &str) -> String {
-    let output = command(line).output().unwrap();
+    let output = command(line).run_to_end();
     assert!(!output.status.success());
     stderr(&output)
 }

@@ -1,11 +1,11 @@
 //! Share groups through the tools: what `console-share-consumer` leaves to the next reader, and what is stored.
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, Stdio};
+use std::io::Write as _;
+use std::process::Stdio;
 
-use highwater::EmbeddedBroker;
-
-use super::process::{highwater, run, signal, tool};
+use super::child::Running;
+use super::node::Node;
+use super::process::{highwater, run, tool};
 
 const READ: &str =
     "console-share-consumer --topic t --timeout-ms 120000 --formatter-property print.delivery=true";
@@ -13,26 +13,21 @@ const GROUP: &str = "--group console-share-consumer";
 
 /// A broker whose topic has these lines, and a group that begins at the first.
 struct Queue {
-    _broker: EmbeddedBroker,
+    _broker: Node,
     server: String,
 }
 
 impl Queue {
     fn of(lines: &str) -> Self {
-        let broker = EmbeddedBroker::start_with(&[]).unwrap();
+        let broker = Node::start(&[]);
         let queue = Queue {
             server: broker.bootstrap_servers(),
             _broker: broker,
         };
         queue.tool("topics --create --topic t");
         let mut producer = queue.spawn("console-producer --topic t", Stdio::null());
-        producer
-            .stdin
-            .take()
-            .unwrap()
-            .write_all(lines.as_bytes())
-            .unwrap();
-        assert!(producer.wait().unwrap().success());
+        producer.take_stdin().write_all(lines.as_bytes()).unwrap();
+        assert!(producer.wait().0.success());
         queue.tool(&format!(
             "configs --alter {GROUP} --add-config share.auto.offset.reset=earliest"
         ));
@@ -44,14 +39,10 @@ impl Queue {
         tool(&self.server, line).unwrap()
     }
 
-    fn spawn(&self, line: &str, stdout: impl Into<Stdio>) -> Child {
+    fn spawn(&self, line: &str, stdout: impl Into<Stdio>) -> Running {
         let words = line.split(' ').chain(["--bootstrap-server", &self.server]);
         let mut command = highwater(&Vec::from_iter(words));
-        command
-            .stdin(Stdio::piped())
-            .stdout(stdout)
-            .spawn()
-            .unwrap()
+        Running::spawn(command.stdin(Stdio::piped()).stdout(stdout))
     }
 
     #[track_caller]
@@ -94,13 +85,12 @@ fn what_a_closed_pipe_did_not_take_is_released_and_a_signal_loses_no_acceptance(
     let queue = Queue::of("a\n");
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    assert!(queue.spawn(READ, writer).wait().unwrap().success());
+    assert!(queue.spawn(READ, writer).wait().0.success());
 
     let mut member = queue.spawn(READ, Stdio::piped());
-    let mut printed = BufReader::new(member.stdout.take().unwrap()).lines();
-    assert_eq!(printed.next().unwrap().unwrap(), "Delivery:2\ta");
-    signal(&member, "INT");
-    assert_eq!(member.wait().unwrap().code(), Some(130));
+    assert_eq!(member.line(), "Delivery:2\ta\n");
+    member.signal("INT");
+    assert_eq!(member.wait().0.code(), Some(130));
     let described = queue.tool(&format!("share-groups --describe {GROUP}"));
     assert!(described.ends_with(" 0\n"), "{described}");
     assert!(

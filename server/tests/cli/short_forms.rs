@@ -1,13 +1,15 @@
 //! `produce`, `consume`, `topics list`, `groups describe` and the other short forms.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
-use std::process::{Command, Output, Stdio};
+use std::process::Output;
 
 use highwater_test_cluster::{EmbeddedCluster, Requests, When};
 use serde_json::{Value, json};
+use test_kit::wait::until;
 
-use super::process::{Running, highwater, printed, stderr};
+use super::child::{RunToEnd as _, Running, program};
+use super::process::{highwater, printed, stderr};
 
 pub(super) struct Broker {
     pub(super) running: Running,
@@ -31,7 +33,7 @@ impl Broker {
         std::fs::write(self.dir.path().join("input"), input).unwrap();
         command.stdin(std::fs::File::open(self.dir.path().join("input")).unwrap());
         command.env("HIGHWATER_BOOTSTRAP_SERVER", self.running.address("://"));
-        command.current_dir(self.dir.path()).output().unwrap()
+        command.current_dir(self.dir.path()).run_to_end()
     }
 
     #[track_caller]
@@ -268,14 +270,10 @@ fn consume_around(options: &[&str], meanwhile: impl FnOnce(&Broker)) -> (Broker,
     let lines = format!("{}\n", "x".repeat(999)).repeat(2000);
     broker.run_with("produce t -p 0", lines.as_bytes());
     let mut command = highwater(&["consume", "t", "-e", "-b", &broker.running.address("://")]);
-    command
-        .args(options)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    let mut child = Running::spawn(command.args(options));
+    assert_eq!(child.line().len(), 1000);
     meanwhile(&broker);
-    let output = child.wait_with_output().unwrap();
+    let output = child.output();
     (broker, output)
 }
 
@@ -288,7 +286,7 @@ fn consume_stops_at_the_end_that_it_found() {
         });
         assert_eq!(
             (output.status.code(), output.stdout.len()),
-            (Some(0), 1_999_999)
+            (Some(0), 1_999_000)
         );
         if !options.is_empty() {
             assert_eq!(broker.run("consume t -e -g g"), "late\nlate\n");
@@ -302,7 +300,7 @@ fn consume_fails_if_it_cannot_reach_that_end() {
     for options in [&[][..], &["-g", "g", "-X", "auto.commit.interval.ms=1"]] {
         let (broker, output) = consume_around(options, |broker| {
             broker.run("topics delete t");
-            assert!((0..1000).any(|_| !has_topic(broker)));
+            until("the topic is gone", || !has_topic(broker));
         });
         let said = stderr(&output);
         assert!(
@@ -351,7 +349,7 @@ fn the_command_config_may_be_a_pipe() {
         writer.write_all(properties.as_bytes()).unwrap();
         drop(writer);
         let mut command = highwater(&Vec::from_iter(line.split(' ')));
-        let output = command.current_dir(dir).stdin(reader).output().unwrap();
+        let output = command.current_dir(dir).stdin(reader).run_to_end();
         let stdout = String::from_utf8_lossy(&output.stdout);
         assert!(stdout.contains(expected), "{line}: {output:?}");
     }
@@ -380,19 +378,15 @@ fn consume_reaches_the_end_although_a_broker_briefly_does_not_know_the_topic() {
     for options in [&[][..], &["-g", "g", "-X", "auto.commit.interval.ms=1"]] {
         fail("Metadata", 2);
         let mut command = highwater(&["consume", "t", "-e", "-b", &cluster.bootstrap_servers()]);
-        let mut child = command
-            .args(options)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        let mut child = Running::spawn(command.args(options));
+        assert_eq!(child.line().len(), 1000);
         // The full pipe blocks the consumer within the records of its first fetch.
         fail("Fetch", 1);
         fail("Metadata", 2);
-        let output = child.wait_with_output().unwrap();
+        let output = child.output();
         assert_eq!(
             (output.status.code(), output.stdout.len()),
-            (Some(0), 2_999_999)
+            (Some(0), 2_999_000)
         );
         cluster.wait_for_request_faults().unwrap();
     }
@@ -415,32 +409,26 @@ fn a_member_without_partitions_exits_only_when_the_backlog_is_consumed() {
                  -X enable.auto.commit={commits} -X auto.commit.interval.ms=100 {options}"
             );
             let mut command = highwater(&Vec::from_iter(line.split(' ')));
-            command.stdout(Stdio::piped()).stderr(Stdio::piped());
-            command.spawn().unwrap()
+            Running::spawn(&mut command)
         };
         // The range assignor favours the lowest member id, which begins with the client id.
         let mut owner = start("-X client.id=a");
-        owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        assert_eq!(owner.line(), "a\n");
         let mut second = start("-X client.id=z -e");
-        let said = BufReader::new(second.stderr.take().unwrap()).lines();
-        let mut waits = said
-            .map(Result::unwrap)
-            .filter(|it| it.contains("waiting for an assignment"));
-        let has_waited = waits.next().is_some();
+        let waiting = "waiting for an assignment";
         if !commits {
-            let stop = format!("kill {}", owner.id());
-            Command::new("sh").args(["-c", &stop]).status().unwrap();
+            second.until_logged(waiting);
+            owner.signal("TERM");
         }
-        let output = second.wait_with_output().unwrap();
-        let has_owner_stayed = owner.try_wait().unwrap().is_none();
-        owner.kill().unwrap();
-        owner.wait().unwrap();
+        let output = second.output();
+        let has_owner_stayed = !owner.has_ended();
+        drop(owner);
         assert!(output.status.success(), "{protocol}: {output:?}");
-        assert_eq!(waits.count(), 0, "{protocol}");
+        assert!(second.log().matches(waiting).count() <= 1, "{protocol}");
         if commits {
             assert!(has_owner_stayed && output.stdout.is_empty(), "{protocol}");
         } else {
-            assert!(has_waited && output.stdout == b"a\n", "{protocol}");
+            assert_eq!(output.stdout, b"a\n", "{protocol}");
         }
     }
 }
@@ -462,11 +450,10 @@ fn a_member_warns_if_it_reads_only_some_partitions() {
             "60000",
         ])
     };
-    let mut owner = member().stdout(Stdio::piped()).spawn().unwrap();
-    owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-    let output = member().arg("-e").output().unwrap();
-    owner.kill().unwrap();
-    owner.wait().unwrap();
+    let mut owner = Running::spawn(&mut member());
+    assert_eq!(owner.line(), "a\n");
+    let output = member().arg("-e").run_to_end();
+    drop(owner);
     assert!(output.status.success(), "{output:?}");
     assert!(
         stderr(&output).contains("assigned 1 of 2 partitions"),
@@ -504,10 +491,9 @@ fn a_member_that_times_out_behind_a_killed_owner_names_the_group_and_leaves() {
     let server = broker.running.address("://");
     let mut owner = highwater(&["consume", "t", "-g", "g", "-b", &server]);
     owner.args(["-X", "session.timeout.ms=300000"]);
-    let mut owner = owner.stdout(Stdio::piped()).spawn().unwrap();
-    owner.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-    owner.kill().unwrap();
-    owner.wait().unwrap();
+    let mut owner = Running::spawn(&mut owner);
+    assert_eq!(owner.line(), "a\n");
+    drop(owner);
     broker.assert_fails(
         "consume t -g g -e --timeout-ms 6000 -X client.id=late",
         "before the group assigned",
@@ -553,9 +539,9 @@ fn consume_finds_start_and_end_offsets_with_one_lookup_of_the_leaders() {
 fn the_commands_of_the_ready_message_work_as_they_stand() {
     for options in ["", "--tls --sasl a:secret"] {
         let mut broker = Broker::start(options);
-        let lines = std::iter::repeat_with(|| broker.running.line());
+        let lines = broker.running.lines();
         let script = String::from_iter(lines.skip_while(|it| it != "Try it:\n").skip(1).take(2));
-        let output = Command::new("sh").args(["-ec", &script]).output().unwrap();
+        let output = program("sh").args(["-ec", &script]).run_to_end();
         assert_eq!(output.stdout, b"hello\n", "{script}{output:?}");
     }
 }

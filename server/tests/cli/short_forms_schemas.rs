@@ -1,11 +1,9 @@
 //! `produce --schema`, and how `consume` prints records that have a schema.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
-
 use highwater_test_cluster::EmbeddedCluster;
 use serde_json::{Value, json};
 
+use super::child::{RunToEnd as _, Running};
 use super::process::{highwater, printed, run, stderr};
 use super::short_forms::Broker;
 
@@ -202,19 +200,17 @@ fn a_schema_that_is_registered_meanwhile_decodes() {
     let broker = broker(BUILT_IN);
     let server = broker.running.address("://");
     let mut command = highwater(&["consume", "t", "-n3", "--timeout-ms=60000", "-b", &server]);
-    command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let mut child = Running::spawn(&mut command);
     let mut shown = |value: &str| {
         broker.run_with("produce t --whole", value.as_bytes());
-        lines.next().unwrap().unwrap()
+        child.line().strip_suffix('\n').unwrap().to_owned()
     };
     let (text, truncated) = ("\0\0\0\0\x02\x06a\u{9b}", "\0\0\0\0\x02\x06a");
     assert_eq!(shown(text), text);
     register(&broker, "text", 2, "AVRO", r#""string""#);
     assert_eq!(shown(text), r#""a\u009b""#);
     assert_eq!(shown(truncated), truncated);
-    let output = child.wait_with_output().unwrap();
+    let output = child.output();
     let is_reported = |offset| stderr(&output).contains(&format!("offset {offset} of t-0"));
     assert_eq!([0, 1, 2].map(is_reported), [true, false, true]);
     assert!(output.status.success());
@@ -309,7 +305,7 @@ fn a_terminal_gets_a_filters_matches_although_acls_deny_the_schemas() {
         "-b",
         &server,
     ]);
-    let output = command.stdout(terminal).output().unwrap();
+    let output = command.stdout(terminal).run_to_end();
     let said = stderr(&output);
     assert!(output.status.success(), "{said}");
     assert_eq!(said.matches("is not decoded").count(), 1, "{said}");

@@ -2,9 +2,12 @@
 
 use std::io::Write as _;
 use std::net::TcpStream;
-use std::process::Stdio;
+use std::time::Duration;
 
-use super::process::{Running, highwater, reserve_port, stderr};
+use test_kit::wait::{PATIENCE, poll_at_least_every};
+
+use super::child::{RunToEnd as _, Running, is_alone_in_its_process};
+use super::process::{highwater, reserve_port, stderr};
 use super::running::api_versions;
 
 #[test]
@@ -19,8 +22,8 @@ fn a_port_and_a_folder_are_chosen_by_flags() {
     assert_eq!(running.address("PLAINTEXT://"), address.to_string());
     assert!(dir.path().join("a b/meta.properties").exists());
     assert!(!dir.path().join("other").exists());
-    let health = highwater(&["health", "--port", &address.port().to_string()]).output();
-    assert!(health.expect("it runs").status.success());
+    let health = highwater(&["health", "--port", &address.port().to_string()]).run_to_end();
+    assert!(health.status.success());
     running.stop();
 }
 
@@ -35,7 +38,7 @@ fn the_flags_are_refused_where_they_would_mean_something_else() {
         ("--port 0 --data-dir a,b", "--data-dir 'a,b': "),
     ] {
         let mut command = highwater(&Vec::from_iter(arguments.split(' ')));
-        let output = command.current_dir(dir.path()).output().expect("it runs");
+        let output = command.current_dir(dir.path()).run_to_end();
         assert_eq!(output.status.code(), Some(1));
         assert!(stderr(&output).contains(reason), "{}", stderr(&output));
     }
@@ -61,21 +64,15 @@ fn whom_the_broker_has_answered_is_not_refused_by_its_http_port() {
         let dir = tempfile::tempdir().expect("a directory");
         let ((_first, kafka), (_second, http)) = (reserve_port(), reserve_port());
         let (port, listeners) = (kafka.port().to_string(), format!("http.listeners={http}"));
-        let mut child = highwater(&["--port", &port, "--override", &listeners])
-            .current_dir(dir.path())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("it starts");
-        while TcpStream::connect(kafka).is_err() {
-            assert_eq!(child.try_wait().expect("asked"), None);
-            std::thread::sleep(std::time::Duration::from_millis(1));
-        }
+        let mut command = highwater(&["--port", &port, "--override", &listeners]);
+        let mut broker = Running::spawn(command.current_dir(dir.path()));
+        let connected = poll_at_least_every(Duration::from_millis(1), PATIENCE, || {
+            assert!(!broker.has_ended());
+            TcpStream::connect(kafka).ok()
+        });
+        connected.expect("the broker listens");
         assert_eq!(api_versions(&kafka.to_string()), (7, 0));
-        let connected = TcpStream::connect(http);
-        child.kill().expect("killed");
-        child.wait().expect("ended");
-        connected.expect("the HTTP port listens");
+        TcpStream::connect(http).expect("the HTTP port listens");
     }
 }
 
@@ -83,6 +80,9 @@ fn whom_the_broker_has_answered_is_not_refused_by_its_http_port() {
 fn embedded_brokers_raise_the_limit_of_open_files_as_the_command_does() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+    if !is_alone_in_its_process() {
+        return;
+    }
     let starts: [fn(); 2] = [
         || drop(highwater::EmbeddedBroker::start().expect("started")),
         || drop(highwater::EmbeddedCluster::start(1).expect("started")),

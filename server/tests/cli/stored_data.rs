@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
 use highwater_storage::{LogConfig, LogManager, LogManagerSettings, TopicPartition};
 use tempfile::TempDir;
+use test_kit::wait::until_ok;
 
-use super::process::{self, highwater, reserve_port, run, stderr};
+use super::process::{self, printed, reserve_port, run, stderr};
 use super::stored_nodes::{Three, start, unpack};
 
 /// The dynamic settings in the archives of a release, by the arguments that describe them.
@@ -101,36 +101,20 @@ fn printed_records(segment: &[u8]) -> Vec<Option<String>> {
 }
 
 pub(super) fn wait_until_in_sync(broker: SocketAddr) {
-    let deadline = Instant::now() + Duration::from_secs(120);
     for filter in ["unavailable", "under-replicated"] {
-        loop {
+        until_ok(&format!("no partition is {filter}"), || {
             let partitions = tool(broker, &format!("topics --describe --{filter}-partitions"));
-            if partitions.trim().is_empty() {
-                break;
-            }
-            assert!(Instant::now() < deadline, "{filter}: {partitions}");
-            std::thread::sleep(Duration::from_millis(200));
-        }
+            partitions.trim().is_empty().then_some(()).ok_or(partitions)
+        });
     }
 }
 
 pub(super) fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
-        let output = run(&[
-            "features",
-            "--bootstrap-server",
-            &broker.to_string(),
-            "describe",
-        ]);
-        let text = String::from_utf8_lossy(&output.stdout);
+    until_ok(&format!("{feature} is {level}"), || {
+        let text = printed(&format!("features --bootstrap-server {broker} describe"))?;
         let mut words = text.split_whitespace().skip_while(|word| *word != feature);
-        if words.nth(6) == Some(level) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{text}{}", stderr(&output));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        (words.nth(6) == Some(level)).then_some(()).ok_or(text)
+    });
 }
 
 /// `segments` are those of the archive, read before any broker has run on it.
@@ -361,11 +345,7 @@ fn a_killed_broker_of_2edcb69_opens_whole() {
     let (_reserved, address) = reserve_port();
     // The second start reads what the first has made of the files.
     for (transaction_version, group_version) in [("2", "1"), ("0", "0")] {
-        let broker = start(
-            highwater(&["start"]),
-            &log_dir,
-            &[&format!("listeners=PLAINTEXT://{address}")],
-        );
+        let broker = start(&log_dir, &[&format!("listeners=PLAINTEXT://{address}")]);
         assert_served(address, &expected, &segments);
         // The features are new to this folder. Turned off by the operator, they stay off.
         wait_for_level(address, "transaction.version", transaction_version);

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::process::{highwater, reserve_port};
+use super::process::reserve_port;
 use super::stored_data::{
     Expected, SETTINGS_OF_C3DABFF, assert_additions_of_c3dabff, assert_metadata_grows,
     assert_served, last_row, tool,
@@ -17,7 +17,7 @@ fn assert_one_opens(archive: &str, expected: &Expected, check_more: fn(SocketAdd
     let listeners = format!("listeners=PLAINTEXT://{address},SASL_PLAINTEXT://{login}");
     let overrides = [&[listeners.as_str()][..], &SCRAM].concat();
     for is_first_start in [true, false] {
-        let broker = start(highwater(&["start"]), &log_dir, &overrides);
+        let broker = start(&log_dir, &overrides);
         assert_served(address, expected, &segments);
         assert_additions_of_c3dabff(address, login, &dir);
         check_more(address);

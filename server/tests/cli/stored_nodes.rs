@@ -7,7 +7,8 @@ use std::process::Command;
 use highwater_host::held_port::HeldPort;
 use tempfile::TempDir;
 
-use super::process::{Running, highwater, reserve_port};
+use super::child::{RunToEnd as _, Running, program};
+use super::process::{highwater, reserve_port};
 
 /// An archive of `tests/data` in a directory of its own.
 pub(crate) fn unpack(name: &str) -> TempDir {
@@ -15,16 +16,21 @@ pub(crate) fn unpack(name: &str) -> TempDir {
     let archive = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/data")
         .join(name);
-    let status = Command::new("tar")
+    let status = program("tar")
         .arg("xzf")
         .arg(archive)
         .current_dir(&dir)
-        .status();
-    assert!(status.expect("tar runs").success());
+        .run_to_end()
+        .status;
+    assert!(status.success());
     dir
 }
 
-pub(crate) fn start(mut command: Command, log_dir: &Path, overrides: &[&str]) -> Running {
+pub(crate) fn start(log_dir: &Path, overrides: &[&str]) -> Running {
+    Running::start(with_settings(highwater(&["start"]), log_dir, overrides))
+}
+
+fn with_settings(mut command: Command, log_dir: &Path, overrides: &[&str]) -> Command {
     let log_dirs = format!("log.dirs={}", log_dir.display());
     // The data gets older, and must not expire.
     let common = [
@@ -35,7 +41,7 @@ pub(crate) fn start(mut command: Command, log_dir: &Path, overrides: &[&str]) ->
     for setting in common.iter().chain(overrides) {
         command.args(["--override", setting]);
     }
-    Running::start(command)
+    command
 }
 
 /// A listener at which the users in the metadata log in.
@@ -64,15 +70,11 @@ impl Three {
         }
     }
 
-    pub(crate) fn start(&self) -> [Running; 3] {
-        std::thread::scope(|scope| {
-            [0, 1, 2]
-                .map(|node| scope.spawn(move || self.start_node(node)))
-                .map(|thread| thread.join().expect("ready"))
-        })
+    pub(crate) fn start(&self) -> Vec<Running> {
+        Running::start_all([0, 1, 2].map(|node| self.command(node)))
     }
 
-    fn start_node(&self, node: usize) -> Running {
+    fn command(&self, node: usize) -> Command {
         let voters = [0, 1, 2].map(|node| format!("{}@{}", node + 1, self.controllers[node].1));
         let (broker, login) = (self.brokers[node].1, self.logins[node].1);
         let for_clients = format!("PLAINTEXT://{broker},SASL_PLAINTEXT://{login}");
@@ -87,6 +89,6 @@ impl Three {
         let mut command = highwater(&["start"]);
         command.arg(self.log_dirs[node].with_extension("properties"));
         let overrides = [addresses.each_ref().map(String::as_str), SCRAM].concat();
-        start(command, &self.log_dirs[node], &overrides)
+        with_settings(command, &self.log_dirs[node], &overrides)
     }
 }

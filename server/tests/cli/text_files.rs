@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use highwater::EmbeddedBroker;
-
-use super::process::{Running, highwater, stderr, tool};
+use super::child::{RunToEnd as _, Running};
+use super::node::Node;
+use super::process::{highwater, stderr, tool};
 
 const ENV_PROVIDER: &str = "config.providers=env\n\
     config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider";
@@ -58,7 +58,7 @@ fn a_broker_takes_its_settings_and_keeps_its_secrets() {
 fn every_tool_reads_its_file() {
     let (dir, broker) = (
         tempfile::tempdir().unwrap(),
-        EmbeddedBroker::start_with(&[("offsets.topic.num.partitions", "1")]).unwrap(),
+        Node::start(&[("offsets.topic.num.partitions", "1")]),
     );
     let server = broker.bootstrap_servers();
     tool(&server, "topics --create --topic t").unwrap();
@@ -138,7 +138,7 @@ fn every_tool_reads_its_file() {
         "--from-file",
         &saved(dir.path(), "t,0,3\nTotal,0,3"),
     ]);
-    let error = stderr(&reset.output().unwrap());
+    let error = stderr(&reset.run_to_end());
     assert!(
         error.contains("saved, line 2: there is no topic Total"),
         "{error}"
@@ -147,10 +147,7 @@ fn every_tool_reads_its_file() {
 
 #[test]
 fn a_client_resolves_references_and_does_not_show_the_result() {
-    let (dir, broker) = (
-        tempfile::tempdir().unwrap(),
-        EmbeddedBroker::start().unwrap(),
-    );
+    let (dir, broker) = (tempfile::tempdir().unwrap(), Node::start(&[]));
     let (file, server) = (saved(dir.path(), ENV_PROVIDER), broker.bootstrap_servers());
     let produce = |key: &str, value: &str| {
         let mut command = highwater(&[
@@ -166,7 +163,7 @@ fn a_client_resolves_references_and_does_not_show_the_result() {
             "--command-property",
             &format!("{key}=${{env:V}}"),
         ]);
-        let output = command.env("V", value).output().unwrap();
+        let output = command.env("V", value).run_to_end();
         (output.status.success(), stderr(&output))
     };
     for (key, value) in [

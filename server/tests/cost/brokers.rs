@@ -1,7 +1,8 @@
 //! A cluster inside this process.
 
-use highwater::EmbeddedBroker;
 use highwater_host::held_port::HeldPort;
+
+use crate::node::Node;
 
 /// Runs `work` with the address of broker 1 of so many. That one is also the only controller.
 pub(crate) fn with(count: i32, work: impl FnOnce(&str)) {
@@ -19,7 +20,7 @@ pub(crate) fn with(count: i32, work: impl FnOnce(&str)) {
             1 => ("broker,controller", format!(",CONTROLLER://{controller}")),
             _ => ("broker", String::new()),
         };
-        EmbeddedBroker::start_with(&[
+        Node::start(&[
             ("node.id", &id.to_string()),
             ("process.roles", roles),
             ("log.dirs", &dir.to_string_lossy()),
@@ -32,7 +33,6 @@ pub(crate) fn with(count: i32, work: impl FnOnce(&str)) {
             ("broker.session.timeout.ms", "120000"),
             ("min.insync.replicas", &count.to_string()),
         ])
-        .unwrap()
     };
     let first = start(1);
     // Dropped, and so stopped, before their controller.

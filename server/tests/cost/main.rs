@@ -8,16 +8,20 @@ mod bare_server;
 mod brokers;
 #[path = "../support/client.rs"]
 mod client;
+#[path = "../support/node.rs"]
+mod node;
 mod wire;
 
 use highwater_host::system::ProcessStats;
 use highwater_storage::record_batch::Compression;
+use test_kit::wait::until_ok;
 use wire::Exchange;
 
 const SMALL_BYTES: usize = 1 << 10;
 /// The Java producer's default `batch.size`.
 const JAVA_BATCH_BYTES: usize = 16 << 10;
 const LARGE_BYTES: usize = 256 << 10;
+const ATTEMPTS: usize = 3;
 const ROUNDS: usize = 7;
 const REQUESTS: usize = 32;
 const IDLE_PARTITIONS: i32 = 500;
@@ -80,11 +84,11 @@ fn round(exchange: &mut Exchange) -> [f64; 3] {
     [0, 1, 2].map(|i| (after[i] - before[i]) / REQUESTS as f64)
 }
 
-fn measure([mut small, mut large]: [Exchange; 2]) -> Cost {
-    let mut bare = bare_server::imitate(&large);
+fn measure([small, large]: &mut [Exchange; 2]) -> Cost {
+    let mut bare = bare_server::imitate(large);
     let rounds = [(); ROUNDS].map(|()| {
-        let [allocations, ..] = round(&mut small);
-        let [_, bytes, cpu] = round(&mut large);
+        let [allocations, ..] = round(small);
+        let [_, bytes, cpu] = round(large);
         let [.., bare_cpu] = round(&mut bare);
         Cost {
             allocations,
@@ -105,6 +109,18 @@ fn measure([mut small, mut large]: [Exchange; 2]) -> Cost {
     }
 }
 
+/// A burst of load on the machine can spoil all rounds of one attempt. A regression spoils every attempt.
+fn check(name: &str, mut exchanges: [Exchange; 2], budget: &Cost) {
+    let is_within_budget = (0..ATTEMPTS).any(|_| {
+        let cost = measure(&mut exchanges);
+        eprintln!("{name}: {cost:.2?}");
+        cost.allocations <= budget.allocations
+            && cost.copies <= budget.copies
+            && cost.cpu <= budget.cpu
+    });
+    assert!(is_within_budget, "{name} takes more than {budget:?}");
+}
+
 /// A replicated write costs about the same beside many partitions to which nobody writes.
 fn check_idle_partitions(address: &str) {
     let mut small = wire::produce(address, "small", SMALL_BYTES);
@@ -120,16 +136,13 @@ fn check_idle_partitions(address: &str) {
     wire::create_topic(address, "idle", IDLE_PARTITIONS, 3);
     // The followers are at work on the new logs for a while.
     wire::produce(address, "idle", SMALL_BYTES);
-    let began = std::time::Instant::now();
-    loop {
+    until_ok("idle partitions add little to a write", || {
         let beside = medians();
         let growth = [0, 1, 2].map(|figure| beside[figure] / alone[figure]);
         eprintln!("allocations, bytes and CPU beside idle partitions: {growth:.2?} times");
-        if growth.iter().all(|times| *times <= IDLE_GROWTH) {
-            return;
-        }
-        assert!(began.elapsed() < wire::PATIENCE, "{growth:.2?}");
-    }
+        let is_little = growth.iter().all(|times| *times <= IDLE_GROWTH);
+        is_little.then_some(()).ok_or(growth)
+    });
 }
 
 #[test]
@@ -137,16 +150,15 @@ fn requests_stay_within_their_budgets() {
     allocations::leave_out_this_thread();
     let topics = [("small", SMALL_BYTES), ("large", LARGE_BYTES)];
     let produce = |address: &str, replicas| {
-        measure(topics.map(|(topic, bytes)| {
+        topics.map(|(topic, bytes)| {
             wire::create_topic(address, topic, 1, replicas);
             wire::produce(address, topic, bytes)
-        }))
+        })
     };
-    let mut costs = Vec::new();
     brokers::with(1, |address| {
-        costs.push(("produce", produce(address, 1), PRODUCE));
+        check("produce", produce(address, 1), &PRODUCE);
         let fetches = topics.map(|(topic, bytes)| wire::fetch(address, topic, bytes));
-        costs.push(("fetch", measure(fetches), FETCH));
+        check("fetch", fetches, &FETCH);
         for (codec, copies, cpu) in JSON_BUDGETS {
             let batches = [("small", JAVA_BATCH_BYTES), ("large", LARGE_BYTES)]
                 .map(|(topic, bytes)| wire::produce_json(address, topic, bytes, codec));
@@ -155,26 +167,15 @@ fn requests_stay_within_their_budgets() {
                 copies,
                 cpu,
             };
-            costs.push((codec.name(), measure(batches), budget));
+            check(codec.name(), batches, &budget);
         }
     });
     brokers::with(3, |address| {
-        costs.push((
+        check(
             "replicated produce",
             produce(address, 3),
-            REPLICATED_PRODUCE,
-        ));
+            &REPLICATED_PRODUCE,
+        );
         check_idle_partitions(address);
     });
-    for (name, cost, _) in &costs {
-        eprintln!("{name}: {cost:.2?}");
-    }
-    for (name, cost, budget) in costs {
-        assert!(
-            cost.allocations <= budget.allocations
-                && cost.copies <= budget.copies
-                && cost.cpu <= budget.cpu,
-            "{name} takes {cost:.2?}, and its budget is {budget:?}"
-        );
-    }
 }

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::ops::Range;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
@@ -14,10 +14,9 @@ use kafka_protocol::messages::{
     BrokerId, CreateTopicsRequest, FetchRequest, ProduceRequest, TopicName,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
+use test_kit::wait::until_ok;
 
-use crate::client::{Client, decode, encode, read_frame, with_length};
-
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+use crate::client::{Client, PATIENCE_MS, decode, encode, read_frame, with_length};
 
 /// A connection, a request, and the first reply to it; both frames with their length.
 pub(crate) struct Exchange {
@@ -81,16 +80,11 @@ where
     R::Response: std::fmt::Debug,
 {
     let frame = with_length(&encode(request, version, 0));
-    let began = Instant::now();
-    loop {
+    until_ok("a good reply", || {
         let exchange = Exchange::open(address, frame.clone());
         let reply = decode::<R>(Bytes::copy_from_slice(&exchange.reply[4..]), version);
-        if is_good(&reply) {
-            return exchange;
-        }
-        assert!(began.elapsed() < PATIENCE, "{reply:?}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+        is_good(&reply).then_some(exchange).ok_or(reply)
+    })
 }
 
 fn name(topic: &'static str) -> TopicName {
@@ -160,7 +154,7 @@ fn produce_batch(address: &str, topic: &'static str, batch: Bytes) -> Exchange {
         .with_partition_data(vec![partition]);
     let request = ProduceRequest::default()
         .with_acks(-1)
-        .with_timeout_ms(PATIENCE.as_millis() as i32)
+        .with_timeout_ms(PATIENCE_MS)
         .with_topic_data(vec![data]);
     Exchange {
         // Length, correlation id, tags, array, name, array, index, error.

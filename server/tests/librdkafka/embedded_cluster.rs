@@ -66,11 +66,7 @@ fn records_survive_each_way_in_which_their_leader_goes() {
 
 #[test]
 fn a_silent_leader_is_replaced_and_comes_back() {
-    let settings = [
-        ("create.topics", "t"),
-        ("broker.session.timeout.ms", "3000"),
-    ];
-    let cluster = EmbeddedCluster::start_with(3, &settings).unwrap();
+    let cluster = cluster("t");
     for (offset, is_paused) in [(0, true), (1, false)] {
         let leader = first_of(&cluster, "t").leader.unwrap();
         if is_paused {

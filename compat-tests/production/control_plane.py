@@ -30,10 +30,12 @@ class ControlPlane:
         context = ssl.create_default_context(cafile=folder / "tls.crt")
         handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
         self._opener = urllib.request.build_opener(*handlers)
-        sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-        self._etcd, self._etcd_peer, self._api = (f"127.0.0.1:{it.getsockname()[1]}" for it in sockets)
-        for it in sockets:
-            it.close()
+        # Sockets that are bound and do not listen keep the ports from other programs, but not from these servers.
+        self._reserved = [socket.socket() for _ in range(3)]
+        for it in self._reserved:
+            it.bind(("127.0.0.1", 0))
+            it.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._etcd, self._etcd_peer, self._api = (f"127.0.0.1:{it.getsockname()[1]}" for it in self._reserved)
 
     def start(self) -> None:
         key, certificate, tokens, config = (self._folder / it for it in ("tls.key", "tls.crt", "tokens", "config"))

@@ -20,6 +20,7 @@ pub mod http;
 pub mod java_tools;
 pub mod node;
 pub mod own_tools;
+mod port;
 pub mod process;
 pub mod raw;
 pub mod security;

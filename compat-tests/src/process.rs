@@ -1,18 +1,17 @@
 //! A child process that cannot outlive the tests.
 
 use std::fs::File;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::process::{
     Pid, Resource, Signal, WaitId, WaitIdOptions, getrlimit, kill_process, setrlimit, waitid,
 };
-use socket2::{Domain, Socket, Type};
 pub use test_kit::wait::{POLL_INTERVAL, eventually, poll, poll_at_least_every};
+
+pub use crate::port::{free_port, free_ports_in_a_row};
 
 /// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
 pub(crate) const START_LIMIT: Duration = Duration::from_secs(240);
@@ -164,42 +163,10 @@ pub fn raise_open_file_limit() -> Result<()> {
     Ok(setrlimit(Resource::Nofile, limit)?)
 }
 
-/// A port on 127.0.0.1 that nobody listens on. It stays reserved until this process ends, also while its server restarts.
-///
-/// A socket remains bound to the port without listening. Linux then chooses the port for no other socket and refuses
-/// connections to it, but lets a server that sets SO_REUSEADDR listen on it.
-///
-/// # Errors
-/// When the machine has no free port, or this process no file descriptor.
-pub fn free_port() -> Result<u16> {
-    static RESERVED: Mutex<Vec<Socket>> = Mutex::new(Vec::new());
-    raise_open_file_limit()?;
-    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
-    socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())?;
-    socket.set_reuse_address(true)?;
-    let address = socket.local_addr()?.as_socket().context("no address")?;
-    let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
-    reserved.push(socket);
-    Ok(address.port())
-}
-
 #[cfg(test)]
 mod tests {
-    use std::io::ErrorKind;
-    use std::net::{TcpListener, TcpStream};
 
     use super::*;
-
-    #[test]
-    fn a_port_stays_reserved_while_no_server_listens() {
-        let address = SocketAddr::from(([127, 0, 0, 1], free_port().unwrap()));
-        let refusal = TcpStream::connect(address).unwrap_err();
-        assert_eq!(refusal.kind(), ErrorKind::ConnectionRefused);
-        drop(TcpListener::bind(address).unwrap());
-        let other = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
-        let in_use = other.bind(&address.into()).unwrap_err();
-        assert_eq!(in_use.kind(), ErrorKind::AddrInUse);
-    }
 
     #[test]
     fn a_paused_process_does_nothing_more_until_it_goes_on() {

@@ -4,9 +4,10 @@ use std::net::TcpListener;
 use std::process::Output;
 use std::time::Duration;
 
+use compat_tests::process::free_ports_in_a_row;
 use rustix::process::Signal;
 
-use crate::support::{Playground, command, lock_ports};
+use crate::support::{PORTS, Playground, command};
 
 /// Time to stop three brokers and a controller.
 const STOP: Duration = Duration::from_secs(40);
@@ -81,13 +82,8 @@ fn refused(arguments: &[&str]) -> String {
 
 #[test]
 fn ports_in_use_and_folders_that_are_not_empty_are_refused_in_a_sentence() {
-    let _ports = lock_ports();
-    let (first, _page) = loop {
-        let first = compat_tests::process::free_port().unwrap();
-        if let Ok(taken) = TcpListener::bind(("127.0.0.1", first + 7)) {
-            break (first, taken);
-        }
-    };
+    let first = free_ports_in_a_row(PORTS).unwrap();
+    let _taken = TcpListener::bind(("127.0.0.1", first + 7)).unwrap();
     let sentence = refused(&["--no-open", "--port", &first.to_string()]);
     assert!(
         sentence.starts_with("highwater: port ") && sentence.contains("choose others with --port"),
@@ -97,7 +93,8 @@ fn ports_in_use_and_folders_that_are_not_empty_are_refused_in_a_sentence() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("precious"), "data").unwrap();
     let path = folder.path().to_str().unwrap();
-    let sentence = refused(&["--no-open", "--port", "0", "--data-dir", path]);
+    let free = free_ports_in_a_row(PORTS).unwrap().to_string();
+    let sentence = refused(&["--no-open", "--port", &free, "--data-dir", path]);
     assert!(sentence.contains("is not empty"), "{sentence}");
     assert_eq!(
         std::fs::read(folder.path().join("precious")).unwrap(),
@@ -108,7 +105,7 @@ fn ports_in_use_and_folders_that_are_not_empty_are_refused_in_a_sentence() {
 
 #[test]
 fn a_signal_stops_all_and_removes_the_data() {
-    let mut playground = Playground::start();
+    let mut playground = Playground::start_at(0);
     let data = playground.data().expect("a folder with the data");
     playground.act(r#"{"do":"freeze","broker":2}"#);
     playground.process.signal(Signal::INT).unwrap();

@@ -4,13 +4,12 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use compat_tests::cache::{digest, get_or_install, run, workspace_root};
 use compat_tests::highwater;
-use compat_tests::process::{ManagedProcess, eventually};
+use compat_tests::process::{ManagedProcess, eventually, free_ports_in_a_row};
 use tempfile::TempDir;
 
 /// Time for the cluster to come to serve, on a busy machine.
@@ -18,11 +17,8 @@ const START: Duration = Duration::from_secs(60);
 /// Where to put screenshots, relative to the project's root; without it there are none.
 const SCREENSHOTS: &str = "HIGHWATER_SCREENSHOTS";
 
-/// One test takes ports at a time: a playground picks them before its brokers bind them.
-pub(crate) fn lock_ports() -> MutexGuard<'static, ()> {
-    static PORTS: Mutex<()> = Mutex::new(());
-    PORTS.lock().unwrap_or_else(PoisonError::into_inner)
-}
+/// How many consecutive ports a playground takes.
+pub(crate) const PORTS: u16 = 11;
 
 /// A running playground.
 pub(crate) struct Playground {
@@ -36,14 +32,18 @@ pub(crate) struct Playground {
 }
 
 impl Playground {
-    /// Starts one on free ports.
+    /// Starts one on reserved ports.
     pub(crate) fn start() -> Self {
-        let _ports = lock_ports();
+        Self::start_at(free_ports_in_a_row(PORTS).expect("ports"))
+    }
+
+    /// With 0 it chooses its ports itself, some time before its brokers bind them. Only one test may do that.
+    pub(crate) fn start_at(first_port: u16) -> Self {
         let temporary = tempfile::tempdir().expect("a folder");
         let log = temporary.path().join("output");
         let folder = temporary.path().join("tmp");
         std::fs::create_dir(&folder).expect("a folder");
-        let mut command = command(&["--port", "0", "--no-open"]);
+        let mut command = command(&["--port", &first_port.to_string(), "--no-open"]);
         command.env("TMPDIR", &folder);
         let mut process = ManagedProcess::spawn(command, &log, temporary.path()).expect("started");
         let url = eventually(START, "the playground's address", || {

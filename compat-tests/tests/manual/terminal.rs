@@ -1,7 +1,6 @@
 //! The terminals of one reader: a folder, ports of their own, shell variables, and the nodes that run.
 
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use compat_tests::cache::workspace_root;
 use compat_tests::highwater::binary;
 use compat_tests::own_tools::output;
-use compat_tests::process::{ManagedProcess, free_port, poll};
+use compat_tests::process::{ManagedProcess, free_ports_in_a_row, poll};
 use regex::{Captures, Regex};
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -39,13 +38,7 @@ impl Terminal {
         fs::create_dir(folder.path().join(".path"))?;
         symlink(binary()?, folder.path().join(".path/highwater"))?;
         fs::write(folder.path().join(".variables"), "")?;
-        let first_port = loop {
-            let first = free_port()?;
-            let mut range = (first..).take(PORTS.len());
-            if range.all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()) {
-                break first;
-            }
-        };
+        let first_port = free_ports_in_a_row(PORTS.len().try_into()?)?;
         Ok(Self {
             servers: Vec::new(),
             started: 0,

@@ -1,13 +1,12 @@
 //! `--tls --sasl`: Apache Kafka's tools and kcat get in with the files that the ready message names.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
 use compat_tests::broker::BrokerKind;
 use compat_tests::each_broker::selected_brokers;
 use compat_tests::own_tools;
-use compat_tests::process::{ManagedProcess, eventually, free_port};
+use compat_tests::process::{ManagedProcess, eventually, free_ports_in_a_row};
 
 use crate::secure_broker::{SECRET, assert_no_secret};
 use crate::support::{LIMIT, java_tool};
@@ -18,11 +17,7 @@ fn check(command: &str, arguments: impl Fn(&Path, u16) -> [String; 2]) {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let port = eventually(LIMIT, "four ports in a row", || {
-        let first = free_port().unwrap();
-        let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
-        (first + 1..first + 4).all(is_free).then_some(first)
-    });
+    let port = free_ports_in_a_row(4).unwrap();
     let mut command = own_tools::command(command).unwrap();
     // With what a properties file and a JAAS entry must escape.
     let user = format!(r#"alice:{SECRET} "\;"#);

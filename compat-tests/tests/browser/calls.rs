@@ -1,9 +1,7 @@
 //! What the console's calls cause in the brokers, where no page can show it.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpStream;
-
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
+use compat_tests::http::{HttpClient, Response};
 use compat_tests::process::{eventually, free_port};
 use serde_json::{Value, json};
 
@@ -18,38 +16,39 @@ fn with_console() -> (ClusterOptions, u16) {
     (options, port)
 }
 
-pub(crate) fn send(port: u16, method_and_path: &str, body: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    let request = format!(
-        "{method_and_path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    stream.write_all(request.as_bytes()).unwrap();
-    stream
+fn connect(port: u16) -> HttpClient {
+    let client = HttpClient::connect(("127.0.0.1", port)).unwrap();
+    client.with_header("Host", "localhost")
 }
 
-pub(crate) fn response(mut stream: TcpStream) -> String {
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    response
-}
-
-/// The body of a response with status 200.
-pub(crate) fn answer(stream: TcpStream) -> String {
-    let answer = response(stream);
-    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
-    answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+pub(crate) fn send(port: u16, route: &str, body: &str) -> Response {
+    connect(port).call(route, body).unwrap()
 }
 
 pub(crate) fn call(port: u16, name: &str, body: &Value) -> Value {
-    let sent = send(port, &format!("POST /console/{name}"), &body.to_string());
-    serde_json::from_str(&answer(sent)).unwrap()
+    let response = send(port, &format!("POST /console/{name}"), &body.to_string());
+    response.json().unwrap()
+}
+
+/// The data of the first event that a page gets.
+fn first_event(port: u16) -> String {
+    let mut client = connect(port);
+    client.begin("GET /events", Some(0)).unwrap();
+    assert_eq!(client.receive_head().unwrap().status, 200);
+    let mut received = Vec::new();
+    eventually(Cluster::PATIENCE, "an event", || {
+        received.extend(client.receive_chunk().unwrap().expect("an endless stream"));
+        let text = String::from_utf8_lossy(&received);
+        let (data, _) = text.split_once("data:")?.1.split_once('\n')?;
+        Some(data.to_owned())
+    })
 }
 
 /// The sum of the series that have all of `parts`.
 fn metric(port: u16, parts: [&str; 2]) -> f64 {
-    let page = answer(send(port, "GET /metrics", ""));
-    let lines = page.lines();
+    let page = send(port, "GET /metrics", "");
+    assert_eq!(page.status, 200, "{page:?}");
+    let lines = page.body.lines();
     let lines = lines.filter(|line| parts.iter().all(|part| line.contains(part)));
     let values = lines.map(|line| line.rsplit_once(' ').unwrap().1.parse::<f64>().unwrap());
     values.sum()
@@ -62,8 +61,12 @@ fn a_change_is_logged_and_made_although_the_browser_hangs_up() {
         cluster.create_topic("t", &[&[1, 2, 3]], &[]);
         // The write waits for this follower, so the call has no answer yet when it ends.
         cluster.pause(2).unwrap();
-        let record = json!({"topic": "t", "partition": 0, "value": "dg=="});
-        let browser = send(port, "POST /console/produce", &record.to_string());
+        let record = json!({"topic": "t", "partition": 0, "value": "dg=="}).to_string();
+        let mut browser = connect(port);
+        browser
+            .begin("POST /console/produce", Some(record.len()))
+            .unwrap();
+        browser.write(record.as_bytes()).unwrap();
         eventually(Cluster::PATIENCE, "the leader appends", || {
             (metric(port, ["kafka_log_log_logendoffset", r#"topic="t""#]) == 1.0).then_some(())
         });
@@ -116,13 +119,7 @@ fn a_controller_is_called_unreachable_while_it_hangs_and_not_after_its_return() 
             options.set_on(*id, "http.listeners", format!("127.0.0.1:{port}"))
         });
     for_highwater_cluster(&options, |cluster| {
-        let unreachable = |port| {
-            let mut lines = BufReader::new(send(port, "GET /events", ""))
-                .lines()
-                .map(Result::unwrap);
-            let first = lines.find(|line| line.starts_with("data:")).unwrap();
-            first.matches(r#""unreachable":true"#).count()
-        };
+        let unreachable = |port| first_event(port).matches(r#""unreachable":true"#).count();
         // Both followers ask the dead leader for its vote, and one of them never sends to it again.
         let active = cluster.quorum(1).unwrap().leader;
         cluster.kill(active).unwrap();

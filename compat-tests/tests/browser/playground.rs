@@ -4,6 +4,7 @@ use std::net::TcpListener;
 use std::process::Output;
 use std::time::Duration;
 
+use compat_tests::http::HttpClient;
 use compat_tests::process::free_ports_in_a_row;
 use rustix::process::Signal;
 
@@ -18,7 +19,8 @@ fn only_the_page_with_the_token_may_control_it() {
     let host = format!("127.0.0.1:{}", playground.port);
     let token = playground.token.as_str();
     let produce = r#"{"do":"produce","count":1}"#;
-    let post = |headers: &[(&str, &str)], body| playground.ask("POST", "/control", headers, body);
+    let post =
+        |headers: &[(&'static str, &str)], body| playground.ask("POST", "/control", headers, body);
     for headers in [
         vec![("Host", host.as_str())],
         vec![
@@ -36,35 +38,29 @@ fn only_the_page_with_the_token_may_control_it() {
         ],
     ] {
         let answer = post(&headers, produce);
-        assert!(answer.starts_with("HTTP/1.1 403 "), "{headers:?}: {answer}");
+        assert_eq!(answer.status, 403, "{headers:?}: {answer:?}");
     }
     let page = playground.ask("GET", "/", &[("Host", &host)], "");
-    assert!(page.starts_with("HTTP/1.1 403 "), "{page}");
+    assert_eq!(page.status, 403, "{page:?}");
     let own = [("Host", host.as_str()), ("X-Playground-Token", token)];
-    assert!(post(&own, produce).starts_with("HTTP/1.1 200 "));
+    assert_eq!(post(&own, produce).status, 200);
     for (body, status) in [
-        ("no action", "400"),
-        (r#"{"do":"kill","broker":9}"#, "409"),
-        (r#"{"do":"start","broker":1}"#, "409"),
+        ("no action", 400),
+        (r#"{"do":"kill","broker":9}"#, 409),
+        (r#"{"do":"start","broker":1}"#, 409),
     ] {
         let answer = post(&own, body);
-        assert!(
-            answer.starts_with(&format!("HTTP/1.1 {status} ")),
-            "{body}: {answer}"
-        );
+        assert_eq!(answer.status, status, "{body}: {answer:?}");
     }
     let huge = format!(r#"{{"do":"{}"}}"#, "x".repeat(10_000));
-    assert!(post(&own, &huge).starts_with("HTTP/1.1 400 "));
+    assert_eq!(post(&own, &huge).status, 400);
     // No such calls on a broker's own port.
-    let broker = std::net::TcpStream::connect(("127.0.0.1", playground.port + 8)).unwrap();
-    let mut answer = String::new();
-    std::io::Write::write_all(
-        &mut &broker,
-        b"POST /control HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n",
-    )
-    .unwrap();
-    std::io::Read::read_to_string(&mut &broker, &mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 405 "), "{answer}");
+    let broker = HttpClient::connect(("127.0.0.1", playground.port + 8)).unwrap();
+    let answer = broker
+        .with_header("Host", "x")
+        .call("POST /control", "")
+        .unwrap();
+    assert_eq!(answer.status, 405, "{answer:?}");
 }
 
 fn refused(arguments: &[&str]) -> String {
@@ -124,14 +120,14 @@ fn it_serves_the_control_api_of_a_test_cluster_to_whoever_has_the_token() {
     ];
     let call =
         |headers, name: &str, body| playground.ask("POST", &format!("/api/{name}"), headers, body);
-    let state = || playground.ask("GET", "/api/state", &headers, "");
+    let state = || playground.ask("GET", "/api/state", &headers, "").body;
     let second = r#"{"broker":2}"#;
-    assert!(call(&headers[..1], "kill_broker", second).starts_with("HTTP/1.1 403 "));
-    assert!(call(&headers, "kill_broker", second).starts_with("HTTP/1.1 200 "));
+    assert_eq!(call(&headers[..1], "kill_broker", second).status, 403);
+    assert_eq!(call(&headers, "kill_broker", second).status, 200);
     assert!(state().contains(r#""state":"stopped""#));
     // The page's own actions see the same cluster.
     playground.act(r#"{"do":"start","broker":2}"#);
     assert!(!state().contains(r#""state":"stopped""#));
-    assert!(call(&headers, "reset", "").starts_with("HTTP/1.1 200 "));
+    assert_eq!(call(&headers, "reset", "").status, 200);
     assert!(state().contains(r#""topic":"topic-2""#));
 }

@@ -10,7 +10,7 @@ use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::{Batch, Record, produce_request};
 use serde_json::{Value, json};
 
-use crate::calls::{answer, call, response, send};
+use crate::calls::{call, send};
 use crate::console::{MARKUP, SETTINGS, write};
 use crate::support::node;
 
@@ -54,7 +54,7 @@ fn with_registry(brokers: i32, test: impl Fn(Served<'_>)) {
 
 impl Served<'_> {
     fn ask(&self, request: &str, body: &str) -> Value {
-        serde_json::from_str(&answer(send(self.registry, request, body))).unwrap()
+        send(self.registry, request, body).json().unwrap()
     }
 
     fn register(&self, subject: &str, schema: Value) -> Value {
@@ -260,8 +260,8 @@ fn decoding_is_complete_within_its_limits_and_needs_read_on_the_schemas() {
             ("subject", "{}"),
             ("schema", r#"{"name": "orders-value", "version": 1}"#),
         ] {
-            let refusal = response(send(served.console, &format!("POST /console/{name}"), body));
-            assert!(refusal.starts_with("HTTP/1.1 403 "), "{refusal}");
+            let refusal = send(served.console, &format!("POST /console/{name}"), body);
+            assert_eq!(refusal.status, 403, "{refusal:?}");
         }
     });
 }
@@ -271,7 +271,7 @@ fn the_console_does_not_delete_the_registrys_topic() {
     with_registry(1, |served| {
         served.register_order(&[]);
         let topic = json!({"name": "_schemas", "id": ""}).to_string();
-        let refusal = response(send(served.console, "POST /console/delete-topic", &topic));
+        let refusal = send(served.console, "POST /console/delete-topic", &topic).body;
         assert!(refusal.contains("This topic is internal"), "{refusal}");
     });
 }

@@ -1,7 +1,5 @@
 //! Starting the playground, and a browser on it.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -9,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use compat_tests::cache::{digest, get_or_install, run, workspace_root};
 use compat_tests::highwater;
+use compat_tests::http::{HttpClient, Response};
 use compat_tests::process::{ManagedProcess, eventually, free_ports_in_a_row};
 use tempfile::TempDir;
 
@@ -83,22 +82,16 @@ impl Playground {
         &self,
         method: &str,
         path: &str,
-        headers: &[(&str, &str)],
+        headers: &[(&'static str, &str)],
         body: &str,
-    ) -> String {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).expect("connected");
-        let mut request = format!(
-            "{method} {path} HTTP/1.1\r\nContent-Length: {}\r\n",
-            body.len()
-        );
+    ) -> Response {
+        let mut client = HttpClient::connect(("127.0.0.1", self.port)).expect("connected");
         for (name, value) in headers {
-            request += &format!("{name}: {value}\r\n");
+            client = client.with_header(name, value);
         }
-        request += &format!("\r\n{body}");
-        stream.write_all(request.as_bytes()).expect("sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("answered");
-        answer
+        client
+            .call(&format!("{method} {path}"), body)
+            .expect("answered")
     }
 
     /// Has an action done.
@@ -106,7 +99,7 @@ impl Playground {
         let host = format!("127.0.0.1:{}", self.port);
         let headers = [("Host", host.as_str()), ("X-Playground-Token", &self.token)];
         let answer = self.ask("POST", "/control", &headers, action);
-        assert!(answer.starts_with("HTTP/1.1 200 "), "{action}: {answer}");
+        assert_eq!(answer.status, 200, "{action}: {answer:?}");
     }
 }
 

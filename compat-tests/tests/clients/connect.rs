@@ -1,17 +1,16 @@
 //! A source of Kafka Connect with exactly-once delivery (`clients/java/NumberSource.java`).
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::ops::Range;
 
 use compat_tests::apache_kafka;
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::clients::{Client, java_classes};
 use compat_tests::each_broker::for_each_broker_with;
+use compat_tests::http::{HttpClient, Response};
 use compat_tests::process::{ManagedProcess, free_port};
 use serde_json::json;
 
-use crate::support::{LIMIT, create_topic, until_seen};
+use crate::support::{create_topic, until_seen};
 use crate::transact::{COMMITTED, Program, UNCOMMITTED};
 
 const TOPICS: [&str; 2] = ["numbers-0", "numbers-1"];
@@ -62,15 +61,8 @@ impl Worker {
         }
     }
 
-    fn put(&self, path: &str, body: &str) -> std::io::Result<String> {
-        let mut socket = TcpStream::connect(("127.0.0.1", self.port))?;
-        socket.set_read_timeout(Some(LIMIT))?;
-        let length = body.len();
-        let headers = format!("Content-Type: application/json\r\nContent-Length: {length}");
-        socket.write_all(format!("PUT {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes())?;
-        let mut response = String::new();
-        socket.read_to_string(&mut response)?;
-        Ok(response)
+    fn put(&self, path: &str, body: &str) -> anyhow::Result<Response> {
+        HttpClient::connect(("127.0.0.1", self.port))?.call(&format!("PUT {path}"), body)
     }
 
     /// Creates or changes the connector. A worker refuses that while it starts or rebalances.
@@ -82,10 +74,9 @@ impl Worker {
             "transaction.boundary": "connector",
             "end": end,
         });
-        let refusal = || {
-            let response = self.put("/connectors/numbers/config", &config.to_string());
-            let response = response.unwrap_or_else(|error| error.to_string());
-            (!response.starts_with("HTTP/1.1 20")).then_some(response)
+        let refusal = || match self.put("/connectors/numbers/config", &config.to_string()) {
+            Ok(response) if (200..300).contains(&response.status) => None,
+            other => Some(format!("{other:?}")),
         };
         until_seen(refusal, None);
     }

@@ -1,14 +1,12 @@
 //! An authorizer that is set up wrongly lets nothing pass, and the log says what is missing.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
 use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::{code, create_topic_request, s};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::{CreateAclsRequest, CreateTopicsRequest};
 
+use crate::metrics::page::get;
 use crate::registration::small;
 use crate::support::{LONG, one, produce};
 
@@ -112,10 +110,7 @@ fn followers_without_cluster_action_say_so_and_catch_up_once_they_have_it() {
             1,
             &["Denied operation = CLUSTER_ACTION", "request = Fetch"],
         );
-        let mut http = TcpStream::connect(("127.0.0.1", port)).unwrap();
-        http.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
-        let mut page = String::new();
-        http.read_to_string(&mut page).unwrap();
+        let page = get(port, "/metrics").unwrap();
         let name = "highwater_authorizer_denials_total{resource_type=\"Cluster\"} ";
         let count = page.lines().find_map(|line| line.strip_prefix(name));
         assert!(count.is_some_and(|count| count != "0"), "{page}");

@@ -3,8 +3,6 @@
 //! All reasons but one, which needs the ISR to shrink in the instant between a commit and its judgement; the server's own
 //! tests count that.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::Duration;
 
 use compat_tests::cluster::{Cluster, Follower, HandMadeBroker, for_highwater_cluster};
@@ -12,6 +10,7 @@ use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::{Batch, code};
 
 use crate::following::{self, MIN_ISR_2, bounce_leader, followed};
+use crate::metrics::page::get;
 use crate::registration::{small, wait_until_shown};
 use crate::support::{LATEST, LONG, elect, fetch_in_epoch, offset_at, one, produce};
 
@@ -19,12 +18,7 @@ const TOPIC: &str = "refused";
 
 /// What the page of a node says of a reason.
 fn count(port: u16, reason: &str) -> u64 {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("the HTTP port");
-    stream
-        .write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-        .unwrap();
-    let mut page = String::new();
-    stream.read_to_string(&mut page).unwrap();
+    let page = get(port, "/metrics").unwrap();
     let name = format!("highwater_replication_refused_total{{reason=\"{reason}\"}} ");
     let line = page.lines().find_map(|line| line.strip_prefix(&name));
     line.unwrap_or_else(|| panic!("no {name}:\n{page}"))

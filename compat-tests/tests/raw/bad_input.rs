@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::each_broker::for_each_broker;
+use compat_tests::http;
 use compat_tests::process::free_port;
 use compat_tests::raw::frame_of;
 use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest, OffsetCommitRequest};
@@ -460,14 +461,10 @@ fn refused_input_is_counted() {
     let options = BrokerOptions::new().set("http.listeners", format!("127.0.0.1:{port}"));
     on_highwater(&options, |broker| {
         let refused = || -> u64 {
-            let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("the HTTP port");
-            stream
-                .write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-                .unwrap();
-            let mut text = String::new();
-            stream.read_to_string(&mut text).unwrap();
-            assert!(text.starts_with("HTTP/1.1 200"), "{text}");
-            let counts = text
+            let page = http::get(("127.0.0.1", port), "/metrics").unwrap();
+            assert_eq!(page.status, 200, "{page:?}");
+            let counts = page
+                .body
                 .lines()
                 .filter(|line| line.starts_with("highwater_network_refused_total{"))
                 .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok());

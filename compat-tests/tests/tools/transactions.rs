@@ -1,10 +1,9 @@
 //! kafka-transactions.sh, and the transactions of kafka-producer-perf-test.sh.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster};
+use compat_tests::http::get;
 use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::{TxnProducer, code, list_offsets_request};
 use regex::Regex;
@@ -47,14 +46,7 @@ fn assert_metrics(cluster: &Cluster, http: &str, expected: &[&str]) {
     if !cluster.is_highwater() {
         return;
     }
-    let mut stream = TcpStream::connect(http).unwrap();
-    write!(
-        stream,
-        "GET /metrics HTTP/1.1\r\nHost: {http}\r\nConnection: close\r\n\r\n"
-    )
-    .unwrap();
-    let mut text = String::new();
-    stream.read_to_string(&mut text).unwrap();
+    let text = get(http, "/metrics").unwrap().body;
     for sample in expected {
         assert!(
             text.lines().any(|line| line.ends_with(sample)),

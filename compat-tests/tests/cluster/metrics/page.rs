@@ -1,23 +1,17 @@
 //! Reading the page of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Read, Write};
-use std::net::TcpStream;
 
+use anyhow::{Result, ensure};
 use compat_tests::cluster::Cluster;
+use compat_tests::http;
 use compat_tests::process::{eventually, poll};
 
 /// The body of the answer to a GET on a port of this machine.
-pub(crate) fn get(port: u16, path: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port))?;
-    stream.set_read_timeout(Some(Cluster::PATIENCE))?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n").as_bytes())?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    match answer.find("\r\n\r\n") {
-        Some(end) if answer[..end].contains(" 200 ") => Ok(answer.split_off(end + 4)),
-        _ => Err(io::Error::other(answer)),
-    }
+pub(crate) fn get(port: u16, path: &str) -> Result<String> {
+    let response = http::get(("127.0.0.1", port), path)?;
+    ensure!(response.status == 200, "{response:?}");
+    Ok(response.body)
 }
 
 /// The values of one scrape, by the name and labels as they are written.

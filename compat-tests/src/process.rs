@@ -1,15 +1,17 @@
 //! A child process that cannot outlive the tests.
 
 use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::process::{
     Pid, Resource, Signal, WaitId, WaitIdOptions, getrlimit, kill_process, setrlimit, waitid,
 };
-pub use test_kit::wait::{POLL_INTERVAL, eventually, poll, poll_at_least_every};
+pub use test_kit::wait::{PATIENCE, POLL_INTERVAL, eventually, poll, poll_at_least_every, until};
 
 pub use crate::port::{free_port, free_ports_in_a_row};
 
@@ -151,6 +153,40 @@ impl Drop for ManagedProcess {
         self.watchdog.kill().ok();
         self.watchdog.wait().ok();
     }
+}
+
+/// Waits until `child` ends by itself.
+///
+/// # Panics
+/// When it still runs after [`PATIENCE`]. It is killed then.
+#[track_caller]
+pub fn wait_for_exit(child: &mut Child, name: &str) -> ExitStatus {
+    let Some(status) = poll(PATIENCE, || child.try_wait().expect("a child")) else {
+        child.kill().and_then(|()| child.wait()).expect("a child");
+        panic!("not within {PATIENCE:?}: the end of {name}");
+    };
+    status
+}
+
+/// The lines that a child prints, up to the end of `output`.
+///
+/// # Panics
+/// When the next line takes longer than [`PATIENCE`], or cannot be read.
+pub fn printed_lines(
+    output: impl Read + Send + 'static,
+    name: &'static str,
+) -> impl Iterator<Item = String> {
+    let (sender, lines) = mpsc::channel();
+    std::thread::spawn(move || {
+        BufReader::new(output)
+            .lines()
+            .try_for_each(|line| sender.send(line))
+    });
+    std::iter::from_fn(move || match lines.recv_timeout(PATIENCE) {
+        Ok(line) => Some(line.expect("a line of text")),
+        Err(RecvTimeoutError::Disconnected) => None,
+        Err(RecvTimeoutError::Timeout) => panic!("not within {PATIENCE:?}: a line from {name}"),
+    })
 }
 
 /// Thousands of connections need more than the usual 1,024.

@@ -1,11 +1,10 @@
 //! The console while something is wrong. `faults.js` looks at the pages.
 
-use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::highwater;
-use compat_tests::process::{eventually, free_port};
+use compat_tests::process::{eventually, free_port, printed_lines, wait_for_exit};
 use compat_tests::raw::{Connection, TxnProducer, code};
 use serde_json::Value;
 
@@ -55,8 +54,8 @@ fn every_page_says_what_each_fault_of_the_test_cluster_has_broken() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut lines = BufReader::new(cluster.stdout.take().unwrap()).lines();
-    let line = lines.next().unwrap().unwrap();
+    let mut lines = printed_lines(cluster.stdout.take().unwrap(), "the test cluster");
+    let line = lines.next().unwrap();
     let ready: Value = serde_json::from_str(&line).unwrap();
     let (first, _) = ready["bootstrap_servers"]
         .as_str()
@@ -74,5 +73,5 @@ fn every_page_says_what_each_fault_of_the_test_cluster_has_broken() {
         &["test-cluster", &line, binary.to_str().unwrap()],
     )
     .unwrap();
-    assert!(cluster.wait().unwrap().success());
+    assert!(wait_for_exit(&mut cluster, "the test cluster").success());
 }

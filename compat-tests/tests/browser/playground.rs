@@ -1,10 +1,10 @@
 //! The playground's process: who may control it, what it refuses, and that it leaves nothing behind.
 
 use std::net::TcpListener;
-use std::process::Output;
 use std::time::Duration;
 
 use compat_tests::http::HttpClient;
+use compat_tests::own_tools;
 use compat_tests::process::free_ports_in_a_row;
 use rustix::process::Signal;
 
@@ -64,14 +64,9 @@ fn only_the_page_with_the_token_may_control_it() {
 }
 
 fn refused(arguments: &[&str]) -> String {
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = command(arguments).output().unwrap();
-    assert_eq!(status.code(), Some(1), "{arguments:?}");
-    assert!(stdout.is_empty(), "{}", String::from_utf8_lossy(&stdout));
-    let sentence = String::from_utf8(stderr).unwrap();
+    let run = own_tools::output(command(arguments), b"").unwrap();
+    assert_eq!((run.status, &*run.out), (1, ""), "{arguments:?}");
+    let sentence = run.err;
     assert_eq!(sentence.lines().count(), 1, "{sentence}");
     sentence
 }

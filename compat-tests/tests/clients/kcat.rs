@@ -1,11 +1,11 @@
 //! kcat, a Debian package built on an older librdkafka.
 
-use std::io::Write;
 use std::process::{Command, Stdio};
 
 use compat_tests::broker::Broker;
 use compat_tests::clients::Client;
 use compat_tests::each_broker::for_each_broker;
+use compat_tests::own_tools;
 use compat_tests::process::eventually;
 
 use crate::support::{Batch, LIMIT, consume, create_topic, now_ms, produce, succeed, tool, unique};
@@ -18,17 +18,8 @@ fn kcat(broker: &Broker, args: &[&str]) -> Command {
 
 #[track_caller]
 fn send(broker: &Broker, args: &[&str], lines: &str) {
-    let mut child = kcat(broker, args)
-        .stdin(Stdio::piped())
-        .spawn()
-        .expect("kcat is installed");
-    child
-        .stdin
-        .take()
-        .unwrap()
-        .write_all(lines.as_bytes())
-        .unwrap();
-    assert!(child.wait().unwrap().success());
+    let run = own_tools::output(kcat(broker, args), lines.as_bytes()).expect("kcat runs");
+    assert_eq!(run.status, 0, "{run:?}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_each_cluster};
+use compat_tests::process::until;
 use compat_tests::raw::{Connection, code, s, topic_name};
 use kafka_protocol::messages::*;
 use kafka_protocol::records::RecordBatchDecoder;
@@ -78,15 +79,12 @@ impl Session {
 
     /// Follows the metadata log to its end.
     fn catch_up(&mut self) {
-        loop {
+        until("the end of the metadata log", || {
             let partition = self.fetch(&self.fetch_request());
             self.leader_epoch = partition.current_leader.leader_epoch;
             let mut records = partition.records.unwrap_or_default();
-            if partition.error_code == 0 && records.is_empty() {
-                return;
-            }
             if records.is_empty() {
-                continue;
+                return partition.error_code == 0;
             }
             for set in RecordBatchDecoder::decode_all(&mut records).unwrap() {
                 if let Some(last) = set.records.last() {
@@ -94,7 +92,8 @@ impl Session {
                     self.last_epoch = last.partition_leader_epoch;
                 }
             }
-        }
+            false
+        });
     }
 
     fn registration(&self, incarnation: u128) -> BrokerRegistrationRequest {

@@ -9,6 +9,7 @@ use std::thread::JoinHandle;
 use compat_tests::cache::client_sources;
 use compat_tests::clients::Client;
 use compat_tests::cluster::Cluster;
+use compat_tests::own_tools;
 use compat_tests::process::eventually;
 use serde_json::{Value, json};
 
@@ -26,10 +27,11 @@ fn program(cluster: &Cluster, command: &str, args: &[&str]) -> Command {
 }
 
 #[track_caller]
-fn output(mut program: Command) -> Value {
-    let output = program.stdin(Stdio::null()).output().unwrap();
-    assert!(output.status.success(), "{program:?}: {}", output.status);
-    serde_json::from_slice(&output.stdout).unwrap()
+fn output(program: Command) -> Value {
+    let line = format!("{program:?}");
+    let run = own_tools::output(program, b"").expect(&line);
+    assert_eq!(run.status, 0, "{line}: {}", run.err);
+    serde_json::from_str(&run.out).unwrap()
 }
 
 /// What librdkafka's Metadata shows: the brokers, and leader, replicas and sorted ISR of each partition.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_each_cluster};
 use compat_tests::own_tools;
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, wait_for_exit};
 use compat_tests::raw::{Batch, Record, code, list_offsets_request, produce_request};
 
 use crate::support::{LATEST, produce_all, set_topic_config};
@@ -170,7 +170,7 @@ fn create_partition_on_broker_1(cluster: &Cluster) {
 fn interrupt(mut run: Child) {
     let pid = rustix::process::Pid::from_child(&run);
     rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-    assert_eq!(run.wait().unwrap().code(), Some(130));
+    assert_eq!(wait_for_exit(&mut run, "rebalance").code(), Some(130));
 }
 
 #[test]

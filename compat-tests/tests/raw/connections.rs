@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::each_broker::for_each_broker_with;
-use compat_tests::process::eventually;
+use compat_tests::process::{PATIENCE, eventually};
 use compat_tests::raw::Batch;
 use kafka_protocol::messages::{FetchRequest, MetadataRequest};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
@@ -68,11 +68,9 @@ fn ten_thousand_connects_and_drops_leave_no_descriptors() {
             }
             drop(stream);
         }
-        eventually(
-            Duration::from_secs(30),
-            "descriptors return to the base",
-            || (descriptors(broker) <= before + 4).then_some(()),
-        );
+        eventually(PATIENCE, "descriptors return to the base", || {
+            (descriptors(broker) <= before + 4).then_some(())
+        });
         assert_serves(broker);
     });
 }
@@ -92,11 +90,11 @@ fn running_out_of_descriptors_does_not_end_accepting() {
         let open: Vec<_> = (0..100)
             .map(|_| TcpStream::connect(broker.address()).expect("the backlog takes it"))
             .collect();
-        eventually(Duration::from_secs(10), "all descriptors are used", || {
+        eventually(PATIENCE, "all descriptors are used", || {
             (descriptors(broker) as u64 >= used + 19).then_some(())
         });
         drop(open);
-        eventually(Duration::from_secs(30), "it accepts again", || {
+        eventually(PATIENCE, "it accepts again", || {
             let mut connection = connect(broker);
             connection
                 .stream()
@@ -114,11 +112,11 @@ fn idle_connections_are_closed_also_with_a_parked_request() {
     for_each_broker_with(&options, |broker| {
         create_topic(broker, "idle", 1);
         let mut parked = connect(broker);
-        let request = fetch_request("idle", vec![fetch_partition(0, 0)]).with_max_wait_ms(6000);
+        let request = fetch_request("idle", vec![fetch_partition(0, 0)]).with_max_wait_ms(600_000);
         parked.send(FETCH, &request).unwrap();
         let mut idle = connect(broker);
-        idle.call(9, &MetadataRequest::default()).unwrap();
         let began = Instant::now();
+        idle.call(9, &MetadataRequest::default()).unwrap();
         let mut byte = [0];
         // A clean end, no reset.
         assert_eq!(
@@ -166,11 +164,9 @@ fn clients_that_vanish_in_the_middle_leave_nothing() {
                 }
             }
         }
-        eventually(
-            Duration::from_secs(30),
-            "descriptors return to the base",
-            || (descriptors(broker) <= before + 4).then_some(()),
-        );
+        eventually(PATIENCE, "descriptors return to the base", || {
+            (descriptors(broker) <= before + 4).then_some(())
+        });
         assert_serves(broker);
     });
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
 use compat_tests::each_broker::selected_brokers;
-use compat_tests::process::eventually;
+use compat_tests::process::{PATIENCE, eventually};
 use compat_tests::raw::{Batch, Connection, TxnProducer};
 pub(crate) use compat_tests::raw::{
     batch_ranges, code, fetch_partition, fetch_request, group_id, list_offsets_request,
@@ -96,7 +96,7 @@ pub(crate) fn create_topic_with(
 /// Waits until each partition of a topic answers for its leader.
 pub(crate) fn wait_until_served(broker: &Broker, name: &str, partitions: i32) {
     let mut connection = connect(broker);
-    eventually(Duration::from_secs(30), "the topic is served", || {
+    eventually(PATIENCE, "the topic is served", || {
         (0..partitions)
             .all(|p| list_offsets(&mut connection, name, p, -1).error_code == code::NONE)
             .then_some(())
@@ -117,7 +117,7 @@ pub(crate) fn delete_topic(broker: &Broker, name: &str) {
         code::NONE,
         "delete {name}: {reply:?}"
     );
-    eventually(Duration::from_secs(30), "the topic is gone", || {
+    eventually(PATIENCE, "the topic is gone", || {
         let found = list_offsets(&mut connection, name, 0, -1).error_code;
         (found == code::UNKNOWN_TOPIC_OR_PARTITION).then_some(())
     });
@@ -263,7 +263,7 @@ pub(crate) fn new_producer(connection: &mut Connection) -> (i64, i16) {
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
     // Apache Kafka says "loading" until its first block of ids has come.
-    eventually(Duration::from_secs(30), "a producer id", || {
+    eventually(PATIENCE, "a producer id", || {
         let reply = connection.call(4, &request).unwrap();
         (reply.error_code == code::NONE).then_some((reply.producer_id.0, reply.producer_epoch))
     })

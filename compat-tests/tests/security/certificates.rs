@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
 use compat_tests::each_broker::{for_each_broker_with, selected_brokers, turn};
 use compat_tests::own_tools;
-use compat_tests::process::free_port;
+use compat_tests::process::{PATIENCE, free_port, poll};
 use compat_tests::security::stores::{STORE_PASSWORD, path};
 use tempfile::TempDir;
 
@@ -76,12 +76,18 @@ impl Folder {
             .spawn()
             .unwrap();
         let request = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0, 0];
-        let mut reply = [0; 8];
-        let is_served = client.stdin.take().unwrap().write_all(&request).is_ok()
-            && client.stdout.take().unwrap().read_exact(&mut reply).is_ok();
+        let (mut input, mut output) = (client.stdin.take().unwrap(), client.stdout.take().unwrap());
+        let exchange = std::thread::spawn(move || {
+            let mut reply = [0; 8];
+            input.write_all(&request).is_ok()
+                && output.read_exact(&mut reply).is_ok()
+                && reply[7] == 7
+        });
+        let ended = poll(PATIENCE, || exchange.is_finished().then_some(()));
         client.kill().unwrap();
         client.wait().unwrap();
-        is_served && reply[7] == 7
+        assert!(ended.is_some(), "{name} is neither served nor refused");
+        exchange.join().unwrap()
     }
 
     /// What Highwater's `topics --list` prints with the key store of two keys. There are no topics, so it is an error.
@@ -315,8 +321,9 @@ fn java_s_default_trust_store_counts_where_the_settings_name_none() {
                 "--command-config",
                 &file,
             ]);
-            let output = tool.env("KAFKA_OPTS", &trusting).output().unwrap();
-            assert_eq!(output.status.success(), is_trusted, "{output:?}");
+            tool.env("KAFKA_OPTS", &trusting);
+            let output = own_tools::output(tool, b"").unwrap();
+            assert_eq!(output.status == 0, is_trusted, "{output:?}");
         }
     });
 }

@@ -58,31 +58,22 @@ fn lines_become_records_alike() {
             let printed = both(cluster, "console-consumer", &read).same_lines();
             assert_eq!(printed.len(), 21, "{printed:?}");
         }
-        let read = |topic: &str, partition: &str| {
-            let args = [
-                "--topic",
-                topic,
-                "--partition",
-                partition,
-                "--from-beginning",
-            ];
-            let args = [&args[..], &["--timeout-ms", "3000"], EVERYTHING].concat();
-            ours(cluster, "console-consumer", &args)
-        };
         // Keys are hashed alike; what has none goes anywhere.
         let keyed = |partition: &str, topic: &str| -> Vec<String> {
-            let text = read(topic, partition);
-            let values = text.lines().filter(|line| line.contains("\tk1\t"));
+            let all = ["--topic", topic, "--from-beginning", "--max-messages", "21"];
+            let text = ours(cluster, "console-consumer", &[&all, EVERYTHING].concat());
+            let place = format!("Partition:{partition}\t");
+            let values = text
+                .lines()
+                .filter(|line| line.contains(&place) && line.contains("\tk1\t"));
             values
                 .map(|line| line.split("\tk1\t").last().unwrap_or_default().to_owned())
                 .collect()
         };
-        for partition in ["0", "1"] {
-            assert_eq!(
-                keyed(partition, "con-viajava"),
-                keyed(partition, "con-viaours")
-            );
-        }
+        let [via_java, via_ours] = ["con-viajava", "con-viaours"]
+            .map(|topic| ["0", "1"].map(|partition| keyed(partition, topic)));
+        assert_eq!(via_java, via_ours);
+        assert_eq!(via_ours.concat().len(), 7);
         let explicit = ["--command-property", "enable.idempotence=true"];
         for acks in ["0", "1"] {
             let args = [&to[..], &explicit, &["--request-required-acks", acks]].concat();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use compat_tests::cluster::{Cluster, for_each_shared_cluster};
 use compat_tests::own_tools;
-use compat_tests::process::poll;
+use compat_tests::process::{poll, wait_for_exit};
 use tempfile::NamedTempFile;
 
 use super::frame::{Both, both, ours};
@@ -65,7 +65,7 @@ impl Member {
         let id = self.child.id().to_string();
         let status = Command::new("kill").args(["-s", "INT", &id]).status();
         assert!(status.unwrap().success());
-        self.child.wait().unwrap();
+        wait_for_exit(&mut self.child, "the consumer");
     }
 }
 

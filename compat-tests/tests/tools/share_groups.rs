@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use compat_tests::cluster::{Cluster, for_each_shared_cluster};
 use compat_tests::own_tools;
-use compat_tests::process::poll;
+use compat_tests::process::{poll, wait_for_exit};
 
 use super::consumer_protocol::{PATIENCE, call, lines_of, words};
 use super::frame::{both_plain, file_of, ours, path};
@@ -105,7 +105,7 @@ fn records_are_shared_and_groups_are_shown_and_changed_alike() {
         command
             .args(words(&args))
             .args(["--max-messages", "1", "--timeout-ms", "120000"]);
-        let member = command
+        let mut member = command
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
@@ -135,6 +135,7 @@ fn records_are_shared_and_groups_are_shown_and_changed_alike() {
                 .contains("Error: ")
         );
         produce(cluster, "sg-t", &["g"]);
+        wait_for_exit(&mut member, "the share consumer");
         assert_eq!(member.wait_with_output().unwrap().stdout, b"value g\n");
 
         let plan = file_of("sg-t,0,1\nsg-t,2,99\n");

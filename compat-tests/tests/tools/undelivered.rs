@@ -1,12 +1,13 @@
 //! Records for a partition that nobody can write to: they are given up in time, with Kafka's words.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster};
 use compat_tests::golden::Golden;
 use compat_tests::java_tools::{self, ToolRun, blank};
 use compat_tests::own_tools;
+use compat_tests::process::{printed_lines, wait_for_exit};
 
 use super::frame::{both, both_plain, both_recorded_via, ours};
 use super::recorded::recorded;
@@ -176,21 +177,23 @@ fn after_what_was_given_up_the_rest_is_sent() {
             .spawn()
             .unwrap();
         let mut input = child.stdin.take().unwrap();
-        let mut errors = BufReader::new(child.stderr.take().unwrap()).lines();
+        let mut errors = printed_lines(child.stderr.take().unwrap(), "the producer");
         for line in ["first\n", "second\n"] {
             input.write_all(line.as_bytes()).unwrap();
-            let told = errors.next().unwrap().unwrap();
+            let told = errors.next().unwrap();
             assert!(told.contains("Expiring 1 record(s) for lost-0:"), "{told}");
         }
         cluster.start_again(3).unwrap();
         cluster.wait_for_partition("lost", 0, "3 leads", |view| view.leader == 3);
         input.write_all(b"third\nfourth\n").unwrap();
         drop(input);
-        assert!(child.wait().unwrap().success());
-        let rest: Vec<_> = errors.map(Result::unwrap).collect();
+        assert!(wait_for_exit(&mut child, "the producer").success());
+        let rest: Vec<_> = errors.collect();
         assert_eq!(rest, [""; 0]);
         let read = ["--topic", "lost", "--from-beginning", "--partition", "0"];
-        let read = [&read[..], &["--timeout-ms", "3000"]].concat();
+        let read = [&read[..], &["--max-messages", "2"]].concat();
         assert_eq!(ours(cluster, "console-consumer", &read), "third\nfourth\n");
+        let end = ours(cluster, "get-offsets", &["--topic-partitions", "lost:0"]);
+        assert_eq!(end, "lost:0:2\n");
     });
 }

@@ -64,7 +64,7 @@ fn promtool_reads_the_text_format_through_gzip() {
         cluster.create_topic("orders", &[&[1]], &[]);
         commit(cluster, &outsider(GROUP), "orders", &[0], 0);
         let script = format!(
-            "curl -sSf -H 'Accept: text/plain;version=0.0.4' -H 'Accept-Encoding: gzip' 127.0.0.1:{}/metrics \
+            "curl -sSf -m 120 -H 'Accept: text/plain;version=0.0.4' -H 'Accept-Encoding: gzip' 127.0.0.1:{}/metrics \
              | gunzip | tee /dev/fd/3 | promtool check metrics",
             ports[&1]
         );

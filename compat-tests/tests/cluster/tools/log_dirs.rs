@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use compat_tests::cluster::{Cluster, for_each_shared_cluster};
 use compat_tests::java_tools::command;
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, poll};
 use serde_json::Value;
 
 use super::tool;
@@ -128,21 +128,13 @@ fn replica_verification_finds_no_difference() {
         });
         let wanted = "max lag is 0 for partition verified-0 at offset 20 among 1 partitions";
         let mut said = Vec::new();
-        let found = loop {
-            match lines.recv_timeout(Cluster::PATIENCE) {
-                Ok(line) => {
-                    let found = line.ends_with(wanted);
-                    said.push(line);
-                    if found {
-                        break true;
-                    }
-                }
-                Err(_) => break false,
-            }
-        };
+        let found = poll(Cluster::PATIENCE, || {
+            said.extend(lines.try_iter());
+            said.iter().position(|line| line.ends_with(wanted))
+        });
         child.kill().unwrap();
         child.wait().unwrap();
-        assert!(found, "{said:#?}");
+        assert!(found.is_some(), "{wanted} is not in {said:#?}");
         assert!(
             said.iter()
                 .any(|line| line.ends_with("verification process is started")),

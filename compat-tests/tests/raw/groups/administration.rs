@@ -84,7 +84,7 @@ fn groups_are_described_listed_and_deleted() {
             (code::NONE, Some(code::NONE))
         );
         assert_eq!(committed(&mut connection, group, topic), -1);
-        eventually(Duration::from_secs(10), "the group is deleted", || {
+        eventually(PATIENCE, "the group is deleted", || {
             let found = delete(&mut connection, group);
             [code::NONE, code::GROUP_ID_NOT_FOUND]
                 .contains(&found)

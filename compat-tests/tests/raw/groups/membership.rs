@@ -18,7 +18,7 @@ fn version_0_takes_the_session_time_out_for_the_rebalance() {
         let member = joined.member_id.to_string();
         sync(&mut first, group, &member, 1, &[(&member, b"x")]);
         second.send(0, &request("")).unwrap();
-        eventually(Duration::from_secs(10), "the rebalance is told", || {
+        eventually(PATIENCE, "the rebalance is told", || {
             (heartbeat(&mut first, group, &member, 1) == code::REBALANCE_IN_PROGRESS).then_some(())
         });
         first.send(0, &request(&member)).unwrap();
@@ -101,7 +101,7 @@ fn pair(broker: &Broker, group: &str) -> [(Connection, String, JoinGroupResponse
     let mut second = connect(broker);
     let two = take_member_id(&mut second, group);
     second.send(JOIN, &join_request(group, &two)).unwrap();
-    eventually(Duration::from_secs(10), "the rebalance is told", || {
+    eventually(PATIENCE, "the rebalance is told", || {
         (heartbeat(&mut first, group, &one, 1) == code::REBALANCE_IN_PROGRESS).then_some(())
     });
     first.send(JOIN, &join_request(group, &one)).unwrap();
@@ -164,7 +164,7 @@ fn leaving_while_others_wait_finishes_the_join() {
         let mut second = connect(broker);
         let two = take_member_id(&mut second, group);
         second.send(JOIN, &join_request(group, &two)).unwrap();
-        eventually(Duration::from_secs(10), "the rebalance is told", || {
+        eventually(PATIENCE, "the rebalance is told", || {
             (heartbeat(&mut first, group, &one, 1) == code::REBALANCE_IN_PROGRESS).then_some(())
         });
         assert_eq!(state(&mut first, group).0, "PreparingRebalance");
@@ -203,11 +203,9 @@ fn silent_member_is_removed_and_the_others_go_on() {
             code::NONE
         );
         sync(&mut first, group, &one, 1, &[(&one, b"x")]);
-        eventually(
-            Duration::from_secs(20),
-            "the silent member is removed",
-            || (state(&mut connect(broker), group).0 == "Empty").then_some(()),
-        );
+        eventually(PATIENCE, "the silent member is removed", || {
+            (state(&mut connect(broker), group).0 == "Empty").then_some(())
+        });
         assert_eq!(
             heartbeat(&mut first, group, &one, 1),
             code::UNKNOWN_MEMBER_ID
@@ -215,22 +213,18 @@ fn silent_member_is_removed_and_the_others_go_on() {
         // A member id that was handed out and never used is forgotten too.
         let pending = first.call(JOIN, &short("")).unwrap();
         assert_eq!(pending.error_code, code::MEMBER_ID_REQUIRED);
-        eventually(
-            Duration::from_secs(20),
-            "the pending member is forgotten",
-            || {
-                let code = first
-                    .call(JOIN, &short(&pending.member_id))
-                    .unwrap()
-                    .error_code;
-                // Each try within the time joins: leave again and wait longer than it.
-                if code == code::NONE {
-                    leave(&mut first, group, &pending.member_id);
-                    std::thread::sleep(Duration::from_millis(200));
-                }
-                (code == code::UNKNOWN_MEMBER_ID).then_some(())
-            },
-        );
+        eventually(PATIENCE, "the pending member is forgotten", || {
+            let code = first
+                .call(JOIN, &short(&pending.member_id))
+                .unwrap()
+                .error_code;
+            // Each try within the time joins: leave again and wait longer than it.
+            if code == code::NONE {
+                leave(&mut first, group, &pending.member_id);
+                std::thread::sleep(Duration::from_millis(200));
+            }
+            (code == code::UNKNOWN_MEMBER_ID).then_some(())
+        });
     });
 }
 
@@ -252,15 +246,11 @@ fn abandoned_joins_cost_no_memory() {
         let before = crate::process::resident_bytes(broker);
         abandon(5000);
         let mut connection = connect(broker);
-        eventually(
-            Duration::from_secs(30),
-            "the group is forgotten or empty",
-            || {
-                ["Dead", "Empty"]
-                    .contains(&state(&mut connection, group).0.as_str())
-                    .then_some(())
-            },
-        );
+        eventually(PATIENCE, "the group is forgotten or empty", || {
+            ["Dead", "Empty"]
+                .contains(&state(&mut connection, group).0.as_str())
+                .then_some(())
+        });
         let grown = crate::process::resident_bytes(broker).saturating_sub(before);
         assert!(
             grown < 16 << 20,

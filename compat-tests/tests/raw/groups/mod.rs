@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::each_broker::{for_each_broker, for_each_broker_with};
-use compat_tests::process::eventually;
+use compat_tests::process::{PATIENCE, eventually};
 use compat_tests::raw::Connection;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;

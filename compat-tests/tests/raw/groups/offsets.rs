@@ -206,7 +206,7 @@ fn offsets_of_a_deleted_topic_are_gone() {
         assert_eq!(committed(&mut connection, group, topic), 7);
         delete_topic(broker, topic);
         create_topic(broker, topic, 1);
-        eventually(Duration::from_secs(20), "the commit is dropped", || {
+        eventually(PATIENCE, "the commit is dropped", || {
             (committed(&mut connection, group, topic) == -1).then_some(())
         });
     });

@@ -82,7 +82,7 @@ fn counts_that_cannot_be_are_refused_and_siblings_created() {
             new_topic("topics-defaults", -1, -1),
             code::NONE,
         );
-        let made = eventually(Duration::from_secs(10), "the topic", || {
+        let made = eventually(PATIENCE, "the topic", || {
             let found = metadata(&mut connection, "topics-defaults");
             (found.error_code == code::NONE).then_some(found)
         });

@@ -52,10 +52,10 @@ fn metadata_creates_only_when_allowed() {
             // Highwater waits that long for the topic.
             assert_eq!(first, code::NONE);
         }
-        eventually(Duration::from_secs(10), "the topic is created", || {
+        eventually(PATIENCE, "the topic is created", || {
             (ask(&mut connection, "topics-auto", true) == code::NONE).then_some(())
         });
-        eventually(Duration::from_secs(10), "the topic takes records", || {
+        eventually(PATIENCE, "the topic takes records", || {
             let reply = produce(&mut connection, "topics-auto", 0, batch(1).encode());
             (reply.error_code == code::NONE).then_some(())
         });
@@ -85,7 +85,7 @@ fn too_few_brokers_for_automatic_creation_fail_that_topic_alone() {
             codes.sort_unstable();
             codes
         };
-        eventually(Duration::from_secs(10), "the other topic is served", || {
+        eventually(PATIENCE, "the other topic is served", || {
             (ask()[0] == code::NONE).then_some(())
         });
         for _ in 0..3 {

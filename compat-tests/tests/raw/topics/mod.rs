@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use compat_tests::broker::BrokerOptions;
 use compat_tests::each_broker::{for_each_broker, for_each_broker_with};
-use compat_tests::process::{eventually, free_port};
+use compat_tests::process::{PATIENCE, eventually, free_port};
 use compat_tests::raw::Connection;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,

@@ -99,7 +99,7 @@ fn incremental_changes_are_atomic_and_know_lists() {
             connection.call(1, &request).unwrap().responses[0].error_code
         };
         let expect = |connection: &mut Connection, key: &str, value: &str, source: i8| {
-            eventually(Duration::from_secs(10), &format!("{key}={value}"), || {
+            eventually(PATIENCE, &format!("{key}={value}"), || {
                 let found = describe_one(connection, topic, key);
                 (found == (Some(value.to_owned()), source)).then_some(())
             });
@@ -163,7 +163,7 @@ fn changed_size_limit_acts_at_once() {
             connection.call(1, &request).unwrap().responses[0].error_code,
             code::NONE
         );
-        eventually(Duration::from_secs(10), "the limit acts", || {
+        eventually(PATIENCE, "the limit acts", || {
             let found = produce(&mut connection, topic, 0, large()).error_code;
             (found == code::MESSAGE_TOO_LARGE).then_some(())
         });

@@ -38,6 +38,8 @@ struct State {
     high_watermark: i64,
     /// Where followers asked, without repetitions.
     asked: Vec<Follower>,
+    /// How often they asked.
+    fetches: usize,
     /// Requests that could not be answered.
     troubles: Vec<String>,
     ended: bool,
@@ -63,6 +65,7 @@ impl HandMadeLeader {
             log: LeaderLog::of(&[]),
             high_watermark: 0,
             asked: Vec::new(),
+            fetches: 0,
             troubles: Vec::new(),
             ended: false,
         }));
@@ -107,6 +110,12 @@ impl HandMadeLeader {
     #[must_use]
     pub fn asked(&self) -> Vec<Follower> {
         lock(&self.state).asked.clone()
+    }
+
+    /// How often followers that know its epoch have asked, in all epochs.
+    #[must_use]
+    pub fn fetches(&self) -> usize {
+        lock(&self.state).fetches
     }
 
     /// Requests that could not be answered.
@@ -222,6 +231,7 @@ fn answer(state: &mut State, follower: Follower, limit: usize) -> PartitionData 
     if follower.leader_epoch > state.leader_epoch {
         return refuse(code::UNKNOWN_LEADER_EPOCH);
     }
+    state.fetches += 1;
     if state.asked.last() != Some(&follower) {
         state.asked.push(follower);
     }

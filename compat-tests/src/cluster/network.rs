@@ -40,6 +40,9 @@ struct State {
     deaths: BTreeMap<i32, u32>,
     /// The directions that were cut when their sender died, each with the number of its earlier deaths.
     cut_at_death: BTreeSet<(Direction, u32)>,
+    /// Whether a cut link has ever held something back.
+    #[cfg(test)]
+    has_held_back: bool,
     ended: bool,
 }
 
@@ -86,6 +89,10 @@ impl Shared {
                 return Some((directions.first().map(link).unwrap_or_default(), waited));
             }
             waited = true;
+            #[cfg(test)]
+            {
+                state.has_held_back = true;
+            }
             state = self
                 .changed
                 .wait(state)
@@ -298,6 +305,7 @@ impl Pipe {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::process::{PATIENCE, until};
 
     /// An echoing server, and a proxy in front of it of which we are node 1 and it is node 2.
     fn echo() -> (Network, TcpStream) {
@@ -323,15 +331,25 @@ mod tests {
         client.write_all(word).unwrap();
     }
 
-    fn hears(client: &mut TcpStream, word: &[u8; 4], patience: Duration) -> bool {
-        client.set_read_timeout(Some(patience)).unwrap();
+    fn hears(client: &mut TcpStream, word: &[u8; 4]) -> bool {
+        client.set_read_timeout(Some(PATIENCE)).unwrap();
         let mut heard = [0; 4];
         let read = client.read_exact(&mut heard);
         read.is_ok() && heard == *word
     }
 
-    const LONG: Duration = Duration::from_secs(20);
-    const SHORT: Duration = Duration::from_millis(100);
+    #[track_caller]
+    fn assert_held_back(network: &Network, client: &TcpStream) {
+        until("the proxy holds something back", || {
+            network.shared.lock().has_held_back
+        });
+        client.set_nonblocking(true).unwrap();
+        assert_eq!(
+            client.peek(&mut [0]).unwrap_err().kind(),
+            io::ErrorKind::WouldBlock
+        );
+        client.set_nonblocking(false).unwrap();
+    }
 
     #[test]
     fn bytes_on_a_cut_link_arrive_when_it_is_whole_again() {
@@ -342,12 +360,12 @@ mod tests {
         ] {
             let (network, mut client) = echo();
             say(&mut client, b"one ");
-            assert!(hears(&mut client, b"one ", LONG));
+            assert!(hears(&mut client, b"one "));
             cut(&network);
             say(&mut client, b"two ");
-            assert!(!hears(&mut client, b"two ", SHORT));
+            assert_held_back(&network, &client);
             network.heal();
-            assert!(hears(&mut client, b"two ", LONG));
+            assert!(hears(&mut client, b"two "));
         }
     }
 
@@ -355,13 +373,13 @@ mod tests {
     fn what_a_node_sent_over_a_cut_link_before_it_died_does_not_arrive() {
         let (network, mut client) = echo();
         say(&mut client, b"one ");
-        assert!(hears(&mut client, b"one ", LONG));
+        assert!(hears(&mut client, b"one "));
         network.cut_one_way(2, 1);
         say(&mut client, b"two ");
-        assert!(!hears(&mut client, b"two ", SHORT));
+        assert_held_back(&network, &client);
         network.set_process(2, None);
         network.heal();
-        assert!(!hears(&mut client, b"two ", LONG), "a dead node answered");
+        assert!(!hears(&mut client, b"two "), "a dead node answered");
         assert_eq!(
             client.read(&mut [0]).unwrap(),
             0,
@@ -373,13 +391,13 @@ mod tests {
     fn a_dead_nodes_bytes_do_not_arrive_even_if_the_proxy_reads_them_late() {
         let (network, mut client) = echo();
         say(&mut client, b"one ");
-        assert!(hears(&mut client, b"one ", LONG));
+        assert!(hears(&mut client, b"one "));
         network.cut_one_way(2, 1);
         network.set_process(2, None);
         network.heal();
         // The connection may be closed already.
         client.write_all(b"two ").ok();
-        assert!(!hears(&mut client, b"two ", LONG), "a dead node answered");
+        assert!(!hears(&mut client, b"two "), "a dead node answered");
     }
 
     #[test]
@@ -388,7 +406,7 @@ mod tests {
         network.cut(1, 3);
         network.cut(2, 3);
         say(&mut client, b"word");
-        assert!(hears(&mut client, b"word", LONG));
+        assert!(hears(&mut client, b"word"));
     }
 
     #[test]
@@ -397,9 +415,9 @@ mod tests {
         network.cut(1, 2);
         let mut late = TcpStream::connect(client.peer_addr().unwrap()).unwrap();
         say(&mut late, b"late");
-        assert!(!hears(&mut late, b"late", SHORT));
+        assert_held_back(&network, &late);
         network.heal();
-        assert!(hears(&mut late, b"late", LONG));
+        assert!(hears(&mut late, b"late"));
     }
 
     #[test]
@@ -407,7 +425,7 @@ mod tests {
         let (_network, mut client) = echo();
         say(&mut client, b"last");
         client.shutdown(Shutdown::Write).unwrap();
-        assert!(hears(&mut client, b"last", LONG));
+        assert!(hears(&mut client, b"last"));
         assert_eq!(client.read(&mut [0]).unwrap(), 0);
     }
 }

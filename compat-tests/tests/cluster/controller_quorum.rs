@@ -8,7 +8,7 @@ use std::time::Duration;
 use compat_tests::cluster::{
     Cluster, ClusterOptions, Shape, for_each_cluster, for_highwater_cluster,
 };
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{
     Batch, Connection, ShareSession, code, create_topic_request, fetch_partition, fetch_request,
     topic_name,
@@ -82,7 +82,14 @@ fn without_a_controller_brokers_serve_what_they_lead_and_change_nothing() {
         assert_eq!(produce_all(&mut connection, topic, "0"), 0);
         cluster.kill(3001).unwrap();
         // Past the session: the broker cannot know whether others lead by now.
-        std::thread::sleep(SESSION + Duration::from_secs(2));
+        if cluster.is_highwater() {
+            until("the broker's session ends", || {
+                offset_at(&mut connection, topic, LATEST).0 == code::NOT_LEADER_OR_FOLLOWER
+            });
+        } else {
+            // Apache Kafka gives no sign of it.
+            std::thread::sleep(SESSION + Duration::from_secs(2));
+        }
         for offset in 1..4 {
             let value = offset.to_string();
             assert_eq!(produce_all(&mut connection, topic, &value), offset);

@@ -1,26 +1,26 @@
 //! Dead letters that have to wait for their topic's leader.
 
-use std::thread::sleep;
-use std::time::Duration;
-
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
 use compat_tests::raw::{Acknowledgement, ShareSession, code};
 
+use crate::metrics::page::{WAITING, expect};
+use crate::metrics::with_http;
 use crate::share_consumer::Consumer;
 use crate::support::{offset_at, produce_all};
 
 const LATEST: i64 = -1;
-/// Several of the broker's attempts to write a letter. On a slower machine the test only misses a second letter.
-const SOME_ATTEMPTS: Duration = Duration::from_secs(1);
 
 /// The first member's release lets the share partition end, and only the second's gives the record up. The ended
 /// partition must leave the letter to its successor, which does not know of it.
 #[test]
 fn a_record_that_is_given_up_after_its_share_partition_has_ended_gets_one_letter() {
+    // Without followers, only the share partition waits for records.
     let options = ClusterOptions::new()
-        .set("offsets.topic.replication.factor", 2)
-        .set("share.coordinator.state.topic.replication.factor", 2);
+        .set("offsets.topic.replication.factor", 1)
+        .set("share.coordinator.state.topic.replication.factor", 1);
+    let (options, ports) = with_http(options, &[1]);
+    let wait_for = |metric, value| expect(&[ports[&1]], metric, &[], &[value]);
     for_highwater_cluster(&options, |cluster| {
         let takes_letters = [("errors.deadletterqueue.group.enable", "true")];
         cluster.create_topic("dlq.jobs", &[&[2]], &takes_letters);
@@ -41,8 +41,11 @@ fn a_record_that_is_given_up_after_its_share_partition_has_ended_gets_one_letter
         ShareSession::new("g", "a")
             .fetch(&mut holder.leader, &partitions, &[])
             .unwrap();
+        wait_for(WAITING, 1.0);
         drop(holder);
-        sleep(SOME_ATTEMPTS);
+        wait_for("highwater_share_records_over_limit_total", 1.0);
+        // Nothing is left of the ended partition that could write a letter later.
+        wait_for(WAITING, 0.0);
 
         let mut connection = cluster.connect(1).unwrap();
         let mut next = ShareSession::new("g", "next");
@@ -54,7 +57,7 @@ fn a_record_that_is_given_up_after_its_share_partition_has_ended_gets_one_letter
             next.fetch(&mut connection, &partitions, &[]).unwrap();
             (letters().1 > 0).then_some(())
         });
-        sleep(SOME_ATTEMPTS);
+        wait_for("highwater_share_dead_letters_waiting", 0.0);
         assert_eq!(letters(), (code::NONE, 1));
     });
 }

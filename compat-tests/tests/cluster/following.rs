@@ -393,7 +393,13 @@ fn follower_one_batch_behind_and_one_that_is_silent_with_nothing_to_fetch_stay_i
         assert_eq!(cluster.partition(1, TOPIC, 0).unwrap().isr, [1, 101]);
         replica.follow();
         assert_eq!(replica.follow().records.unwrap_or_default().len(), 0);
-        std::thread::sleep(2 * LAG);
+        // It leaves the ISRs of topics in which it lags, so the leader has twice looked for followers to remove.
+        for lagging in ["lagging-1", "lagging-2"] {
+            cluster.create_topic(lagging, &[&[1, 101]], MIN_ISR_2);
+            let reply = produce(&mut producer, lagging, 1, LONG, one("not fetched"));
+            assert_eq!(reply.error_code, code::NONE);
+            cluster.wait_for_leader_and_isr(lagging, 0, 1, &[1]);
+        }
         assert_eq!(cluster.partition(1, TOPIC, 0).unwrap().isr, [1, 101]);
         let version_of_isr = cluster.partition(1, TOPIC, 0).unwrap().leader_epoch;
         assert_eq!(version_of_isr, 0);

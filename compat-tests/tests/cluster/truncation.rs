@@ -3,7 +3,7 @@
 use compat_tests::cluster::{
     Cluster, Follower, HandMadeBroker, HandMadeLeader, LeaderLog, for_each_cluster,
 };
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{Batch, code};
 
 use crate::registration::{small, wait_until_shown};
@@ -67,6 +67,15 @@ impl<'a> Pair<'a> {
         let found = epochs_of_batches(self.cluster, 1, TOPIC, log.end_offset());
         assert_eq!(found, log.epochs_of_batches());
         assert_eq!(self.leader.troubles(), [] as [String; 0]);
+    }
+
+    /// Waits for three more fetches. Each shows what broker 1 has made of the answer before it.
+    #[track_caller]
+    fn wait_for_fetches(&self) {
+        let before = self.leader.fetches();
+        until("broker 1 asks again", || {
+            self.leader.fetches() >= before + 3
+        });
     }
 
     /// Where broker 1 asked in the present epoch.
@@ -183,14 +192,9 @@ fn batches_of_an_epoch_after_the_one_that_was_asked_for_are_not_taken() {
             pair.asked().contains(&(5, 0)).then_some(())
         });
         // It asks for the rest again and again, and takes none of it.
-        for _ in 0..10 {
-            std::thread::sleep(std::time::Duration::from_millis(100));
-            assert!(
-                pair.asked().iter().all(|&(offset, _)| offset <= 5),
-                "{:?}",
-                pair.asked()
-            );
-        }
+        pair.wait_for_fetches();
+        let asked = pair.asked();
+        assert!(asked.iter().all(|&(offset, _)| offset <= 5), "{asked:?}");
         let right = LeaderLog::of(&[(0, 8)]);
         pair.leader.lead(0, right.clone());
         pair.wait_until_equal(&right);
@@ -227,10 +231,7 @@ fn corrupt_batch_is_not_taken_and_the_follower_asks_again() {
         pair.wait_until_equal(&log);
         let good = LeaderLog::of(&[(0, 6)]);
         pair.leader.lead(0, good.clone().with_corrupt_batch_at(3));
-        eventually(Cluster::PATIENCE, "it asks", || {
-            (!pair.asked().is_empty()).then_some(())
-        });
-        std::thread::sleep(std::time::Duration::from_secs(2));
+        pair.wait_for_fetches();
         assert!(
             pair.asked().iter().all(|&(offset, _)| offset == 3),
             "{:?}",

@@ -1,9 +1,9 @@
 //! Requests that wait at their leader: what becomes of them when it changes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use compat_tests::cluster::{Cluster, Follower, for_each_cluster};
-use compat_tests::process::eventually;
+use compat_tests::cluster::{Cluster, ClusterOptions, Follower, for_each_cluster};
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{code, produce_request, topic_name};
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
@@ -12,9 +12,12 @@ use kafka_protocol::messages::delete_records_request::{
 use uuid::Uuid;
 
 use crate::following::{self, MIN_ISR_2, Replica, bounce_leader, followed};
+use crate::metrics::page::{Page, WAITING, expect};
+use crate::metrics::with_http;
 use crate::registration::small;
 use crate::support::{LONG, elect_preferred, one, produce, reassign};
 
+const ERRORS: &str = "kafka_network_requestmetrics_errors_total";
 const FETCH: i16 = 17;
 /// Where a follower stands that has the first record.
 const HAS_ONE: Follower = Follower {
@@ -22,6 +25,16 @@ const HAS_ONE: Follower = Follower {
     fetch_offset: 1,
     last_fetched_epoch: 0,
 };
+
+/// Longer than any test.
+const NEVER_MS: i32 = 3_600_000;
+/// Apache Kafka gives no sign that a request has begun to wait, so it gets this time for it.
+const KAFKA_BEGINS_TO_WAIT: Duration = Duration::from_millis(500);
+
+/// A follower stays in the ISR however long the test keeps it from fetching.
+fn options() -> ClusterOptions {
+    small().set("replica.lag.time.max.ms", NEVER_MS)
+}
 
 /// Fetches the only record of a topic as its follower, until the leader knows that it is committed.
 #[track_caller]
@@ -55,7 +68,7 @@ fn lead_elsewhere(cluster: &Cluster, topic: &str) {
 
 #[test]
 fn what_was_committed_is_not_judged_again_while_others_of_the_request_are_waited_for() {
-    for_each_cluster(&small(), |cluster| {
+    for_each_cluster(&options(), |cluster| {
         let (slow, quick) = (following::TOPIC, "quick");
         let mut replica = followed(cluster, &[101], MIN_ISR_2).remove(0);
         let id = cluster.create_topic(quick, &[&[1, 101]], MIN_ISR_2);
@@ -86,7 +99,8 @@ fn what_was_committed_is_not_judged_again_while_others_of_the_request_are_waited
 
 #[test]
 fn what_was_deleted_everywhere_is_not_judged_again_while_others_of_the_request_are_waited_for() {
-    for_each_cluster(&small(), |cluster| {
+    let (options, ports) = with_http(options(), &[1]);
+    for_each_cluster(&options, |cluster| {
         let (slow, quick) = (following::TOPIC, "quick");
         let mut replica = followed(cluster, &[101], MIN_ISR_2).remove(0);
         let id = cluster.create_topic(quick, &[&[1, 101]], MIN_ISR_2);
@@ -98,7 +112,7 @@ fn what_was_deleted_everywhere_is_not_judged_again_while_others_of_the_request_a
         copy(cluster, &replica, id);
         replica.follow();
         replica.follow();
-        let topics = [slow, quick].map(|topic| {
+        let topics = [slow, quick, "unknown"].map(|topic| {
             let partition = DeleteRecordsPartition::default().with_offset(1);
             DeleteRecordsTopic::default()
                 .with_name(topic_name(topic))
@@ -124,14 +138,24 @@ fn what_was_deleted_everywhere_is_not_judged_again_while_others_of_the_request_a
             (begins(id, 0) == 1).then_some(())
         });
         // The request waits for the follower, of both.
-        std::thread::sleep(Duration::from_millis(500));
+        if cluster.is_highwater() {
+            // The error of the last topic is counted once those before it wait.
+            let labels = ["DeleteRecords", "UNKNOWN_TOPIC_OR_PARTITION"];
+            expect(&[ports[&1]], ERRORS, &labels, &[1.0]);
+        } else {
+            std::thread::sleep(KAFKA_BEGINS_TO_WAIT);
+        }
         // Of the one topic it is deleted everywhere.
         begins(id, 1);
         lead_elsewhere(cluster, quick);
         assert!(!answer.is_finished());
         begins(replica.topic, 1);
         let reply = answer.join().unwrap();
-        let told = reply.topics.iter().map(|topic| {
+        let known = reply
+            .topics
+            .iter()
+            .filter(|it| it.name.as_str() != "unknown");
+        let told = known.map(|topic| {
             let partition = &topic.partitions[0];
             (partition.error_code, partition.low_watermark)
         });
@@ -141,32 +165,35 @@ fn what_was_deleted_everywhere_is_not_judged_again_while_others_of_the_request_a
 
 #[test]
 fn a_follower_that_waits_for_records_is_answered_when_the_leader_epoch_ends() {
-    for_each_cluster(&small(), |cluster| {
+    let (options, ports) = with_http(options(), &[1]);
+    for_each_cluster(&options, |cluster| {
         let mut replica = followed(cluster, &[101], MIN_ISR_2).remove(0);
         let mut leader = cluster.connect(1).unwrap();
-        let patience = i32::try_from(Cluster::PATIENCE.as_millis()).unwrap();
         let fetch = replica
             .broker
-            .fetch_request(replica.topic, replica.at, patience);
+            .fetch_request(replica.topic, replica.at, NEVER_MS);
         let waiting = std::thread::spawn(move || {
             let stream = leader.stream();
             stream.set_read_timeout(Some(Cluster::PATIENCE)).unwrap();
-            let asked = Instant::now();
             let mut reply = leader.call(FETCH, &fetch).unwrap();
-            let partition = reply.responses.remove(0).partitions.remove(0);
-            (partition, asked.elapsed())
+            reply.responses.remove(0).partitions.remove(0)
         });
-        std::thread::sleep(Duration::from_millis(500));
+        if cluster.is_highwater() {
+            until("the fetch waits", || {
+                Page::of(ports[&1]).one(WAITING, &[]) > 0.0
+            });
+        } else {
+            std::thread::sleep(KAFKA_BEGINS_TO_WAIT);
+        }
         assert!(!waiting.is_finished());
         // Another leads for a moment, and broker 1 again, in a later epoch.
         bounce_leader(cluster, &mut replica);
-        let (partition, waited) = waiting.join().unwrap();
+        let partition = waiting.join().unwrap();
         assert!(
             [code::NOT_LEADER_OR_FOLLOWER, code::FENCED_LEADER_EPOCH]
                 .contains(&partition.error_code),
             "{partition:?}"
         );
-        assert!(waited < Cluster::PATIENCE, "{waited:?}");
         assert!(partition.records.unwrap_or_default().is_empty());
     });
 }

@@ -2,10 +2,9 @@
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use compat_tests::cluster::for_each_shared_cluster;
-use compat_tests::process::eventually;
+use compat_tests::process::{printed_lines, wait_for_exit};
 use compat_tests::{java_tools, own_tools};
 
 use super::frame::{both, both_plain, create_both, file_of, ours, path};
@@ -316,26 +315,24 @@ fn what_was_read_is_sent_before_a_signal_ends_the_producer() {
                 .args(["--bootstrap-server", &bootstrap, "--topic", &topic])
                 .args(["--timeout", "600000"])
                 .args(["--command-property", "delivery.timeout.ms=900000"])
+                .args(["--command-property", "max.request.size=20000"])
+                .stderr(Stdio::piped())
                 .stdin(Stdio::piped())
                 .spawn()
                 .unwrap();
             let mut input = child.stdin.take().unwrap();
             input.write_all(b"one\n").unwrap();
-            // The topic is created for the first line.
-            eventually(Duration::from_secs(30), "the topic", || {
-                let list = ["--list", "--topic", topic.as_str()];
-                (ours(cluster, "topics", &list) == format!("{topic}\n")).then_some(())
-            });
-            std::thread::sleep(Duration::from_secs(1));
+            // Lines are handled in order, so the refusal of the second shows that the first waits to be sent.
+            writeln!(input, "{}", "x".repeat(30_000)).unwrap();
+            let mut errors = printed_lines(child.stderr.take().unwrap(), "the producer");
+            assert!(errors.any(|line| line.contains("RecordTooLargeException")));
             let pid = child.id().to_string();
             let sent = Command::new("kill").args(["-s", signal, &pid]).status();
             assert!(sent.unwrap().success());
-            let status = eventually(Duration::from_secs(30), "the end", || {
-                child.try_wait().unwrap()
-            });
+            let status = wait_for_exit(&mut child, "the producer");
             assert_eq!(status.code(), Some(code), "{signal}");
             let args = ["--topic", topic.as_str(), "--from-beginning"];
-            let args = [&args[..], &["--max-messages", "1", "--timeout-ms", "20000"]].concat();
+            let args = [&args[..], &["--max-messages", "1"]].concat();
             assert_eq!(ours(cluster, "console-consumer", &args), "one\n");
         }
     });

@@ -7,6 +7,9 @@ use compat_tests::cluster::Cluster;
 use compat_tests::http;
 use compat_tests::process::{eventually, poll};
 
+/// The gauge of all that waits for records: fetches, and share partitions for as long as any of their tasks runs.
+pub(crate) const WAITING: &str = "kafka_server_delayedoperationpurgatory_purgatorysize";
+
 /// The body of the answer to a GET on a port of this machine.
 pub(crate) fn get(port: u16, path: &str) -> Result<String> {
     let response = http::get(("127.0.0.1", port), path)?;
@@ -61,7 +64,7 @@ impl Page {
 
 /// Waits until the nodes together have such series with just these values, in rising order.
 #[track_caller]
-pub(super) fn expect(ports: &[u16], name: &str, labels: &[&str], expected: &[f64]) {
+pub(crate) fn expect(ports: &[u16], name: &str, labels: &[&str], expected: &[f64]) {
     let mut found = Vec::new();
     poll(Cluster::PATIENCE, || {
         found = Vec::from_iter(

@@ -211,19 +211,16 @@ fn silent_member_is_removed_and_the_others_go_on() {
             code::UNKNOWN_MEMBER_ID
         );
         // A member id that was handed out and never used is forgotten too.
-        let pending = first.call(JOIN, &short("")).unwrap();
-        assert_eq!(pending.error_code, code::MEMBER_ID_REQUIRED);
         eventually(PATIENCE, "the pending member is forgotten", || {
-            let code = first
-                .call(JOIN, &short(&pending.member_id))
-                .unwrap()
-                .error_code;
-            // Each try within the time joins: leave again and wait longer than it.
-            if code == code::NONE {
+            let pending = first.call(JOIN, &short("")).unwrap();
+            assert_eq!(pending.error_code, code::MEMBER_ID_REQUIRED);
+            // Only a join tells whether the id is known, and that uses it. So each try outwaits the session of a new id.
+            std::thread::sleep(Duration::from_secs(2));
+            let joined = first.call(JOIN, &short(&pending.member_id)).unwrap();
+            if joined.error_code == code::NONE {
                 leave(&mut first, group, &pending.member_id);
-                std::thread::sleep(Duration::from_millis(200));
             }
-            (code == code::UNKNOWN_MEMBER_ID).then_some(())
+            (joined.error_code == code::UNKNOWN_MEMBER_ID).then_some(())
         });
     });
 }

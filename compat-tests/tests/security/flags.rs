@@ -11,13 +11,13 @@ use compat_tests::process::{ManagedProcess, eventually, free_ports_in_a_row};
 use crate::secure_broker::{SECRET, assert_no_secret};
 use crate::support::{LIMIT, java_tool};
 
-/// Starts `highwater COMMAND` with what `arguments` makes of a folder and of the first of four free ports.
+/// Starts `highwater COMMAND` with what `arguments` makes of a folder and of the first of six free ports.
 fn check(command: &str, arguments: impl Fn(&Path, u16) -> [String; 2]) {
     if !selected_brokers().contains(&BrokerKind::Highwater) {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let port = free_ports_in_a_row(4).unwrap();
+    let port = free_ports_in_a_row(6).unwrap();
     let mut command = own_tools::command(command).unwrap();
     // With what a properties file and a JAAS entry must escape.
     let user = format!(r#"alice:{SECRET} "\;"#);

@@ -116,7 +116,10 @@ fn operators_are_warned_of_a_takeover_and_after_it_idle_groups_get_members() {
 fn copy_many_producers(age_ms: i64, check: impl Fn(f64)) {
     const PRODUCERS: i64 = 50_000;
     const PARTITIONS: i32 = 10;
-    let options = with_little_memory(ClusterOptions::new(), &[2]).set("min.insync.replicas", 1);
+    let options = with_little_memory(ClusterOptions::new(), &[2])
+        .set("min.insync.replicas", 1)
+        // The first retention check would remove all expired producers, also the latest.
+        .set("log.initial.task.delay.ms", 86_400_000);
     let (options, ports) = with_http(options, &[2]);
     for_highwater_cluster(&options, |cluster| {
         cluster.create_topic(TOPIC, &[&[2, 1][..]; PARTITIONS as usize], &[]);

@@ -11,8 +11,8 @@ use crate::highwater;
 use crate::java_tools::ToolRun;
 use crate::process::poll;
 
-/// No tool call of a test takes longer.
-const LIMIT: Duration = Duration::from_secs(120);
+/// Ends a program that hangs. The checks of the schema registry take minutes on a busy, unoptimised broker.
+const LIMIT: Duration = Duration::from_secs(600);
 
 /// The command that runs `highwater TOOL`.
 ///

@@ -12,7 +12,7 @@ parts=(clients loads optimised memory simulation docker chart browser install py
 
 # Filters of test names. Each divides a test program in two.
 gate_clients=(confluent java_tools::topics::)
-long_loads=(faults:: memory::)
+long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::)
 
 suite=(cargo test -p compat-tests --no-fail-fast)
 # With test-features, the program is the one that `cargo test` has built.

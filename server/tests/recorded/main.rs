@@ -1,6 +1,6 @@
 //! Raw frames to the unoptimised binary, alone and as three brokers, against answers recorded from Apache Kafka.
 //!
-//! The modules for one broker are those of the suite `raw` of `compat-tests`, which runs them on the release build.
+//! The modules for one broker are those of the suite `raw` of `compat-tests`, but need no installed program here.
 
 #![cfg(target_os = "linux")]
 #![allow(

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What the gate and each part of CI run. .ci/steps runs these functions, and .ci/list prints them, for people and for
-# .ci/check-parts. Both define the two kinds of line, so a function must do nothing outside of them:
+# .ci/check-parts. Both define the two kinds of line, so a function must check nothing outside of them:
 #
 #   step TITLE COMMAND...            a check; the run continues if it fails, and fails at its end
 #   prerequisite TITLE COMMAND...    the same, but a failure ends the run
@@ -11,7 +11,7 @@
 parts=(clients loads optimised memory simulation docker chart browser install python examples portable foreign-targets)
 
 # Filters of test names. Each divides a test program in two.
-gate_clients=(confluent java_tools::topics::)
+gate_clients=(confluent ::librdkafka durability:: java_tools::topics::)
 long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::)
 
 suite=(cargo test -p compat-tests --no-fail-fast)
@@ -42,12 +42,12 @@ release_build() {
 }
 
 part_gate() {
-  # These come first, so that with an empty cache their times are those of a newcomer.
+  step "format" cargo fmt --all --check
+  # These are the first to build, so that with an empty cache their times are those of a newcomer.
   prerequisite "the README's first command" as_user cargo run -- --version
   step "the README's tests" as_user cargo test
   packages
 
-  step "format" cargo fmt --all --check
   step "lints and documentation" .ci/check-lints
   step "Python's lints" .ci/check-python
   step "scripts" .ci/check-scripts
@@ -143,6 +143,7 @@ part_portable() {
     system:: mapped_file:: segment:: log:: log_manager:: quorum::log_ metrics::
   step "the binary" "${fallbacks[@]}" as_user cargo test --test cli -- --skip=quiet::three
   step "a broker" "${fallbacks[@]}" as_user cargo test --test in_process -- broker::
+  # The gate runs these modules as part of the suite raw.
   step "recorded responses" portable as_user cargo test --test recorded -- --skip=three_brokers::
   step "full disks" "${fallbacks[@]}" "${disk_full[@]}"
 }

@@ -3,6 +3,8 @@
 
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
+# Otherwise Bash would go on after Ctrl-C, if the step's program handles that signal.
+trap 'exit 130' INT
 results=()
 failures=()
 declare -A prerequisites_met

@@ -15,6 +15,17 @@ SEARCHED_BY = {
     "examples/check": ("examples/go/", "examples/java/", "examples/node/"),
     "python/check": ("python/tests/",),
 }
+# The start of a file's path, and what the attribute of an ignored test there has to contain.
+MAY_BE_IGNORED = (
+    ("", 'ignore = "a measurement'),
+    ("", 'cfg_attr(not(target_os = "linux"),'),
+    # The part `memory` runs these in a release build.
+    ("server/tests/memory/", "cfg_attr(debug_assertions,"),
+    # It needs programs of a third party, which the repository does not have.
+    ("compat-tests/tests/docker/demonstrations.rs", "not(has_examples)"),
+)
+# Options, scripts and suites that make a release build, whichever binary they are given.
+OPTIMISING = {"--release", "--profile", "python/check", "install", "simulation"}
 
 
 @dataclass(frozen=True)
@@ -94,7 +105,7 @@ def idle_filters(call: CargoTest, tests: Sequence[str]) -> Iterator[str]:
 def optimised_builds_in_the_gate(commands: Iterable[Command]) -> Iterator[str]:
     for command in commands:
         is_suite = ("-p", "compat-tests") in pairwise(command.words)
-        builds_one = "--release" in command.words or (is_suite and "unoptimised" not in command.words)
+        builds_one = OPTIMISING.intersection(command.words) or (is_suite and "unoptimised" not in command.words)
         if command.part == "gate" and builds_one:
             yield f"gate: `{shlex.join(command.words)}` needs an optimised build"
 
@@ -110,6 +121,6 @@ def unused_files(files: Iterable[str], commands: Iterable[Command]) -> Iterator[
 
 
 def ignored_tests(file: str, source: str) -> Iterator[str]:
-    """Only a measurement, which has no verdict, may be ignored on every system."""
-    for attribute in re.findall(r'#\[ignore(?! = "a measurement).*', source):
-        yield f"{file}: nothing runs the test with {attribute}"
+    for attribute in re.findall(r"#\[(?:ignore|cfg_attr\([^]]*?,\s*ignore)\b[^]]*]", source):
+        if not any(file.startswith(place) and text in attribute for place, text in MAY_BE_IGNORED):
+            yield f"{file}: CI may never run the test with {attribute}"

@@ -52,6 +52,7 @@ def test_other_ways_to_leave_out_tests_are_refused(arguments):
         ("gate: cargo build --release -p highwater", 1),
         ("gate: cargo test -p compat-tests", 1),
         ("gate: unoptimised cargo test -p compat-tests", 0),
+        ("gate: unoptimised cargo test -p compat-tests --test install", 1),
         ("loads: cargo test -p compat-tests", 0),
     ],
 )
@@ -72,3 +73,9 @@ def test_only_measurements_may_be_ignored():
         "#[ignore]",
         '#[ignore = "flaky"]',
     ]
+
+
+def test_a_test_for_the_release_build_has_to_be_where_one_runs_it():
+    source = '#[cfg_attr(debug_assertions,\n ignore = "slow")]'
+    assert list(rules.ignored_tests("storage/src/a.rs", source))
+    assert not list(rules.ignored_tests("server/tests/memory/a.rs", source))

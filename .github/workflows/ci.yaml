@@ -3,7 +3,7 @@ name: CI
 on:
   push:
     branches: [main]
-    tags: ["*"]
+    tags: ["v[0-9]*"]
   pull_request:
   # Advisories also appear while the code does not change.
   schedule:
@@ -81,6 +81,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - uses: docker/setup-qemu-action@v3
       - run: docker/release
+      - name: Test the wheel for x86-64, whose binary is also that of the archive
+        run: HIGHWATER_WHEEL=$(echo target/release-files/*x86_64.whl) python/check
       - uses: actions/upload-artifact@v4
         with:
           name: release

@@ -67,7 +67,7 @@ fn registration(node: &Node, incarnation: u128) -> BrokerRegistrationRequest {
         .with_port(1);
     BrokerRegistrationRequest::default()
         .with_broker_id(BrokerId(ME))
-        .with_cluster_id(text(&node.broker().image().cluster_id().to_string()))
+        .with_cluster_id(text(node.broker().image().cluster_id().as_ref()))
         .with_incarnation_id(Uuid::from_u128(incarnation))
         .with_listeners(vec![listener])
         .with_features(features())

@@ -11,7 +11,7 @@
 parts=(clients loads optimised memory simulation docker chart browser install python examples portable foreign-targets)
 
 # Filters of test names. Each divides a test program in two.
-gate_clients=(confluent ::librdkafka durability:: java_tools::topics::)
+gate_clients=(confluent ::librdkafka durability::{full_disk,members_go_on,topics_configs} java_tools::topics::)
 long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::)
 
 suite=(cargo test -p compat-tests --no-fail-fast)

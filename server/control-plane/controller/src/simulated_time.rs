@@ -5,6 +5,8 @@
 //! thread holds the clock from the moment that it is woken until it waits again. Whoever wakes it is a task, or holds
 //! the clock too, so there is no gap.
 //!
+//! Runs are not deterministic: the operating system schedules the threads, so the same seed may not repeat a failure.
+//!
 //! `server/simulation` needs no such help from the code under test, but runs only on Linux on x86-64.
 
 use std::cell::RefCell;

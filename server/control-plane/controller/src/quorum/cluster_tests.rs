@@ -300,7 +300,7 @@ fn no_answered_request_is_lost_under_kills_and_cuts() {
         .and_then(|text| text.parse().ok())
         .unwrap_or(2);
     for seed in 0..seeds {
-        let answered = support::chaos(seed, Duration::from_secs(30));
+        let answered = support::chaos(seed, Duration::from_secs(40));
         assert!(answered > 0, "seed {seed}: nothing was answered");
     }
 }

@@ -112,6 +112,7 @@ struct Node {
 /// Three controllers, or what is left of them.
 pub(super) struct Cluster {
     runtime: Runtime,
+    watchdog: time::Watchdog,
     nodes: BTreeMap<i32, Node>,
     cuts: Cuts,
     trap: Arc<Mutex<Option<Trap>>>,
@@ -200,6 +201,8 @@ impl Cluster {
     }
 
     pub(super) fn stopped(settings: fn(&mut ControllerSettings)) -> Self {
+        // Side by side, these tests have more than the 256 descriptors that macOS allows by default.
+        highwater_host::system::raise_open_file_limit().expect("the limit is raised");
         let host = highwater_host::enter(Arc::new(ClusterHost::new()));
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
@@ -226,6 +229,7 @@ impl Cluster {
         }
         Self {
             runtime,
+            watchdog: time::Watchdog::start(),
             nodes,
             cuts: Cuts::default(),
             trap: Arc::default(),

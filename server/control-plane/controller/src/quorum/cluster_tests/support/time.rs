@@ -1,8 +1,10 @@
 //! Waits on a cluster's simulated time, which passes only inside them.
 
+use std::sync::mpsc;
 use std::time::Duration;
 
 use highwater_host::clock::{self, Instant};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::Cluster;
@@ -12,8 +14,42 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for several elections, each of which is due within 1.5 s.
 pub(crate) const SEVERAL_ELECTIONS: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long a cluster may live on the real clock.
+const REAL_LIMIT: Duration = Duration::from_secs(600);
+
+/// A node that retries without a timer stops simulated time, so only the real clock can end its test.
+pub(super) struct Watchdog {
+    /// Closed after [`REAL_LIMIT`].
+    alarm: watch::Receiver<()>,
+    _alive: mpsc::Sender<()>,
+}
+
+impl Watchdog {
+    pub(super) fn start() -> Self {
+        let (in_time, alarm) = watch::channel(());
+        let (_alive, dropped) = mpsc::channel();
+        // A blocking task of the runtime would hold the clock.
+        std::thread::spawn(move || {
+            let _expired_or_dropped = dropped.recv_timeout(REAL_LIMIT);
+            drop(in_time);
+        });
+        Self { alarm, _alive }
+    }
+}
 
 impl Cluster {
+    #[track_caller]
+    fn run_watched<F: Future>(&self, future: F) -> F::Output {
+        let mut alarm = self.watchdog.alarm.clone();
+        let output = self.runtime.block_on(async {
+            tokio::select! {
+                output = future => Some(output),
+                _ = alarm.changed() => None,
+            }
+        });
+        output.expect("the test is out of real time: a node may be retrying without a timer")
+    }
+
     pub(super) fn now(&self) -> Instant {
         let _entered = self.runtime.enter();
         clock::now()
@@ -23,12 +59,13 @@ impl Cluster {
     #[track_caller]
     pub(crate) fn block_on<F: Future>(&self, future: F) -> F::Output {
         let limited = async { timeout(2 * TIMEOUT, future).await };
-        self.runtime.block_on(limited).expect("the call returns")
+        self.run_watched(limited).expect("the call returns")
     }
 
     /// Lets the nodes do all that they would do in this time.
+    #[track_caller]
     pub(crate) fn run_for(&self, time: Duration) {
-        self.runtime.block_on(async { sleep(time).await });
+        self.run_watched(async { sleep(time).await });
     }
 
     /// Waits until something has come by itself.

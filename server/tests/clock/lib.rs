@@ -30,6 +30,8 @@ impl Hold {
 /// From now on the clock moves by `step` for each turn of this single-threaded runtime, however long the turn takes. In
 /// a turn, the tasks that are ready run and the sockets are polled.
 ///
+/// A turn may take only a millisecond, so a timeout within which a socket has to deliver needs hundreds of steps.
+///
 /// # Panics
 /// When the clock is paused already.
 pub fn step_by(step: Duration) {

@@ -271,13 +271,7 @@ async fn a_controller_is_registered_with_each_that_does_not_know_it() {
             max_supported_version: 33,
         }],
     };
-    let until = async |count: i64| {
-        let began = tokio::time::Instant::now();
-        while registrations.load(Ordering::Relaxed) < count {
-            assert!(began.elapsed().as_secs() < 60, "no registration {count}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
+    let sent = || registrations.load(Ordering::Relaxed);
     let next_epoch = || {
         let quorum = &fixture._node.quorum;
         let mut active = fixture.handle.active_controller().borrow().clone();
@@ -299,21 +293,21 @@ async fn a_controller_is_registered_with_each_that_does_not_know_it() {
         fixture.channel.clone(),
         fixture.handle.clone(),
     ));
-    until(2).await;
+    until("a second registration", || sent() >= 2).await;
     // The accepted registration does not show in the metadata, so it is sent again.
-    until(3).await;
+    until("a third registration", || sent() >= 3).await;
     // Its registration was not in what the next one had.
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
     next_epoch();
     // The timer is due only after 4 s, so the cause is the new epoch.
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(registrations.load(Ordering::Relaxed), 4);
+    assert_eq!(sent(), 4);
     let image = fixture.handle.image();
     let record = register_controller(registration);
     let (image, delta) = image.apply(&[record], 1, 1).unwrap();
     fixture._node.publisher.publish(&Arc::new(image), &delta);
     next_epoch();
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(registrations.load(Ordering::Relaxed), 4);
+    assert_eq!(sent(), 4);
     registering.abort();
 }

@@ -153,7 +153,7 @@ async fn a_connection_that_breaks_is_no_answer() {
 #[tokio::test]
 async fn a_timeout_reports_what_happened_last() {
     step_by(Duration::from_millis(2));
-    let fixture = fixture(Duration::from_millis(20));
+    let fixture = fixture(Duration::from_millis(500));
     let nobody = fixture
         .channel
         .call(&BrokerHeartbeatRequest::default())

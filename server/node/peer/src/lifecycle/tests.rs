@@ -201,9 +201,7 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
     })
     .await;
     assert!(
-        !lifecycle
-            .controlled_shutdown(Duration::from_millis(50))
-            .await,
+        !lifecycle.controlled_shutdown(Duration::from_secs(1)).await,
         "it still leads"
     );
     controller.lets_go.store(true, Ordering::Relaxed);
@@ -293,7 +291,7 @@ async fn a_broker_whose_former_run_may_live_tries_until_it_is_taken() {
 
 #[tokio::test]
 async fn a_broker_that_is_not_taken_in_time_ends() {
-    let fixture = fixture(usize::MAX, 50).await;
+    let fixture = fixture(usize::MAX, 1000).await;
     let refused = finish("its start ends", fixture.lifecycle.until_running())
         .await
         .unwrap_err();

@@ -13,8 +13,8 @@ use crate::admission::{MAX_CONNECTIONS, MAX_WAITING};
 use crate::rows::Rows;
 use crate::{BrokerSite, ConsoleQuery, Pages};
 
-/// For the tests in which timeouts expire. The shortest of those lasts many such steps.
-const STEP: Duration = Duration::from_millis(100);
+/// For the tests in which timeouts expire. The shortest of those lasts 200 such steps.
+const STEP: Duration = Duration::from_millis(25);
 
 #[derive(Default)]
 struct TestPages {
@@ -56,6 +56,8 @@ impl Pages for TestPages {
 }
 
 fn start(pages: Arc<TestPages>) -> WebServer {
+    // Some tests have more than the 256 descriptors that macOS allows by default.
+    highwater_host::system::raise_open_file_limit().expect("the limit is raised");
     let address = HttpAddress {
         host: "127.0.0.1".to_owned(),
         port: 0,

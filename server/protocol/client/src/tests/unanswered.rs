@@ -72,7 +72,7 @@ async fn what_the_node_does_not_read_is_not_written() {
     let connecting = TcpStream::connect(("127.0.0.1", port));
     let (stream, accepted) = tokio::join!(connecting, listener.accept());
     let config = Arc::new(ClientConfig {
-        request_timeout: Duration::from_millis(200),
+        request_timeout: Duration::from_secs(1),
         ..config()
     });
     let connection = Arc::new(Connection::new(stream.unwrap(), "node".into(), config));

@@ -132,7 +132,7 @@ async fn a_leader_that_is_not_there_or_does_not_answer_holds_up_nobody_else() {
     assert_eq!(received.partition, TopicPartition::new("t", 1));
     assert_eq!(received.fetched.record.offset, 7);
     // The others are still looked for, and there is nothing more.
-    let deadline = Instant::now() + Duration::from_millis(300);
+    let deadline = Instant::now() + Duration::from_secs(1);
     assert!(consumer.next(Some(deadline)).await.unwrap().is_none());
     let is_open = |index| {
         let position = &consumer.positions[&TopicPartition::new("t", index)];
@@ -147,10 +147,10 @@ async fn a_group_without_a_coordinator_is_waited_for_until_the_deadline() {
     let (quick, _silent) = nodes().await;
     let mut consumer = consumer(quick.port, &[("group.id", "g")]);
     let began = Instant::now();
-    let deadline = began + Duration::from_millis(500);
+    let deadline = began + Duration::from_secs(1);
     assert!(consumer.next(Some(deadline)).await.unwrap().is_none());
     consumer.close().await.unwrap();
     let took = began.elapsed();
-    assert!(took >= Duration::from_millis(500), "{took:?}");
+    assert!(took >= Duration::from_secs(1), "{took:?}");
     assert!(took < Duration::from_secs(20), "{took:?}");
 }

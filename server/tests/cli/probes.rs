@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
+use test_kit::http::HttpClient;
 use test_kit::wait::{PATIENCE, poll_at_least_every, until_ok};
 
 use super::child::{RunToEnd as _, Running, program};
@@ -242,5 +243,22 @@ fn systemd_hears_of_the_start_and_the_stop() {
         let mut message = [0; 64];
         let length = systemd.recv(&mut message).expect("a message");
         assert_eq!(String::from_utf8_lossy(&message[..length]), expected);
+    }
+}
+
+/// HAProxy's health check sends such requests.
+#[test]
+fn http_1_0_without_a_host_gets_health_and_metrics() {
+    let mut nodes = Nodes::new(1, 1, "");
+    nodes.start(&[0]);
+    nodes.until_probe(0, "/ready", "200");
+    for (path, end) in [("/health", "healthy\n"), ("/metrics", "# EOF\n")] {
+        let mut client = HttpClient::connect(&nodes.http[0]).expect("connected");
+        let request = format!("GET {path} HTTP/1.0\r\n\r\n");
+        client.write(request.as_bytes()).expect("sent");
+        let response = client.receive().expect("a response");
+        assert_eq!(response.status, 200, "{response:?}");
+        assert_eq!(response.header("Transfer-Encoding"), None);
+        assert!(response.body.ends_with(end), "{response:?}");
     }
 }

@@ -109,16 +109,18 @@ fn measure([small, large]: &mut [Exchange; 2]) -> Cost {
     }
 }
 
-/// A burst of load on the machine can spoil all rounds of one attempt. A regression spoils every attempt.
+/// A burst of load on the machine can spoil the CPU time of a whole attempt. A regression spoils every attempt.
 fn check(name: &str, mut exchanges: [Exchange; 2], budget: &Cost) {
     let is_within_budget = (0..ATTEMPTS).any(|_| {
         let cost = measure(&mut exchanges);
         eprintln!("{name}: {cost:.2?}");
-        cost.allocations <= budget.allocations
-            && cost.copies <= budget.copies
-            && cost.cpu <= budget.cpu
+        assert!(
+            cost.allocations <= budget.allocations && cost.copies <= budget.copies,
+            "{name} allocates more than {budget:?}"
+        );
+        cost.cpu <= budget.cpu
     });
-    assert!(is_within_budget, "{name} takes more than {budget:?}");
+    assert!(is_within_budget, "{name} takes more CPU than {budget:?}");
 }
 
 /// A replicated write costs about the same beside many partitions to which nobody writes.

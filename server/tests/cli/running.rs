@@ -6,7 +6,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
 
 use test_kit::wait::{PATIENCE, eventually, until};
 
@@ -337,19 +337,30 @@ fn two_signals_a_moment_apart_are_one_stop() {
 
 #[test]
 fn a_second_signal_ends_it_at_once() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let mut running = Running::start(start_in(dir.path(), &[]));
-    let _stalled = stalled_client(&running.address("PLAINTEXT://"));
-    running.signal("TERM");
-    // Those of the first second count as repeats, and the stalled client gets three seconds.
-    until("the broker has ended", || {
-        running.signal("INT");
-        running.has_ended()
-    });
-    let (status, log) = running.wait();
-    assert!(matches!(status.code(), Some(130 | 143)), "{status}: {log}");
-    assert!(log.contains("stopping at once"), "{log}");
-    assert!(!dir.path().join(".kafka_cleanshutdown").exists());
+    for _attempt in 0..5 {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut running = Running::start(start_in(dir.path(), &[]));
+        let _stalled = stalled_client(&running.address("PLAINTEXT://"));
+        let mut times = vec![Instant::now()];
+        running.signal("TERM");
+        // Those of the first second count as repeats, and the stalled client gets three seconds.
+        until("the broker has ended", || {
+            running.signal("INT");
+            let has_ended = running.has_ended();
+            times.push(Instant::now());
+            has_ended
+        });
+        let (status, log) = running.wait();
+        let mut gaps = times.windows(2).map(|pair| pair[1] - pair[0]);
+        if status.success() && gaps.any(|gap| gap > Duration::from_secs(1)) {
+            continue;
+        }
+        assert!(matches!(status.code(), Some(130 | 143)), "{status}: {log}");
+        assert!(log.contains("stopping at once"), "{log}");
+        assert!(!dir.path().join(".kafka_cleanshutdown").exists());
+        return;
+    }
+    panic!("the machine stalled between two signals in every attempt");
 }
 
 #[test]

@@ -92,7 +92,7 @@ fn two_calls_read_records_at_the_same_time() {
 
 #[test]
 fn a_third_call_that_reads_records_waits_and_gives_up() {
-    let runtime = TestRuntime::real();
+    let runtime = TestRuntime::paused();
     with_port(&runtime, |address| {
         // With all threads for blocking work taken, no call gets to its end.
         let gate = Arc::new(parking_lot::RwLock::new(()));
@@ -105,9 +105,14 @@ fn a_third_call_that_reads_records_waits_and_gives_up() {
             let mut client = ask_for_records(address);
             std::thread::spawn(move || answered.send(client.receive().unwrap().status));
         }
-        let next_status = || statuses.recv_timeout(PATIENCE).expect("a response");
-        assert_eq!(next_status(), 503);
+        let mut first = None;
+        runtime.advance_until("one call gives up", || {
+            first = statuses.try_recv().ok();
+            first.is_some()
+        });
+        assert_eq!(first, Some(503));
         drop(closed);
+        let next_status = || statuses.recv_timeout(PATIENCE).expect("a response");
         assert_eq!([next_status(), next_status()], [200; 2]);
     });
 }

@@ -1,5 +1,7 @@
 //! What connections can make a server hold, in a process that may use 64 MiB.
 
+use test_kit::wait::poll_at_least_every;
+
 use super::*;
 
 const MIB: usize = 1 << 20;
@@ -12,6 +14,32 @@ impl Served {
     fn closed_for(&self, reason: &str) -> u64 {
         let mut counts = self.metrics.refused_for_memory();
         counts.find(|(name, _)| *name == reason).unwrap().1
+    }
+
+    fn connect_nonblocking(&self) -> Client {
+        let client = self.connect_accepted();
+        client.stream.set_nonblocking(true).unwrap();
+        client
+    }
+
+    /// Repeats `round` until it returns true, and moves the paused clock by `step` for each.
+    fn in_rounds(&self, what: &str, step: Duration, mut round: impl FnMut() -> bool) {
+        let done = poll_at_least_every(Duration::ZERO, PATIENCE, || {
+            // The server's clock must not run ahead of the kernel's TCP timers.
+            std::thread::sleep(step);
+            self.runtime.advance(step);
+            round().then_some(())
+        });
+        assert!(done.is_some(), "not within {PATIENCE:?}: {what}");
+    }
+}
+
+/// The bytes that a read or write on a nonblocking socket has moved.
+fn moved(result: std::io::Result<usize>) -> usize {
+    match result {
+        Ok(0) => panic!("the server has closed the connection"),
+        Err(error) if error.kind() == ErrorKind::WouldBlock => 0,
+        other => other.unwrap(),
     }
 }
 
@@ -28,22 +56,27 @@ fn framed(request: &[u8]) -> Vec<u8> {
 /// 12 MiB are on their way at once, for longer than a client may be silent, and there is room for 1 MiB.
 #[test]
 fn slow_senders_wait_for_each_other_and_all_finish() {
-    let served = Served::with(NetworkConfig {
+    let served = Served::paused(NetworkConfig {
         queued_max_request_bytes: Some(MIB),
         ..NetworkConfig::default()
     });
-    std::thread::scope(|scope| {
-        for id in 0..12 {
-            let mut client = served.connect();
-            scope.spawn(move || {
-                for piece in framed(&request(Ask::Answer, id, MIB)).chunks(16 * 1024) {
-                    client.stream.write_all(piece).unwrap();
-                    std::thread::sleep(Duration::from_millis(100));
-                }
-                assert_eq!(client.receive(), id as i32);
-            });
+    let mut senders = Vec::from_iter((0..12).map(|id| {
+        let unsent = Bytes::from(framed(&request(Ask::Answer, id, MIB)));
+        (served.connect_nonblocking(), unsent)
+    }));
+    served.in_rounds("all are handled", Duration::from_millis(100), || {
+        for (client, unsent) in &mut senders {
+            if let Some(piece) = unsent.chunks(16 * 1024).next() {
+                let sent = moved(client.stream.write(piece));
+                unsent.advance(sent);
+            }
         }
+        served.handled().len() == senders.len()
     });
+    for (id, (mut client, _)) in (0..).zip(senders) {
+        client.stream.set_nonblocking(false).unwrap();
+        assert_eq!(client.receive(), id);
+    }
     assert!(served.metrics.memory_waits.load(Relaxed) > 0);
     assert_eq!(served.closed_for("request_stalled"), 0);
 }
@@ -135,19 +168,19 @@ fn responses_that_nobody_reads_are_bounded_over_all_connections() {
 /// Their responses have six times the budget.
 #[test]
 fn slow_readers_of_large_responses_wait_for_each_other_and_all_finish() {
-    let served = Served::within(128 * MIB, &["PLAINTEXT"], NetworkConfig::default());
-    std::thread::scope(|scope| {
-        for _ in 0..12 {
-            let mut client = served.connect();
-            scope.spawn(move || {
-                client.send(&[Ask::Describe]);
-                let mut piece = vec![0; MIB / 4];
-                for _ in 0..32 {
-                    client.stream.read_exact(&mut piece).unwrap();
-                    std::thread::sleep(Duration::from_millis(10));
-                }
-            });
+    let config = NetworkConfig::default();
+    let served = Served::new(TestRuntime::paused(), 128 * MIB, &["PLAINTEXT"], config);
+    let mut readers = Vec::from_iter((0..12).map(|_| (served.connect_nonblocking(), 0)));
+    for (client, _) in &mut readers {
+        client.send(&[Ask::Describe]);
+    }
+    let mut piece = vec![0; MIB / 4];
+    served.in_rounds("all is read", Duration::from_millis(10), || {
+        for (client, read) in &mut readers {
+            *read += moved(client.stream.read(&mut piece));
         }
+        readers.retain(|(_, read)| *read < 8 * MIB);
+        readers.is_empty()
     });
     assert_eq!(served.closed_for("unread_responses"), 0);
 }

@@ -276,6 +276,7 @@ fn connections_that_come_and_go_leave_nothing_behind() {
     let mut warm = served.connect();
     warm.send(&[Ask::Answer]);
     warm.receive();
+    let before = descriptors();
     for _ in 0..1000 {
         let mut client = served.connect();
         client.stream.write_all(&[0, 0, 1]).unwrap();
@@ -283,7 +284,7 @@ fn connections_that_come_and_go_leave_nothing_behind() {
     // This one is accepted behind the others.
     served.connect().expect_service();
     until("all are gone", || served.connections() == 1);
-    assert!(descriptors() < 500);
+    until("their descriptors are closed", || descriptors() <= before);
 }
 
 #[test]

@@ -20,6 +20,8 @@ mod from_kafka;
 mod initial_topics;
 #[path = "cli/kafka_volumes.rs"]
 mod kafka_volumes;
+#[path = "cli/layout.rs"]
+mod layout;
 #[path = "support/node.rs"]
 mod node;
 #[path = "cli/nodes.rs"]

@@ -3,16 +3,15 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use highwater_host::held_port::HeldPort;
 use tempfile::TempDir;
 
 use super::child::{RunToEnd as _, Running};
-use super::process::{self, highwater, reserve_port, stderr};
+use super::layout::Layout;
+use super::process::{self, highwater, stderr};
 use super::stored_data::{tool, wait_for_level, wait_until_in_sync};
 use super::stored_nodes::{SCRAM, unpack};
 
@@ -25,8 +24,7 @@ const YEAR_2023_MS: u128 = 1_700_000_000_000;
 struct Nodes {
     _unpacked: TempDir,
     root: PathBuf,
-    /// By node id: the ports for clients, for logins and for controllers.
-    ports: BTreeMap<i32, [(HeldPort, SocketAddr); 3]>,
+    layout: Layout,
 }
 
 impl Nodes {
@@ -34,33 +32,19 @@ impl Nodes {
         Self::new(archive, ".", &[1], &[1])
     }
 
-    fn new(archive: &str, folder: &str, brokers: &[i32], controllers: &[i32]) -> Self {
+    fn new(archive: &str, folder: &str, brokers: &[usize], controllers: &[usize]) -> Self {
         let unpacked = unpack(archive);
         let root = unpacked.path().join(folder);
-        let ids = brokers.iter().chain(controllers);
-        let ports = BTreeMap::from_iter(ids.map(|id| (*id, [(); 3].map(|()| reserve_port()))));
-        let voter = |id: &i32| format!("{id}@{}", ports[id][2].1);
-        let voters = Vec::from_iter(controllers.iter().map(voter)).join(",");
+        let layout = Layout::new(brokers, controllers).with_logins();
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         // The default retention would delete the records of `archive` at once, and never any others.
         let retention_ms = now.expect("a time").as_millis() - YEAR_2023_MS;
-        for (id, [(_, client), (_, login), (_, controller)]) in &ports {
-            let for_clients = format!("PLAINTEXT://{client},SASL_PLAINTEXT://{login}");
-            let for_nodes = format!("CONTROLLER://{controller}");
-            let roles = [
-                brokers.contains(id).then_some(("broker", for_clients)),
-                (controllers.contains(id)).then_some(("controller", for_nodes)),
-            ];
-            let (roles, listeners): (Vec<_>, Vec<_>) = roles.into_iter().flatten().unzip();
+        for id in layout.ids() {
             let mut dirs = vec![format!("{id}a"), format!("{id}b")];
             dirs.retain(|dir| root.join(dir).exists());
             let text = format!(
-                "node.id={id}
-                 process.roles={}
-                 listeners={}
+                "{}
                  log.dirs={}
-                 controller.quorum.voters={voters}
-                 controller.listener.names=CONTROLLER
                  authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
                  super.users=User:ANONYMOUS
                  log.retention.ms={retention_ms}
@@ -69,8 +53,7 @@ impl Nodes {
                  offsets.retention.minutes=2147483647
                  broker.heartbeat.interval.ms=250
                  {}",
-                roles.join(","),
-                listeners.join(","),
+                layout.properties(id),
                 dirs.join(","),
                 SCRAM.join("\n")
             );
@@ -79,7 +62,7 @@ impl Nodes {
         Self {
             _unpacked: unpacked,
             root,
-            ports,
+            layout,
         }
     }
 
@@ -105,11 +88,11 @@ impl Nodes {
 
     fn start(&self) -> Vec<Running> {
         let start = |id| self.command(&format!("start {id}.properties"));
-        Running::start_all(self.ports.keys().map(start))
+        Running::start_all(self.layout.ids().into_iter().map(start))
     }
 
     fn tool(&self, line: &str) -> String {
-        tool(self.ports[&1][0].1, line)
+        tool(self.layout.broker(1), line)
     }
 
     fn remove(&self, file: &str) {
@@ -127,7 +110,7 @@ impl Nodes {
     }
 
     fn assert_records(&self) {
-        wait_until_in_sync(self.ports[&1][0].1);
+        wait_until_in_sync(self.layout.broker(1));
         let consume = |topic: &str, count: usize| {
             let range = format!("--offset earliest --max-messages {count} --timeout-ms 60000");
             let isolation = "--isolation-level read_committed";
@@ -173,9 +156,9 @@ impl Nodes {
                 username=app password=example;";
         fs::write(&file, settings).expect("written");
         let line = format!("topics --list --command-config {}", file.display());
-        let allowed = process::tool(&self.ports[&1][1].1.to_string(), &line);
+        let allowed = process::tool(&self.layout.login(1).to_string(), &line);
         assert_eq!(allowed.as_deref(), Ok("plain\n"));
-        wait_for_level(self.ports[&1][0].1, "group.version", "1");
+        wait_for_level(self.layout.broker(1), "group.version", "1");
     }
 
     /// The first start adds a topic and is killed, and the second finds everything.

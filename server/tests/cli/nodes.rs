@@ -8,6 +8,7 @@ use highwater_host::held_port::HeldPort;
 use test_kit::wait::until;
 
 use super::child::{RunToEnd as _, Running};
+use super::layout::Layout;
 use super::process::{highwater, reserve_port, stderr, tool};
 
 /// Brokers from 0 on, of which the first are controllers too.
@@ -15,45 +16,37 @@ pub(super) struct Nodes {
     /// First, so that the nodes are killed before their data is removed.
     pub(super) running: BTreeMap<usize, Running>,
     pub(super) root: tempfile::TempDir,
-    bootstrap: String,
+    layout: Layout,
     /// The address of each node's HTTP port.
     pub(super) http: Vec<String>,
     /// A warning that may be right.
     pub(super) excused: Option<&'static str>,
-    _reserved_ports: Vec<HeldPort>,
+    _http_ports: Vec<HeldPort>,
 }
 
 impl Nodes {
     pub(super) fn new(count: usize, controllers: usize, settings: &str) -> Self {
         let root = tempfile::tempdir().expect("a directory");
-        let (reserved, mut addresses): (Vec<_>, Vec<_>) =
-            (0..2 * count + controllers).map(|_| reserve_port()).unzip();
-        let http = Vec::from_iter(addresses.drain(..count).map(|it| it.to_string()));
-        let voters: Vec<_> = (0..controllers)
-            .map(|id| format!("{id}@{}", addresses[count + id]))
-            .collect();
-        for id in 0..count {
-            let (role, listener) = match addresses.get(count + id) {
-                Some(address) => (",controller", format!(",CONTROLLER://{address}")),
-                None => ("", String::new()),
-            };
+        let ids = Vec::from_iter(0..count);
+        let layout = Layout::new(&ids, &ids[..controllers]);
+        let http_ports = Vec::from_iter((0..count).map(|_| reserve_port().0));
+        let http = Vec::from_iter(http_ports.iter().map(|port| port.address().to_string()));
+        for id in ids {
             let text = format!(
-                "node.id={id}\nlog.dirs={id}\nprocess.roles=broker{role}\nlisteners=PLAINTEXT://{}{listener}\n\
-                 controller.quorum.voters={}\ncontroller.listener.names=CONTROLLER\ndefault.replication.factor={count}\n\
+                "{}\nlog.dirs={id}\ndefault.replication.factor={count}\n\
                  group.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=5\nhttp.listeners={}\n{settings}",
-                addresses[id],
-                voters.join(","),
+                layout.properties(id),
                 http[id]
             );
             fs::write(root.path().join(format!("{id}.properties")), text).expect("written");
         }
         Self {
             root,
-            bootstrap: addresses[0].to_string(),
+            layout,
             http,
             running: BTreeMap::new(),
             excused: None,
-            _reserved_ports: reserved,
+            _http_ports: http_ports,
         }
     }
 
@@ -107,7 +100,7 @@ impl Nodes {
         // Any lines will do as records.
         command.stdin(File::open(self.root.path().join("0.properties")).expect("opened"));
         let output = command
-            .args(["--bootstrap-server", &self.bootstrap])
+            .args(["--bootstrap-server", &self.layout.broker(0).to_string()])
             .run_to_end();
         assert!(output.status.success(), "{line}: {}", stderr(&output));
         String::from_utf8(output.stdout).expect("text")

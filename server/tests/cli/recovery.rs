@@ -5,61 +5,32 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use highwater_host::held_port::HeldPort;
-
 use super::child::{RunToEnd as _, Running, program};
-use super::process::{highwater, printed, reserve_port, stderr, until_printed};
+use super::layout::Layout;
+use super::process::{highwater, printed, stderr, until_printed};
 
 const HINT: &str = "highwater recover-metadata";
 
 /// Nodes 1 to 3, with their data in directories named after them.
 struct Cluster {
     /// First, so that the nodes are killed before their data is removed.
-    running: BTreeMap<i32, Running>,
+    running: BTreeMap<usize, Running>,
     root: tempfile::TempDir,
-    /// The addresses of each node for clients and for controllers.
-    addresses: BTreeMap<i32, [String; 2]>,
-    _reserved_ports: Vec<HeldPort>,
+    layout: Layout,
 }
 
 impl Cluster {
-    fn new(brokers: &[i32], controllers: &[i32]) -> Self {
-        let mut reserved = Vec::new();
-        let mut address = || {
-            let (socket, address) = reserve_port();
-            reserved.push(socket);
-            address.to_string()
-        };
-        let addresses = BTreeMap::from([1, 2, 3].map(|id| (id, [address(), address()])));
-        let voters: Vec<_> = controllers
-            .iter()
-            .map(|id| format!("{id}@{}", addresses[id][1]))
-            .collect();
+    fn new(brokers: &[usize], controllers: &[usize]) -> Self {
+        let layout = Layout::new(brokers, controllers);
         let root = tempfile::tempdir().expect("a directory");
-        for (id, [client, controller]) in &addresses {
-            let roles = [
-                brokers
-                    .contains(id)
-                    .then(|| ("broker", format!("PLAINTEXT://{client}"))),
-                controllers
-                    .contains(id)
-                    .then(|| ("controller", format!("CONTROLLER://{controller}"))),
-            ];
-            let (roles, listeners): (Vec<_>, Vec<_>) = roles.into_iter().flatten().unzip();
-            let text = format!(
-                "node.id={id}\nlog.dirs={id}\nprocess.roles={}\nlisteners={}\ncontroller.quorum.voters={}\n\
-                 controller.listener.names=CONTROLLER\n",
-                roles.join(","),
-                listeners.join(","),
-                voters.join(",")
-            );
+        for id in layout.ids() {
+            let text = format!("{}\nlog.dirs={id}\n", layout.properties(id));
             fs::write(root.path().join(format!("{id}.properties")), text).expect("written");
         }
         Self {
             root,
-            addresses,
+            layout,
             running: BTreeMap::new(),
-            _reserved_ports: reserved,
         }
     }
 
@@ -83,28 +54,28 @@ impl Cluster {
         assert!(stderr(&output).contains(reason), "{}", stderr(&output));
     }
 
-    fn node(&self, id: i32) -> Command {
+    fn node(&self, id: usize) -> Command {
         self.command(&format!(
             "start {id}.properties --cluster-id 5L6g3nShT-eMCtK--X86sw"
         ))
     }
 
-    fn start(&mut self, ids: &[i32]) {
+    fn start(&mut self, ids: &[usize]) {
         let started = Running::start_all(ids.iter().map(|id| self.node(*id)));
         self.running.extend(ids.iter().copied().zip(started));
     }
 
-    fn kill(&mut self, ids: &[i32]) {
+    fn kill(&mut self, ids: &[usize]) {
         for id in ids {
             self.running.remove(id);
         }
     }
 
-    fn tool(&self, id: i32, line: &str) -> String {
-        format!("{line} --bootstrap-server {}", self.addresses[&id][0])
+    fn tool(&self, id: usize, line: &str) -> String {
+        format!("{line} --bootstrap-server {}", self.layout.broker(id))
     }
 
-    fn create(&self, id: i32, topic: &str, replicas: &str) {
+    fn create(&self, id: usize, topic: &str, replicas: &str) {
         self.run(&self.tool(
             id,
             &format!("topics --create --topic {topic} --replica-assignment {replicas}"),

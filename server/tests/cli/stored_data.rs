@@ -381,14 +381,14 @@ fn a_stopped_cluster_of_2edcb69_opens_whole() {
     };
     let segments = expected.segments(&three.log_dirs[0]);
     // The second start follows a kill of all three.
-    for (_, address) in &three.brokers[..2] {
+    for address in [1, 2].map(|id| three.layout.broker(id)) {
         let running = three.start();
-        assert_served(*address, &expected, &segments);
-        wait_for_level(*address, "transaction.version", "2");
-        wait_for_level(*address, "group.version", "1");
-        wait_for_level(*address, "share.version", "2");
-        wait_for_level(*address, "streams.version", "1");
-        assert_consumer_protocol_resumes(*address);
+        assert_served(address, &expected, &segments);
+        wait_for_level(address, "transaction.version", "2");
+        wait_for_level(address, "group.version", "1");
+        wait_for_level(address, "share.version", "2");
+        wait_for_level(address, "streams.version", "1");
+        assert_consumer_protocol_resumes(address);
         drop(running);
         for log_dir in &three.log_dirs {
             assert!(expected.segments(log_dir) == segments, "{log_dir:?}");

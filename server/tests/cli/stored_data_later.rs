@@ -34,9 +34,9 @@ fn assert_three_open(archive: &str, expected: &Expected, check_more: fn(SocketAd
     // The second start follows a kill of all three.
     for node in [0, 1] {
         let running = three.start();
-        let address = three.brokers[node].1;
+        let address = three.layout.broker(node + 1);
         assert_served(address, expected, &segments);
-        assert_additions_of_c3dabff(address, three.logins[node].1, &dir);
+        assert_additions_of_c3dabff(address, three.layout.login(node + 1), &dir);
         check_more(address);
         assert_metadata_grows(address, node == 0);
         drop(running);

@@ -1,14 +1,13 @@
 //! Starting nodes on the data of earlier releases.
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use highwater_host::held_port::HeldPort;
 use tempfile::TempDir;
 
 use super::child::{RunToEnd as _, Running, program};
-use super::process::{highwater, reserve_port};
+use super::layout::Layout;
+use super::process::highwater;
 
 /// An archive of `tests/data` in a directory of its own.
 pub(crate) fn unpack(name: &str) -> TempDir {
@@ -54,19 +53,14 @@ pub(crate) const SCRAM: [&str; 3] = [
 /// The folder of `highwater cluster --brokers 3`, moved to free ports.
 pub(crate) struct Three {
     pub(crate) log_dirs: [PathBuf; 3],
-    pub(crate) brokers: [(HeldPort, SocketAddr); 3],
-    controllers: [(HeldPort, SocketAddr); 3],
-    pub(crate) logins: [(HeldPort, SocketAddr); 3],
+    pub(crate) layout: Layout,
 }
 
 impl Three {
     pub(crate) fn new(dir: &TempDir) -> Self {
-        let ports = || [(); 3].map(|()| reserve_port());
         Self {
             log_dirs: [1, 2, 3].map(|id| dir.path().join(format!("three/broker-{id}"))),
-            brokers: ports(),
-            controllers: ports(),
-            logins: ports(),
+            layout: Layout::new(&[1, 2, 3], &[1, 2, 3]).with_logins(),
         }
     }
 
@@ -75,15 +69,12 @@ impl Three {
     }
 
     fn command(&self, node: usize) -> Command {
-        let voters = [0, 1, 2].map(|node| format!("{}@{}", node + 1, self.controllers[node].1));
-        let (broker, login) = (self.brokers[node].1, self.logins[node].1);
+        let id = node + 1;
+        let (broker, login) = (self.layout.broker(id), self.layout.login(id));
         let for_clients = format!("PLAINTEXT://{broker},SASL_PLAINTEXT://{login}");
         let addresses = [
-            format!("controller.quorum.voters={}", voters.join(",")),
-            format!(
-                "listeners={for_clients},CONTROLLER://{}",
-                self.controllers[node].1
-            ),
+            format!("controller.quorum.voters={}", self.layout.voters()),
+            format!("listeners={}", self.layout.listeners(id)),
             format!("advertised.listeners={for_clients}"),
         ];
         let mut command = highwater(&["start"]);

@@ -1,4 +1,7 @@
 //! Ports that stay reserved for the servers of a test.
+//!
+//! For Linux only: other systems have other rules for two sockets on one port. Portable tests use `HeldPort` of
+//! `highwater-host`.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use compat_tests::cluster::{Cluster, Follower, HandMadeBroker, for_each_cluster};
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{Batch, Connection, batch_ranges, code};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use uuid::Uuid;
@@ -376,23 +376,46 @@ fn follower_that_stopped_leaves_the_isr_by_time_and_returns_with_its_last_record
     });
 }
 
+/// Follows one batch behind for twice the lag limit, and catches up. Returns the ISR from before it caught up, or
+/// `None` if the machine stalled for so long that the follower may really have lagged.
+fn isr_one_batch_behind(cluster: &Cluster, replica: &mut Replica) -> Option<Vec<i32>> {
+    let isr = || cluster.partition(1, TOPIC, 0).unwrap().isr;
+    until("the follower is in sync", || {
+        replica.follow();
+        isr() == [1, 101]
+    });
+    let mut producer = cluster.connect(1).unwrap();
+    let mut times = vec![Instant::now()];
+    replica.follow();
+    // Each fetch gets where the log ended at the fetch before.
+    while times[0].elapsed() < 2 * LAG {
+        times.push(Instant::now());
+        let reply = produce(&mut producer, TOPIC, 1, LONG, one("again"));
+        assert_eq!(reply.error_code, code::NONE);
+        replica.follow();
+        std::thread::sleep(LAG / 20);
+    }
+    times.push(Instant::now());
+    let while_behind = isr();
+    replica.follow();
+    times.push(Instant::now());
+    assert_eq!(replica.follow().records.unwrap_or_default().len(), 0);
+    // The leader counts the lag from the fetch before the last, so it spans up to three rounds.
+    let longest_lag = times.windows(4).map(|span| span[3] - span[0]).max()?;
+    (longest_lag < LAG).then_some(while_behind)
+}
+
 #[test]
 fn follower_one_batch_behind_and_one_that_is_silent_with_nothing_to_fetch_stay_in_the_isr() {
-    let options = small().set("replica.lag.time.max.ms", LAG.as_millis());
+    let options = small()
+        .set("replica.lag.time.max.ms", LAG.as_millis())
+        // Only lag may take a broker out of the ISR.
+        .set("broker.session.timeout.ms", 60_000);
     for_each_cluster(&options, |cluster| {
         let mut replica = followed(cluster, &[101], MIN_ISR_2).remove(0);
+        let isr = (0..5).find_map(|_| isr_one_batch_behind(cluster, &mut replica));
+        assert_eq!(isr.expect("an attempt without a stall"), [1, 101]);
         let mut producer = cluster.connect(1).unwrap();
-        let begun = Instant::now();
-        // Each fetch gets where the log ended at the fetch before.
-        while begun.elapsed() < 2 * LAG {
-            let reply = produce(&mut producer, TOPIC, 1, LONG, one("again"));
-            assert_eq!(reply.error_code, code::NONE);
-            replica.follow();
-            std::thread::sleep(LAG / 20);
-        }
-        assert_eq!(cluster.partition(1, TOPIC, 0).unwrap().isr, [1, 101]);
-        replica.follow();
-        assert_eq!(replica.follow().records.unwrap_or_default().len(), 0);
         // It leaves the ISRs of topics in which it lags, so the leader has twice looked for followers to remove.
         for lagging in ["lagging-1", "lagging-2"] {
             cluster.create_topic(lagging, &[&[1, 101]], MIN_ISR_2);

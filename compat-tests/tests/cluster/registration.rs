@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use compat_tests::cluster::{Cluster, ClusterOptions, HandMadeBroker, Shape, for_each_cluster};
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{code, s};
 use uuid::Uuid;
 
@@ -118,25 +118,25 @@ fn silent_broker_is_fenced_and_a_heartbeat_brings_it_back() {
     for_each_cluster(&small(), |cluster| {
         let mut broker = HandMadeBroker::new(cluster, 101).unwrap();
         assert_eq!(broker.register().unwrap(), code::NONE);
-        // For longer than a session: each heartbeat begins another one.
-        let begun = Instant::now();
-        while begun.elapsed() < SESSION * 2 {
+        let mut beat_and_look = || {
             let reply = broker.send_heartbeat(&broker.heartbeat()).unwrap();
             assert!(
                 !reply.is_fenced && reply.error_code == code::NONE,
                 "{reply:?}"
             );
+            brokers_shown(cluster).contains(&101)
+        };
+        // For longer than a session: each heartbeat begins another one.
+        let begun = Instant::now();
+        while begun.elapsed() < SESSION * 2 {
+            beat_and_look();
             std::thread::sleep(SESSION / 6);
         }
-        wait_until_shown(cluster, 101, true);
+        // The heartbeats go on, since a single session could pass unseen while the machine stalls.
+        until("101 is shown", &mut beat_and_look);
         // Its connection is there, it says nothing.
         wait_until_shown(cluster, 101, false);
-        let reply = broker.send_heartbeat(&broker.heartbeat()).unwrap();
-        assert!(
-            !reply.is_fenced && reply.error_code == code::NONE,
-            "{reply:?}"
-        );
-        wait_until_shown(cluster, 101, true);
+        until("101 is shown again", beat_and_look);
     });
 }
 

@@ -4,11 +4,12 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use compat_tests::clients::Client;
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster, for_highwater_cluster};
-use compat_tests::process::eventually;
+use compat_tests::http;
+use compat_tests::process::{eventually, free_port, until};
 use compat_tests::raw::{Connection, code, fetch_partition, fetch_request};
 use compat_tests::security::stores::path;
 use compat_tests::security::{Access, Mechanism, Tls};
@@ -314,12 +315,39 @@ fn is_heard_by_the_quorum(cluster: &Cluster, node: i32, name: &str) -> bool {
     answer.is_some_and(|frame| frame.0[4] == PONG)
 }
 
+/// Logs in at the controller and waits until that session has expired. By then, so have all earlier ones.
+fn outlast_a_session_at_the_controller(cluster: &Cluster) {
+    let controller = cluster.shape().controllers()[0];
+    let address = cluster.controller_address(controller).unwrap();
+    let as_broker = Access {
+        tls: Some(Tls::trusting("both-cas").showing("broker")),
+        ..access("broker")
+    };
+    let mut connection = as_broker.connect(address).unwrap();
+    until("the controller ends the session", || {
+        connection.call(3, &ApiVersionsRequest::default()).is_err()
+    });
+}
+
+/// A broker's logins less its connections. Each re-authentication adds one, and a new connection adds nothing.
+fn extra_logins(http_address: &str) -> i64 {
+    let page = http::get(http_address, "/metrics").unwrap().body;
+    let count = |name: &str| -> i64 {
+        let start = format!("kafka_server_socket_server_metrics_{name}_total ");
+        let value = page.lines().find_map(|line| line.strip_prefix(&start));
+        value.expect(name).parse().unwrap()
+    };
+    count("successful_authentication") - count("connection_creation")
+}
+
 #[test]
 fn brokers_log_in_at_a_controller_apart_and_forward_as_their_client() {
     let files = Files::new();
     let entry = plain_users(&["broker"]).replace(';', &own_login(Mechanism::Plain));
+    let http_address = format!("127.0.0.1:{}", free_port().unwrap());
     let options = options(&files)
         .with_controller_apart()
+        .set_on(1, "http.listeners", &http_address)
         .set(
             "listener.security.protocol.map",
             "CLIENT:SASL_SSL,BROKER:SASL_SSL,CONTROLLER:SASL_SSL",
@@ -329,7 +357,6 @@ fn brokers_log_in_at_a_controller_apart_and_forward_as_their_client() {
         .set("listener.name.controller.plain.sasl.jaas.config", entry)
         .set("ssl.keystore.location", path("broker.pem"))
         .set("ssl.truststore.location", path("ca.crt"))
-        // These sessions end twice while the test sleeps.
         .set("listener.name.controller.connections.max.reauth.ms", 2000)
         .set("listener.name.broker.connections.max.reauth.ms", 2000);
     for_each_cluster(&options, |cluster| {
@@ -344,7 +371,17 @@ fn brokers_log_in_at_a_controller_apart_and_forward_as_their_client() {
         let errors = Vec::from_iter(created.iter().map(|topic| topic.error_code));
         assert_eq!(errors, [code::NONE, code::TOPIC_AUTHORIZATION_FAILED]);
 
-        std::thread::sleep(Duration::from_secs(5));
+        let before = cluster.is_highwater().then(|| extra_logins(&http_address));
+        for _ in 0..2 {
+            outlast_a_session_at_the_controller(cluster);
+        }
+        if let Some(before) = before {
+            until("the followers have re-authenticated four times", || {
+                extra_logins(&http_address) >= before + 4
+            });
+        }
+        // The brokers still forward to the controller, and still get its metadata.
+        cluster.create_topic("last", &ASSIGNMENT[..1], &[]);
         wait_until_whole_and_moving(cluster, &mut load);
         finish(cluster, load);
     });

@@ -3,6 +3,7 @@ use std::time::Duration;
 use highwater_host::clock::now_ms;
 use highwater_tls::{Authority, ServerTls};
 use serde_json::json;
+use test_clock::{finish, until};
 
 use super::provider::{HttpServer, Signer};
 use super::*;
@@ -30,15 +31,6 @@ fn show(server: &ServerMechanism, token: &str) -> Step {
         }
         last => last,
     }
-}
-
-async fn until(condition: impl Fn() -> bool) {
-    let waiting = async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    (tokio::time::timeout(Duration::from_secs(120), waiting).await).expect("it comes about");
 }
 
 #[tokio::test]
@@ -130,7 +122,10 @@ async fn an_unknown_key_is_fetched_and_strangers_do_not_drive_that() {
     let server = signed(&provider.url, &[]).await.unwrap();
     provider.answer(200, new.jwks());
     let token = new.token(&json!({}));
-    until(|| outcome(&show(&server, &token)).is_ok()).await;
+    until("the new key is known", || {
+        outcome(&show(&server, &token)).is_ok()
+    })
+    .await;
     // Only the steps below move the clock, and all of them by less than the pause.
     tokio::time::pause();
     let fetches = provider.requests.lock().len();
@@ -150,7 +145,10 @@ async fn keys_are_refreshed_and_stay_while_the_provider_fails() {
     let server = signed(&provider.url, &[refresh]).await.unwrap();
     provider.answer(200, "{}".to_owned());
     let fetches = provider.requests.lock().len();
-    until(|| provider.requests.lock().len() >= fetches + 2).await;
+    until("two more fetches", || {
+        provider.requests.lock().len() >= fetches + 2
+    })
+    .await;
     assert!(outcome(&show(&server, &signer.token(&json!({})))).is_ok());
 
     provider.answer(200, " ".repeat(2 << 20));
@@ -255,13 +253,12 @@ async fn a_client_whose_token_is_refused_asks_for_another() {
     assert!(!is_let_in().await);
     provider.answer(200, answer(&new));
     // Without a renewal, the first token would be shown for eight hours.
-    for _ in 0..600 {
-        if is_let_in().await {
-            return;
+    finish("the refused token is replaced", async {
+        while !is_let_in().await {
+            tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
-    panic!("the refused token is kept");
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -53,30 +53,46 @@ fn all_series(seed: u64) -> [Series; 5] {
     ]
 }
 
-/// False if the broker has closed the connection.
-fn is_answered(client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
+/// `None` if the broker has closed the connection.
+fn response(client: &mut Client, api: Api, version: i16, body: &[u8]) -> Option<Vec<u8>> {
     let header = client.header(api.key(), version, api.is_flexible(version));
-    let (stream, mut length) = (&mut client.stream, [0; 4]);
+    let (stream, mut length, mut response) = (&mut client.stream, [0; 4], Vec::new());
     let answered = stream
         .write_all(&client::with_length(&[&header, body].concat()))
         .and_then(|()| stream.read_exact(&mut length))
-        .and_then(|()| stream.read_exact(&mut vec![0; u32::from_be_bytes(length) as usize]))
+        .and_then(|()| {
+            response.resize(u32::from_be_bytes(length) as usize, 0);
+            stream.read_exact(&mut response)
+        })
         .map_err(|error| error.kind());
     assert_ne!(answered, Err(ErrorKind::WouldBlock), "{} hangs", api.name());
-    answered.is_ok()
+    answered.is_ok().then_some(response)
 }
 
-/// Whether the request is answered, and is not too heavy.
-fn is_served(node: &Metered, client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
+/// The response, if the request is answered and is not too heavy.
+fn served(
+    node: &Metered,
+    client: &mut Client,
+    api: Api,
+    version: i16,
+    body: &[u8],
+) -> Option<Vec<u8>> {
     let metrics = &node.broker().network_metrics;
     let before = Vec::from_iter(metrics.refused_for_memory());
-    is_answered(client, api, version, body) && metrics.refused_for_memory().eq(before)
+    response(client, api, version, body).filter(|_| metrics.refused_for_memory().eq(before))
+}
+
+/// Whether the share coordinator had no room for a group's offsets. The broker tries that for 10 s before it responds.
+/// Each such request still adds a small group, so it would take hours until the groups are refused too.
+fn has_filled_share_state(api: Api, response: &[u8]) -> bool {
+    api.name() == "AlterShareGroupOffsets"
+        && String::from_utf8_lossy(response).contains("InitializeShareGroupState needs")
 }
 
 /// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
 fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     let mut client = node.connect();
-    while !is_served(node, &mut client, api, version, &maker.next_body()) {
+    while served(node, &mut client, api, version, &maker.next_body()).is_none() {
         client = node.connect();
         if maker.series.elements == [1, 1] {
             return client;
@@ -88,8 +104,10 @@ fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     loop {
         let before = node.meter.in_use();
         for _ in 0..requests {
-            if !is_served(node, &mut client, api, version, &maker.next_body()) {
-                client = node.connect();
+            match served(node, &mut client, api, version, &maker.next_body()) {
+                Some(response) if has_filled_share_state(api, &response) => return client,
+                Some(_) => {}
+                None => client = node.connect(),
             }
         }
         let has_grown = node.meter.in_use() >= before + 64 * requests;
@@ -222,7 +240,7 @@ fn no_response_about_a_full_broker_takes_it_beyond_its_memory() {
             let elements = (2 * filler.ids.len()).min(MEMORY / 8 / (2048 + 4 * name_bytes));
             let mut maker = Maker::new(api, version, node.topic_id, series(16, [elements, 1]), 2);
             (maker.ids, maker.asks_for_known) = (filler.ids.clone(), true);
-            is_answered(&mut node.connect(), api, version, &maker.next_body());
+            response(&mut node.connect(), api, version, &maker.next_body());
             let peak = node.meter.peak();
             assert!(peak <= MEMORY, "{} after {name}: {peak}", entry.name);
         }

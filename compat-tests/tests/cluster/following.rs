@@ -376,7 +376,7 @@ fn follower_that_stopped_leaves_the_isr_by_time_and_returns_with_its_last_record
     });
 }
 
-/// Follows one batch behind for twice the lag limit, and catches up. Returns the ISR from before it caught up, or
+/// Follows one batch behind for twice the lag limit, and catches up. Returns the smallest ISR of that time, or
 /// `None` if the machine stalled for so long that the follower may really have lagged.
 fn isr_one_batch_behind(cluster: &Cluster, replica: &mut Replica) -> Option<Vec<i32>> {
     let isr = || cluster.partition(1, TOPIC, 0).unwrap().isr;
@@ -386,6 +386,7 @@ fn isr_one_batch_behind(cluster: &Cluster, replica: &mut Replica) -> Option<Vec<
     });
     let mut producer = cluster.connect(1).unwrap();
     let mut times = vec![Instant::now()];
+    let mut seen = Vec::new();
     replica.follow();
     // Each fetch gets where the log ended at the fetch before.
     while times[0].elapsed() < 2 * LAG {
@@ -394,9 +395,10 @@ fn isr_one_batch_behind(cluster: &Cluster, replica: &mut Replica) -> Option<Vec<
         assert_eq!(reply.error_code, code::NONE);
         replica.follow();
         std::thread::sleep(LAG / 20);
+        seen.push(isr());
     }
     times.push(Instant::now());
-    let while_behind = isr();
+    let while_behind = seen.into_iter().min_by_key(Vec::len)?;
     replica.follow();
     times.push(Instant::now());
     assert_eq!(replica.follow().records.unwrap_or_default().len(), 0);
@@ -412,7 +414,8 @@ fn follower_one_batch_behind_and_one_that_is_silent_with_nothing_to_fetch_stay_i
         // Only lag may take a broker out of the ISR.
         .set("broker.session.timeout.ms", 60_000);
     for_each_cluster(&options, |cluster| {
-        let mut replica = followed(cluster, &[101], MIN_ISR_2).remove(0);
+        // The high watermark then moves on without a follower that was removed, so it cannot return unseen.
+        let mut replica = followed(cluster, &[101], &[("min.insync.replicas", "1")]).remove(0);
         let isr = (0..5).find_map(|_| isr_one_batch_behind(cluster, &mut replica));
         assert_eq!(isr.expect("an attempt without a stall"), [1, 101]);
         let mut producer = cluster.connect(1).unwrap();
@@ -424,8 +427,8 @@ fn follower_one_batch_behind_and_one_that_is_silent_with_nothing_to_fetch_stay_i
             cluster.wait_for_leader_and_isr(lagging, 0, 1, &[1]);
         }
         assert_eq!(cluster.partition(1, TOPIC, 0).unwrap().isr, [1, 101]);
-        let version_of_isr = cluster.partition(1, TOPIC, 0).unwrap().leader_epoch;
-        assert_eq!(version_of_isr, 0);
+        let leader_epoch = cluster.partition(1, TOPIC, 0).unwrap().leader_epoch;
+        assert_eq!(leader_epoch, 0);
     });
 }
 

@@ -127,13 +127,21 @@ fn silent_broker_is_fenced_and_a_heartbeat_brings_it_back() {
             brokers_shown(cluster).contains(&101)
         };
         // For longer than a session: each heartbeat begins another one.
-        let begun = Instant::now();
-        while begun.elapsed() < SESSION * 2 {
-            beat_and_look();
-            std::thread::sleep(SESSION / 6);
-        }
-        // The heartbeats go on, since a single session could pass unseen while the machine stalls.
-        until("101 is shown", &mut beat_and_look);
+        let was_always_shown = (0..5).find_map(|_| {
+            let mut times = vec![Instant::now()];
+            until("101 is shown", &mut beat_and_look);
+            let mut was_shown = true;
+            for _ in 0..7 {
+                std::thread::sleep(SESSION * 2 / 7);
+                // Before the heartbeat, which would also bring back a fenced broker.
+                was_shown &= brokers_shown(cluster).contains(&101);
+                times.push(Instant::now());
+                beat_and_look();
+            }
+            let has_stalled = times.windows(3).any(|span| span[2] - span[0] >= SESSION);
+            (was_shown || !has_stalled).then_some(was_shown)
+        });
+        assert!(was_always_shown.expect("an attempt without a stall"));
         // Its connection is there, it says nothing.
         wait_until_shown(cluster, 101, false);
         until("101 is shown again", beat_and_look);

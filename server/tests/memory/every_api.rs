@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read, Write};
+use std::time::Instant;
 
 use highwater::api::apis;
 use highwater::network::ListenerKind;
@@ -101,9 +102,15 @@ fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     }
     let is_large = maker.series.elements != [1, 1];
     let mut requests = if is_large { 1 } else { 16 };
+    let began = Instant::now();
     loop {
         let before = node.meter.in_use();
         for _ in 0..requests {
+            assert!(
+                began.elapsed() < 10 * PATIENCE,
+                "the series of {} v{version} does not end",
+                api.name()
+            );
             match served(node, &mut client, api, version, &maker.next_body()) {
                 Some(response) if has_filled_share_state(api, &response) => return client,
                 Some(_) => {}

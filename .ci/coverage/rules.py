@@ -122,5 +122,6 @@ def unused_files(files: Iterable[str], commands: Iterable[Command]) -> Iterator[
 
 def ignored_tests(file: str, source: str) -> Iterator[str]:
     for attribute in re.findall(r"#\[(?:ignore|cfg_attr\([^]]*?,\s*ignore)\b[^]]*]", source):
-        if not any(file.startswith(place) and text in attribute for place, text in MAY_BE_IGNORED):
+        unwrapped = re.sub(r"\n\s*", "", attribute)
+        if not any(file.startswith(place) and text in unwrapped for place, text in MAY_BE_IGNORED):
             yield f"{file}: CI may never run the test with {attribute}"

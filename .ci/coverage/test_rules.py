@@ -76,6 +76,6 @@ def test_only_measurements_may_be_ignored():
 
 
 def test_a_test_for_the_release_build_has_to_be_where_one_runs_it():
-    source = '#[cfg_attr(debug_assertions,\n ignore = "slow")]'
+    source = '#[cfg_attr(\n debug_assertions,\n ignore = "slow")]'
     assert list(rules.ignored_tests("storage/src/a.rs", source))
     assert not list(rules.ignored_tests("server/tests/memory/a.rs", source))

@@ -73,5 +73,6 @@ fn every_page_says_what_each_fault_of_the_test_cluster_has_broken() {
         &["test-cluster", &line, binary.to_str().unwrap()],
     )
     .unwrap();
+    drop(cluster.stdin.take());
     assert!(wait_for_exit(&mut cluster, "the test cluster").success());
 }

@@ -3,7 +3,7 @@
 use highwater_test_cluster::EmbeddedCluster;
 use serde_json::{Value, json};
 
-use super::child::{RunToEnd as _, Running};
+use super::child::Running;
 use super::process::{highwater, printed, run, stderr};
 use super::short_forms::Broker;
 
@@ -288,6 +288,8 @@ fn before_the_first_schema_produce_misses_the_subject() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_terminal_gets_a_filters_matches_although_acls_deny_the_schemas() {
+    use super::child::RunToEnd as _;
+
     let broker = broker(ACLS);
     broker.run_with(
         "produce t --raw -K :",

@@ -120,7 +120,7 @@ decompressed size of a gzip member
     refused storage/src/record_batch/inflating_tests.rs::gzip_is_stopped_at_the_size_that_it_declares
     served  server/tests/limits/batches.rs::each_record_of_any_codec_may_inflate_to_max_decompressed_message_bytes
 decompression.max.bytes
-    refused storage/src/record_batch/codec/gate.rs::a_decoder_waits_only_behind_its_own_lane
+    refused storage/src/record_batch/codec/gate/tests.rs::a_decoder_waits_only_behind_its_own_lane
     served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
 threads for produced batches
     refused server/node/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may

@@ -63,6 +63,10 @@ fn a_lack_of_descriptors_is_no_damage() {
             }
         }
     }
+    // Alone, because a lack of descriptors closes the files of all logs in the process, which other tests count.
+    if !is_alone("a_lack_of_descriptors_is_no_damage") {
+        return;
+    }
     let (fixture, log) = rolled(3);
     log.close().expect("closed");
     let log = fixture.open();

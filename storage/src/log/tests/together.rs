@@ -117,6 +117,10 @@ fn a_flush_that_fails_at_the_start_stays_owed() {
             }
         }
     }
+    // Alone, because a lack of descriptors can close the files of all logs in the process.
+    if !is_alone("a_flush_that_fails_at_the_start") {
+        return;
+    }
     let (fixture, log) = flushing_log();
     append_all(&log, &[batch(1, 2)], 1);
     drop(log);

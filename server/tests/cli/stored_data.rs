@@ -154,7 +154,10 @@ pub(super) fn assert_served(broker: SocketAddr, expected: &Expected, segments: &
             broker,
             &format!("console-consumer --topic {topic} --partition {partition} {range} {columns}"),
         );
-        assert!(consumed.lines().eq(&stored), "{topic}-{partition} differs");
+        assert!(
+            consumed == stored.join("\n") + "\n",
+            "{topic}-{partition} differs"
+        );
     }
     assert_eq!(
         tool(broker, "get-offsets --exclude-internal-topics"),

@@ -68,7 +68,7 @@ impl Three {
         Running::start_all([0, 1, 2].map(|node| self.command(node)))
     }
 
-    fn command(&self, node: usize) -> Command {
+    pub(crate) fn command(&self, node: usize) -> Command {
         let id = node + 1;
         let (broker, login) = (self.layout.broker(id), self.layout.login(id));
         let for_clients = format!("PLAINTEXT://{broker},SASL_PLAINTEXT://{login}");

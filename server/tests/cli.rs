@@ -22,6 +22,8 @@ mod initial_topics;
 mod kafka_volumes;
 #[path = "cli/layout.rs"]
 mod layout;
+#[path = "cli/memory_limit.rs"]
+mod memory_limit;
 #[path = "support/node.rs"]
 mod node;
 #[path = "cli/nodes.rs"]

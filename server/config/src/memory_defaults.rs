@@ -1,9 +1,12 @@
 //! Defaults that follow the memory of the process.
 
 use highwater_host::memory::{Bound, Growth};
+use highwater_host::system::GIVEN_MEMORY;
 
 use crate::error::Findings;
 use crate::{BrokerConfig, StaticConfig};
+
+const PROCESS_MEMORY: &str = "process.memory.max.bytes";
 
 /// A part of the memory that clients can make a node hold. Each has a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,8 +74,36 @@ impl StaticConfig {
         }
     }
 
-    /// Warns of a default that the memory has lowered below a setting that needs it.
+    /// The value of `process.memory.max.bytes`, unless it is -1.
+    #[doc(hidden)]
+    pub fn given_memory(&self) -> Option<u64> {
+        self.entries().get(PROCESS_MEMORY)?.trim().parse().ok()
+    }
+
+    /// Reports a `process.memory.max.bytes` that is not in effect.
+    fn judge_given_memory(&self, findings: &mut Findings) {
+        let Some(given) = self.given_memory() else {
+            return;
+        };
+        if GIVEN_MEMORY.get() != Some(&given) {
+            findings.refusals.push(format!(
+                "{PROCESS_MEMORY} needs a node with a process of its own. In an embedded broker or a test \
+                 cluster, set {}, {} and {}",
+                Budget::COORDINATORS.key,
+                Budget::PRODUCERS.key,
+                Budget::METADATA.key
+            ));
+        } else if let Some(limit) = highwater_host::memory_limit().filter(|limit| *limit < given) {
+            findings.warnings.push(format!(
+                "{PROCESS_MEMORY}={given} is more than the container, the machine or `ulimit -d` allows: the node \
+                 keeps to {limit} bytes"
+            ));
+        }
+    }
+
+    /// Reports the settings that cannot take effect with the memory of the process.
     pub(crate) fn judge_memory(&self, config: &BrokerConfig, findings: &mut Findings) {
+        self.judge_given_memory(findings);
         let batch_bytes = self.entries().get("message.max.bytes");
         let batch_bytes = batch_bytes
             .and_then(|text| text.trim().parse().ok())

@@ -117,7 +117,13 @@ pub(super) struct Settings {
 impl Settings {
     /// The configuration that the entries give. Where a variable is to blame for an error, the text names it.
     pub(super) fn config(&self) -> anyhow::Result<DynamicConfig> {
-        let config = self.sources.config().and_then(DynamicConfig::new);
+        let config = self.sources.config().and_then(|entries| {
+            // Before the defaults are worked out, since some of them follow the memory.
+            if let Some(bytes) = entries.given_memory() {
+                highwater_host::system::GIVEN_MEMORY.get_or_init(|| bytes);
+            }
+            DynamicConfig::new(entries)
+        });
         if config.is_err() {
             // A ZooKeeper broker's settings are often invalid here, and correcting them would not open its data.
             highwater_broker::log_dirs::refuse_unsupported(&self.sources.data_dirs())?;

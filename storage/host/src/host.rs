@@ -265,8 +265,8 @@ pub(crate) fn with<R>(call: impl FnOnce(&dyn Host) -> R) -> R {
     call(current().as_deref().unwrap_or(&System))
 }
 
-/// The bytes of memory that the process may take: the least of its control group's limit, a third of `RLIMIT_DATA`
-/// and the machine's memory. Reads several files, so ask once.
+/// The bytes of memory that the process may take: the least of its configured limit, its control group's limit, a third
+/// of `RLIMIT_DATA` and the machine's memory. Reads several files, so ask once.
 pub fn memory_limit() -> Option<u64> {
     with(|host| host.memory_limit())
 }

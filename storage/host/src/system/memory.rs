@@ -9,8 +9,11 @@ use rustix::mm::Advice;
 
 /// For jemalloc: few arenas, and memory goes back a tenth of a second after its last use. A thread sees to that while the process is
 /// idle, but on macOS jemalloc has none and fails to start when it is asked for one.
+///
+/// Transparent huge pages are off, because the kernel would fill up each partly used 2 MiB with memory that the allocator does
+/// not count.
 pub const ALLOCATOR_OPTIONS: &CStr = if cfg!(target_os = "linux") {
-    c"background_thread:true,narenas:4,dirty_decay_ms:100,muzzy_decay_ms:0"
+    c"background_thread:true,thp:never,narenas:4,dirty_decay_ms:100,muzzy_decay_ms:0"
 } else {
     c"narenas:4,dirty_decay_ms:100,muzzy_decay_ms:0"
 };

@@ -14,7 +14,7 @@ mod sendfile;
 
 pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
-pub use limits::{descriptor_limit, mapped_files_limit};
+pub use limits::{GIVEN_MEMORY, descriptor_limit, mapped_files_limit};
 pub use lock::{try_lock, unlock};
 #[doc(hidden)]
 pub use memory::file_in_memory;

@@ -1,0 +1,68 @@
+//! How much memory a node takes itself to have.
+
+use highwater::EmbeddedBroker;
+use tempfile::TempDir;
+
+use super::child::Running;
+use super::process::{reserve_port, run, stderr};
+use super::stored_nodes::start;
+
+fn start_with(settings: &[&str]) -> (Running, TempDir) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let settings = [&["listeners=PLAINTEXT://127.0.0.1:0"], settings].concat();
+    (start(dir.path(), &settings), dir)
+}
+
+#[test]
+fn the_given_memory_sets_the_thresholds_and_the_defaults() {
+    let (_reserved, http) = reserve_port();
+    let (node, _dir) = start_with(&[
+        "process.memory.max.bytes=200000000",
+        "message.max.bytes=50000000",
+        &format!("http.listeners=http://{http}"),
+    ]);
+    let metrics = test_kit::http::get(http, "/metrics").expect("served").body;
+    let first_threshold = r#"highwater_memory_limit_bytes{budget="process"} 120000000"#;
+    assert!(metrics.contains(first_threshold), "{metrics}");
+    node.until_logged("socket.request.max.bytes is 25000000");
+}
+
+#[test]
+fn memory_that_cannot_be_given_is_reported() {
+    let (node, _dir) = start_with(&["process.memory.max.bytes=9000000000000000"]);
+    node.until_logged("is more than the container, the machine");
+
+    let meant_as_mib = run(&["start", "--override", "process.memory.max.bytes=512"]);
+    assert!(!meant_as_mib.status.success());
+    assert!(stderr(&meant_as_mib).contains("33554432"));
+
+    let Err(refusal) = EmbeddedBroker::start_with(&[("process.memory.max.bytes", "200000000")])
+    else {
+        panic!("the setting was ignored");
+    };
+    assert!(format!("{refusal:?}").contains("a process of its own"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_heap_gets_no_transparent_huge_pages() {
+    let (node, _dir) = start_with(&[]);
+    let mode = std::fs::read_to_string("/sys/kernel/mm/transparent_hugepage/enabled");
+    if !mode.is_ok_and(|mode| !mode.contains("[never]")) {
+        return;
+    }
+    let maps = std::fs::read_to_string(format!("/proc/{}/smaps", node.pid())).expect("read");
+    // Recent kernels keep huge pages from stacks by themselves. Those have 2 MiB, and are mapped apart.
+    let sizes = maps.lines().filter_map(|line| line.strip_prefix("Size:"));
+    let kib = sizes.map(|size| {
+        size.trim_end_matches("kB")
+            .trim()
+            .parse::<u64>()
+            .expect("a size")
+    });
+    let flags = maps.lines().filter(|line| line.starts_with("VmFlags:"));
+    assert!(
+        kib.zip(flags)
+            .any(|(kib, flags)| kib > 4096 && flags.contains(" nh"))
+    );
+}

@@ -11,14 +11,18 @@ ARG BASE_IMAGE=debian:bookworm-slim
 FROM ${BUILD_IMAGE} AS build
 # A binary in the build context that is taken as it is. Without one it is compiled here, which takes some minutes.
 ARG BINARY=
+# Cargo's profile. `release` builds within 4 GB of memory; `dist`, that of the released binaries, needs over 7 GB.
+ARG PROFILE=release
+# How many crates are compiled at once. By default, as many as the cores and the memory allow.
+ARG JOBS=
 # What `highwater --version` names; the build context has no repository.
 ARG HIGHWATER_COMMIT=
 WORKDIR /src
 COPY . .
 RUN set -eu; \
     if [ -z "$BINARY" ]; then \
-      cargo build --profile dist --locked -p highwater; \
-      BINARY=target/dist/highwater; \
+      sh docker/compile "$PROFILE" "$JOBS"; \
+      BINARY=target/$PROFILE/highwater; \
     fi; \
     install -D "$BINARY" /image/usr/bin/highwater; \
     install -D -m 644 -t /image/usr/share/doc/highwater LICENSE THIRD-PARTY-LICENSES.txt

@@ -15,6 +15,8 @@ services:
         BUILD_IMAGE: ${HIGHWATER_BUILD_IMAGE:-rust:1.95-bookworm}
         BASE_IMAGE: ${HIGHWATER_BASE_IMAGE:-debian:bookworm-slim}
         BINARY: ${HIGHWATER_BINARY:-}
+        PROFILE: ${HIGHWATER_PROFILE:-release}
+        JOBS: ${HIGHWATER_JOBS:-}
     container_name: kafka
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     environment:

@@ -7,16 +7,11 @@
 #
 # The controllers run as separate nodes, so that leader elections still work when two of the three brokers are down.
 
+# Only controller1 builds or pulls the image, because parallel builds of one tag can fail. Every other node depends on
+# controller1, so that the image is there whichever services are started.
 x-image: &image
-  image: ${HIGHWATER_IMAGE:-highwater:latest}
-  build:
-    context: ..
-    dockerfile: docker/Dockerfile
-    target: ${HIGHWATER_TARGET:-debian}
-    args:
-      BUILD_IMAGE: ${HIGHWATER_BUILD_IMAGE:-rust:1.95-bookworm}
-      BASE_IMAGE: ${HIGHWATER_BASE_IMAGE:-debian:bookworm-slim}
-      BINARY: ${HIGHWATER_BINARY:-}
+  image: &tag ${HIGHWATER_IMAGE:-highwater:latest}
+  pull_policy: never
 
 x-cluster: &cluster
   CLUSTER_ID: Highwater-in-compose-w
@@ -41,7 +36,17 @@ x-broker: &broker
 
 services:
   controller1:
-    <<: *image
+    image: *tag
+    build:
+      context: ..
+      dockerfile: docker/Dockerfile
+      target: ${HIGHWATER_TARGET:-debian}
+      args:
+        BUILD_IMAGE: ${HIGHWATER_BUILD_IMAGE:-rust:1.95-bookworm}
+        BASE_IMAGE: ${HIGHWATER_BASE_IMAGE:-debian:bookworm-slim}
+        BINARY: ${HIGHWATER_BINARY:-}
+        PROFILE: ${HIGHWATER_PROFILE:-release}
+        JOBS: ${HIGHWATER_JOBS:-}
     container_name: controller1
     environment:
       <<: *controller
@@ -51,6 +56,7 @@ services:
   controller2:
     <<: *image
     container_name: controller2
+    depends_on: [controller1]
     environment:
       <<: *controller
       KAFKA_NODE_ID: "102"
@@ -59,6 +65,7 @@ services:
   controller3:
     <<: *image
     container_name: controller3
+    depends_on: [controller1]
     environment:
       <<: *controller
       KAFKA_NODE_ID: "103"

@@ -5,8 +5,14 @@ use std::collections::BTreeSet;
 use crate::error::ConfigError;
 use crate::layers::{Entries, Layers};
 
-/// The one value of `authorizer.class.name` that turns the authorizer on.
+/// The value of `authorizer.class.name` that turns the authorizer on.
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// Kafka's authorizers for ZooKeeper. They have the rules and keys of the standard one, which takes their place.
+const ZOOKEEPER_AUTHORIZERS: [&str; 2] = [
+    "kafka.security.authorizer.AclAuthorizer",
+    "kafka.security.auth.SimpleAclAuthorizer",
+];
 
 const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
@@ -33,6 +39,7 @@ pub(crate) fn authorizer_config(
     match layers.get::<String>(CLASS)?.trim() {
         "" => return Ok(None),
         STANDARD_AUTHORIZER => {}
+        class if ZOOKEEPER_AUTHORIZERS.contains(&class) => {}
         other => {
             let reason = format!(
                 "Java classes cannot be loaded; {STANDARD_AUTHORIZER} is built in. Use that authorizer"
@@ -115,7 +122,15 @@ pub(crate) fn authorizer_warnings(entries: &Entries) -> impl Iterator<Item = Str
         )),
         _ => None,
     };
-    warning.into_iter()
+    let class = text(CLASS);
+    let replaced = ZOOKEEPER_AUTHORIZERS.contains(&class).then(|| {
+        let allowed = if text(ALLOW_EVERYONE).eq_ignore_ascii_case("true") { "every client" } else { "only super users" };
+        format!(
+            "{CLASS}: {STANDARD_AUTHORIZER} is used in place of {class}. ACLs that are stored in ZooKeeper do not \
+             move here: create them again with kafka-acls.sh. A resource without ACLs is open to {allowed}"
+        )
+    });
+    replaced.into_iter().chain(warning)
 }
 
 #[cfg(test)]
@@ -155,7 +170,7 @@ mod tests {
     #[test]
     fn what_cannot_be_meant_is_refused_by_name_but_only_with_an_authorizer() {
         for (key, text) in [
-            (CLASS, "kafka.security.authorizer.AclAuthorizer"),
+            (CLASS, "com.example.AclAuthorizer"),
             (SUPER_USERS, "User:a;admin"),
             (ALLOW_EVERYONE, "yes"),
             (EARLY_LISTENERS, "NOWHERE"),

@@ -435,7 +435,7 @@ settings! {
 
     "Authorizer":
     active {
-        "authorizer.class.name": Text = "" => "`org.apache.kafka.metadata.authorizer.StandardAuthorizer` checks every request against the ACLs; set it on brokers and controllers. If it is empty, every client is allowed every operation. Other classes are refused.";
+        "authorizer.class.name": Text = "" => "`org.apache.kafka.metadata.authorizer.StandardAuthorizer` checks every request against the ACLs; set it on brokers and controllers. If it is empty, every client is allowed every operation. Kafka's `AclAuthorizer` and `SimpleAclAuthorizer` select the same authorizer. Other classes are refused.";
         "super.users": Text = "" => "Principals that may do everything, separated by semicolons: `User:admin;User:CN=broker`. Include the principals of the brokers and controllers.";
         "allow.everyone.if.no.acl.found": Text = "false" => "If `true`, every principal may access a resource that has no ACLs.";
         "early.start.listeners": List => "Controller listeners that serve super users before the ACLs are loaded; by default, all controller listeners do. A broker's listeners always open after the ACLs are loaded.";

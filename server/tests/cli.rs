@@ -28,6 +28,8 @@ mod memory_limit;
 mod node;
 #[path = "cli/nodes.rs"]
 mod nodes;
+#[path = "cli/other_images.rs"]
+mod other_images;
 #[path = "cli/output.rs"]
 mod output;
 #[path = "cli/pages.rs"]

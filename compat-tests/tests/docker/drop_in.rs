@@ -1,4 +1,4 @@
-//! Commands, variables and volumes that were written for Apache's, Confluent's and Bitnami's images.
+//! Commands, variables and volumes that were written for Apache's, Confluent's, Bitnami's and Redpanda's images.
 
 use std::os::unix::fs::chown;
 use std::time::Duration;
@@ -209,4 +209,81 @@ fn zookeeper_and_init_scripts_get_a_warning() {
     for text in ["a cluster of its own", "initdb.d are not run", RUNNING] {
         until_logged(docker, &node, text);
     }
+}
+
+#[test]
+fn zookeepers_authorizers_enforce_acls_and_say_that_none_have_moved() {
+    let Some(docker) = docker() else { return };
+    for (class, is_open, allowed) in [
+        ("authorizer.AclAuthorizer", true, "every client"),
+        ("auth.SimpleAclAuthorizer", false, "only super users"),
+    ] {
+        let arguments = format!(
+            "-e KAFKA_ZOOKEEPER_CONNECT=localhost:2181 -e KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.{class} \
+             -e KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND={is_open} {DEBIAN}"
+        );
+        let node = start(docker, "authorized", &arguments);
+        let log = until_logged(docker, &node, RUNNING);
+        assert!(log.contains("stored in ZooKeeper do not move"), "{log}");
+        assert!(log.contains(&format!("is open to {allowed}")), "{log}");
+        let create =
+            "kafka-topics --bootstrap-server localhost:9092 --create --topic a 2>&1 || true";
+        let said = shell(docker, &node, create);
+        let expected = if is_open {
+            "Created topic a"
+        } else {
+            "Authorization"
+        };
+        assert!(said.contains(expected), "{said}");
+    }
+}
+
+#[test]
+fn a_volume_of_another_image_that_stays_unused_is_named() {
+    let Some(docker) = docker() else { return };
+    for (point, log_dirs, advice) in [
+        ("/var/lib/redpanda/data", "", Some("Redpanda's files")),
+        ("/var/lib/redpanda", "", Some("Redpanda's files")),
+        ("/kafka", "", Some("KAFKA_LOG_DIRS")),
+        ("/var/lib/kafka/data", "/tmp/logs", Some("KAFKA_LOG_DIRS")),
+        ("/var/lib/kafka", "/var/lib/kafka/logs", None),
+    ] {
+        let arguments = format!("-v {point} -e KAFKA_LOG_DIRS={log_dirs} {MINIMAL}");
+        let log = until_logged(docker, &start(docker, "passed-over", &arguments), RUNNING);
+        let unused = format!("the volume at {point} is not used");
+        assert_eq!(log.contains(&unused), advice.is_some(), "{log}");
+        assert!(advice.is_none_or(|advice| log.contains(advice)), "{log}");
+    }
+}
+
+/// As in Docker Swarm, where the other nodes have no names until they are healthy.
+#[test]
+fn a_variable_makes_a_node_healthy_while_it_waits_for_the_quorum() {
+    let Some(docker) = docker() else { return };
+    for http in ["0.0.0.0:9644", ""] {
+        let arguments = format!(
+            "-e HIGHWATER_HEALTH_CHECK=live -e KAFKA_HTTP_LISTENERS={http} -e KAFKA_NODE_ID=1 \
+             -e KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9093,2@localhost:9094,3@localhost:9095 \
+             -e KAFKA_PROCESS_ROLES=broker,controller -e KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092 {DEBIAN}"
+        );
+        let node = start(docker, "alive", &arguments);
+        docker.until_healthy(node.name);
+        let script = "check='highwater health --container --timeout-ms 500'
+            HIGHWATER_HEALTH_CHECK= $check || echo not ready
+            $check --caught-up || echo not caught up";
+        assert_eq!(shell(docker, &node, script), "not ready\nnot caught up\n");
+
+        let without_a_node = format!("run --rm {arguments} health --container");
+        let refused = docker
+            .run(&Vec::from_iter(without_a_node.split_whitespace()))
+            .unwrap_err();
+        assert!(
+            refused.to_string().contains("Connection refused"),
+            "{refused}"
+        );
+    }
+    let refused = docker
+        .run(&["run", "--rm", "-e", "HIGHWATER_HEALTH_CHECK=yes", MINIMAL])
+        .unwrap_err();
+    assert!(refused.to_string().contains("live or ready"), "{refused}");
 }

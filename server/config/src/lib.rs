@@ -68,6 +68,8 @@ pub use compat::validate_group_settings;
 #[doc(hidden)]
 pub use console::ConsoleAccess;
 #[doc(hidden)]
+pub use container::data_dir::unused_volume_warnings;
+#[doc(hidden)]
 pub use container::other_container_file;
 pub use container::{container_defaults, container_file};
 #[doc(hidden)]

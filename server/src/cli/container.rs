@@ -6,9 +6,13 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::bail;
-use highwater_config::{BrokerConfig, DynamicConfig, VARIABLES_WITHOUT_EFFECT};
+use highwater_config::{
+    BrokerConfig, DynamicConfig, VARIABLES_WITHOUT_EFFECT, unused_volume_warnings,
+};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
+
+use super::health::Check;
 
 /// Bitnami's variables for the cluster id.
 const CLUSTER_ID_VARIABLES: [&str; 2] = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
@@ -20,11 +24,12 @@ const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 /// Warns of what other images would do and this one does not.
 ///
 /// # Errors
-/// When the data directory belongs to another user.
+/// When the data directory belongs to another user, or the health check could never pass.
 pub(super) fn check(
     config: &DynamicConfig,
     variable: impl Fn(&str) -> Option<String>,
 ) -> anyhow::Result<()> {
+    Check::from_environment()?;
     let idle = VARIABLES_WITHOUT_EFFECT.iter().copied();
     let idle = Vec::from_iter(idle.filter(|name| variable(name).is_some()));
     if !idle.is_empty() {
@@ -48,6 +53,9 @@ pub(super) fn check(
         tracing::warn!(
             "the scripts in {INIT_SCRIPTS} are not run; run them in the container's command"
         );
+    }
+    for warning in unused_volume_warnings(&current.log_manager().all_dirs()) {
+        tracing::warn!("{warning}");
     }
     // With several directories the node may start without one.
     if let [dir] = current.log_dirs.as_slice()

@@ -5,13 +5,15 @@ use std::io::{ErrorKind, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 
+use super::{WRONG_ARGUMENTS, redpanda};
+
 /// A shell's exit code for a program that is there but cannot be run.
 const CANNOT_RUN: u8 = 126;
 
 /// Replaces this process if the container's command is another program; otherwise gives the arguments to parse.
 ///
 /// # Errors
-/// The exit code, when that program cannot be run.
+/// The exit code, when that program cannot be run or the command is Redpanda's.
 pub(super) fn enter(
     arguments: impl IntoIterator<Item = OsString>,
     definition: fn() -> clap::Command,
@@ -21,6 +23,7 @@ pub(super) fn enter(
         return Ok(arguments);
     }
     arguments.remove(1);
+    let advice = redpanda::advice(&arguments[1..]);
     // `docker run highwater --tls` takes the place of the image's whole command.
     let is_security = |argument: &OsString| {
         argument == "--tls" || argument.as_encoded_bytes().starts_with(b"--sasl")
@@ -40,7 +43,8 @@ pub(super) fn enter(
     {
         let error = Command::new(program).args(rest).exec();
         // An unknown word is left to the parser, which points to the help.
-        if error.kind() != ErrorKind::NotFound || program.as_encoded_bytes().contains(&b'/') {
+        let is_path = program.as_encoded_bytes().contains(&b'/');
+        if error.kind() != ErrorKind::NotFound || (is_path && advice.is_none()) {
             let _ = writeln!(
                 std::io::stderr(),
                 "highwater: cannot run {}: {error}",
@@ -50,6 +54,10 @@ pub(super) fn enter(
                 CANNOT_RUN + u8::from(error.kind() == ErrorKind::NotFound),
             ));
         }
+    }
+    if let Some(advice) = advice {
+        let _ = writeln!(std::io::stderr(), "highwater: {advice}");
+        return Err(ExitCode::from(WRONG_ARGUMENTS));
     }
     Ok(arguments)
 }

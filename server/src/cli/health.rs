@@ -16,6 +16,37 @@ use super::{print, secure};
 /// Most that is read of what the node answers.
 const MAX_ANSWER_BYTES: u64 = 64 * 1024;
 
+/// Selects the check of the image, whose command line is fixed.
+const CHECK_VARIABLE: &str = "HIGHWATER_HEALTH_CHECK";
+
+/// How far a node must be to pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Check {
+    Live,
+    Ready,
+    CaughtUp,
+}
+
+impl Check {
+    /// The check that applies when no flag selects one.
+    pub(super) fn from_environment() -> anyhow::Result<Self> {
+        let value = std::env::var_os(CHECK_VARIABLE).unwrap_or_default();
+        match value.to_string_lossy().trim().to_lowercase().as_str() {
+            "live" => Ok(Self::Live),
+            "ready" | "" => Ok(Self::Ready),
+            other => bail!("{CHECK_VARIABLE} is '{other}', but live or ready is expected"),
+        }
+    }
+
+    fn probes(self) -> &'static [&'static str] {
+        match self {
+            Self::Live => &["/health"],
+            Self::Ready => &["/health", "/ready"],
+            Self::CaughtUp => &["/health", "/caught-up"],
+        }
+    }
+}
+
 /// Whom to ask, and how long to wait.
 #[derive(Debug, Args)]
 pub(super) struct HealthArguments {
@@ -27,6 +58,11 @@ pub(super) struct HealthArguments {
     #[arg(long)]
     caught_up: bool,
 
+    /// Check only that the node is alive, so that it passes while it starts or waits for other nodes
+    /// [env: HIGHWATER_HEALTH_CHECK=live]
+    #[arg(long, conflicts_with = "caught_up")]
+    live: bool,
+
     /// Timeout for the health check, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     timeout_ms: u64,
@@ -34,6 +70,13 @@ pub(super) struct HealthArguments {
 
 /// Asks the HTTP port, which knows most, or else a listener.
 pub(super) fn health(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
+    let check = if arguments.caught_up {
+        Check::CaughtUp
+    } else if arguments.live {
+        Check::Live
+    } else {
+        Check::from_environment()?
+    };
     let settings = &arguments.settings;
     let config = match settings.load(std::env::vars_os()) {
         // A start script may have completed the variables, which a health check does not see.
@@ -45,7 +88,7 @@ pub(super) fn health(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
         loaded => loaded?,
     };
     let time_limit = Duration::from_millis(arguments.timeout_ms);
-    within(time_limit, ask_node(&config.current(), arguments.caught_up))?;
+    within(time_limit, ask_node(&config.current(), check))?;
     Ok(print("healthy\n"))
 }
 
@@ -60,7 +103,7 @@ fn within(
     asked.unwrap_or_else(|_| bail!("no answer within {} ms", time_limit.as_millis()))
 }
 
-async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> {
+async fn ask_node(config: &BrokerConfig, check: Check) -> anyhow::Result<()> {
     let no_key = Settings::new();
     if let Some(http) = config.http_listeners.first() {
         ensure!(
@@ -69,15 +112,14 @@ async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> 
         );
         let host = loopback_of(&http.host);
         let tls = config.http_security.https.contains(&0).then_some(&no_key);
-        // `/health` alone also holds while the node starts.
-        for path in ["/health", if caught_up { "/caught-up" } else { "/ready" }] {
+        for path in check.probes() {
             let asked = ask_http(host, http.port, tls, path).await;
             asked.with_context(|| format!("no good health of {host}:{}", http.port))?;
         }
         return Ok(());
     }
     ensure!(
-        !caught_up,
+        check != Check::CaughtUp,
         "--caught-up needs the HTTP port, but http.listeners is not set"
     );
     // One without TLS, or else one that is sure to accept this node's own certificate.
@@ -99,6 +141,11 @@ async fn ask_node(config: &BrokerConfig, caught_up: bool) -> anyhow::Result<()> 
         listener.port,
         tls_of(&listener.name),
     );
+    if check == Check::Live {
+        // A starting node has bound its listeners, but does not answer on them yet.
+        let connected = connect(host, port, None).await.map(drop);
+        return connected.with_context(|| format!("no good health of {host}:{port}"));
+    }
     // A health check does not see whether the node was started with --tls.
     let may_have_flag = tls.is_none() && secure::has_made_certificates(config);
     if may_have_flag && ask_listener(host, port, Some(&no_key)).await.is_ok() {

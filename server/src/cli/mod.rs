@@ -20,6 +20,7 @@ mod owner;
 mod playground;
 mod ready;
 mod recover_metadata;
+mod redpanda;
 mod scripts;
 mod secure;
 mod settings;

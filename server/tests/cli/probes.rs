@@ -49,6 +49,7 @@ impl Nodes {
             metrics.starts_with("200 ") && metrics.contains(metric),
             "{metrics}"
         );
+        assert_eq!(self.health(id, &["--live"]), Ok(()));
         // Compose starts what depends on a broker when this succeeds.
         assert!(
             self.health(id, &[])

@@ -1,6 +1,6 @@
-//! Which volume holds the data when `log.dirs` is not set.
+//! Which volume holds the data when `log.dirs` is not set, and which volumes stay unused.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The volume of the image. It is always mounted, if only as an anonymous one.
 pub(super) const OURS: &str = "/var/lib/highwater";
@@ -13,25 +13,63 @@ const OTHERS: [(&str, &str); 4] = [
     ("/tmp/kafka-logs", "/tmp/kafka-logs"),
 ];
 
-/// The data directory of this container.
-pub(super) fn find() -> &'static str {
+/// Redpanda's, whose files have another format.
+const REDPANDA: (&str, &str) = ("/var/lib/redpanda/data", "/var/lib/redpanda");
+/// Those that are never chosen: Redpanda's, and Debezium's and Wurstmeister's, which name a subdirectory after the node.
+const NEVER_CHOSEN: [(&str, &str); 2] = [REDPANDA, ("/kafka/data", "/kafka")];
+
+fn mounts() -> String {
     // Every container runtime provides this file; elsewhere there are no volumes.
     let mounts = highwater_host::fs::read("/proc/self/mounts").unwrap_or_default();
+    String::from_utf8_lossy(&mounts).into_owned()
+}
+
+/// Where the volume is mounted that holds another image's data directory.
+fn mount_point<'a>(mounts: &'a str, (dir, highest): (&str, &str)) -> Option<&'a str> {
+    let points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
+    points
+        .filter(|point| Path::new(dir).starts_with(point) && Path::new(point).starts_with(highest))
+        .max_by_key(|point| point.len())
+}
+
+/// A warning for each volume that is mounted for another image's data, but holds none of the node's `dirs`.
+#[doc(hidden)]
+pub fn unused_volume_warnings(dirs: &[PathBuf]) -> Vec<String> {
+    unused_volumes(&mounts(), dirs)
+}
+
+fn unused_volumes(mounts: &str, dirs: &[PathBuf]) -> Vec<String> {
+    let used = Vec::from_iter(dirs.iter().map(|dir| dir.to_string_lossy())).join(", ");
+    let warning = |place| {
+        let point = mount_point(mounts, place)?;
+        let advice = if place == REDPANDA {
+            "Redpanda's files cannot be read, so mount a new volume there"
+        } else {
+            "Mount a volume there, or set KAFKA_LOG_DIRS"
+        };
+        let is_used = dirs.iter().any(|dir| dir.starts_with(point));
+        (!is_used).then(|| format!("the volume at {point} is not used for data: this node stores its data in {used}. {advice}"))
+    };
+    OTHERS
+        .into_iter()
+        .chain(NEVER_CHOSEN)
+        .filter_map(warning)
+        .collect()
+}
+
+/// The data directory of this container.
+pub(super) fn find() -> &'static str {
     // A directory that may not be read may hold data: opening it gives the error.
     let has_data = |dir: &str| {
         let has = |name| Path::new(dir).join(name).try_exists().unwrap_or(true);
         has("meta.properties") || has("__cluster_metadata-0")
     };
-    choose(&String::from_utf8_lossy(&mounts), has_data)
+    choose(&mounts(), has_data)
 }
 
 /// The volume that has data already, else one that is mounted for another image, else ours.
 fn choose(mounts: &str, has_data: impl Fn(&str) -> bool) -> &'static str {
-    let is_mounted = |(dir, highest): &(&str, &str)| {
-        let mut points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
-        points
-            .any(|point| Path::new(dir).starts_with(point) && Path::new(point).starts_with(highest))
-    };
+    let is_mounted = |place: &(&str, &str)| mount_point(mounts, *place).is_some();
     let mut mounted = OTHERS.into_iter().filter(is_mounted).map(|(dir, _)| dir);
     let in_use = [OURS]
         .into_iter()

@@ -1,7 +1,7 @@
 //! What suits a node in a container, where nothing else is said.
 
 pub(crate) mod bitnami;
-mod data_dir;
+pub(crate) mod data_dir;
 mod listeners;
 mod secrets;
 

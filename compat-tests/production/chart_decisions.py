@@ -7,19 +7,23 @@ from pathlib import Path
 from chart_helm import CHART, RELEASED, parent_of
 from chart_idle import IdleRelease
 from commands import step
-from control_plane import ControlPlane
+from control_plane import ControlPlane, Json
+
+BINDING = {"nodes": "DoNotSchedule"}
+DEFAULT = {"nodes": "Auto"}
 
 
 def a_drain_does_not_put_two_voters_together(release: IdleRelease) -> None:
-    assert "only while Kubernetes has fewer than three" in release.apply(replicas=6, **release.pool)
+    assert "only while Kubernetes has fewer than three" in release.apply(replicas=6, spread=BINDING, **release.pool)
     release.until_settled()
     machines = release.machines()
     assert len(set(machines[:3])) == 3, machines
     release.cordon(machines[0])
     release.delete(0)
     release.until_kept_off_the_others(0)
-    # Neither does an upgrade meanwhile.
-    assert "only while Kubernetes has fewer than three" in release.apply()
+    # Neither does an upgrade meanwhile, even to the default.
+    for spread in (BINDING, DEFAULT):
+        assert "only while Kubernetes has fewer than three" in release.apply(spread=spread)
     release.cordon(machines[0], is_cordoned=False)
     release.until_settled()
     assert release.machines() == machines
@@ -53,6 +57,33 @@ def one_machine_is_enough(release: IdleRelease) -> None:
     assert "one of them alone is no majority" in release.refusal(replicas=1)
 
 
+def the_default_uses_the_workers_beside_a_control_plane(release: IdleRelease, workers: int) -> None:
+    release.add_machine(f"{release.namespace}-control", "node-role.kubernetes.io/control-plane")
+    assert "For production, set spread.nodes=Strict" in release.apply(**release.pool)
+    release.until_settled()
+    assert len(set(release.machines())) == workers, release.machines()
+
+
+def pods_stay_after_a_second_machine_joins(release: IdleRelease, **first: Json) -> None:
+    release.apply(**(release.pool | first))
+    release.until_settled()
+    release.make_the_volumes_local()
+    release.add_machine(f"{release.namespace}-new")
+    if first:
+        assert "may share a machine" in release.apply(spread=DEFAULT)
+        release.until_settled()
+    release.delete(1)
+    release.until_settled()
+    assert len(set(release.machines())) == 1
+
+
+def the_default_keeps_released_voters_apart(release: IdleRelease) -> None:
+    release.apply(chart=RELEASED, **release.pool)
+    release.until_settled()
+    assert "only while Kubernetes has fewer than three" in release.apply(spread=DEFAULT)
+    release.until_settled()
+
+
 def released_voters_stay_with_their_volumes(release: IdleRelease) -> None:
     release.apply(chart=RELEASED, **release.pool)
     release.until_settled()
@@ -67,7 +98,7 @@ def released_voters_stay_with_their_volumes(release: IdleRelease) -> None:
 
 
 def an_upgrade_stops_no_second_pod(release: IdleRelease, first: Path, *options: str) -> None:
-    release.apply(chart=first, **release.pool)
+    release.apply(chart=first, spread=BINDING, **release.pool)
     release.down = {0}
     release.until_settled()
     assert "would stop kafka-1 while kafka-0 is not ready" in release.refusal(config={"num.partitions": 2})
@@ -116,6 +147,11 @@ def check_decisions(api: ControlPlane, folder: Path) -> None:
         (a_drain_does_not_put_two_voters_together, IdleRelease(api, "drain", 3)),
         (strict_voters_stay_apart_when_a_machine_is_gone, IdleRelease(api, "strict", 3)),
         (one_machine_is_enough, IdleRelease(api, "laptop", 1)),
+        (lambda it: the_default_uses_the_workers_beside_a_control_plane(it, 2), IdleRelease(api, "two", 2)),
+        (lambda it: the_default_uses_the_workers_beside_a_control_plane(it, 3), IdleRelease(api, "three", 3)),
+        (pods_stay_after_a_second_machine_joins, IdleRelease(api, "joined", 1)),
+        (lambda it: pods_stay_after_a_second_machine_joins(it, spread=BINDING), IdleRelease(api, "bound", 1)),
+        (the_default_keeps_released_voters_apart, IdleRelease(api, "apart", 3)),
         (released_voters_stay_with_their_volumes, IdleRelease(api, "shared", 2)),
         (lambda it: an_upgrade_stops_no_second_pod(it, CHART), IdleRelease(api, "second", 3)),
         (lambda it: an_upgrade_stops_no_second_pod(it, RELEASED, "--server-side=false"), IdleRelease(api, "old", 3)),

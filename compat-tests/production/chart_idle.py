@@ -23,10 +23,11 @@ class IdleRelease:
         for number in range(machines):
             self.add_machine(f"{namespace}-{number}")
 
-    def add_machine(self, name: str) -> None:
+    def add_machine(self, name: str, *taints: str) -> None:
         labels = {"kubernetes.io/hostname": name, "pool": self.namespace}
         status = {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "100"}}
-        self.api.call("POST", "nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
+        spec = {"taints": [{"key": key, "effect": "NoSchedule"} for key in taints]}
+        self.api.call("POST", "nodes", {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status})
 
     def cordon(self, machine: str, is_cordoned: bool = True) -> None:
         """With the taint, whose controller does not run here."""

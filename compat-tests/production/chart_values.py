@@ -125,9 +125,9 @@ def the_usual_values_arrive(folder: Path) -> None:
     assert (pod["serviceAccountName"], pod["automountServiceAccountToken"]) == ("events", True)
     assert pod["terminationGracePeriodSeconds"] == 1_000_000
     assert pod["imagePullSecrets"] == [{"name": "a"}, {"name": "b"}]
-    [given, _] = pod["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    [given, _, _] = pod["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
     assert given == term
-    assert [it["maxSkew"] for it in pod["topologySpreadConstraints"]] == [1, 2]
+    assert [it["maxSkew"] for it in pod["topologySpreadConstraints"]] == [2]
     assert [it["name"] for it in pod["initContainers"] + pod["containers"]] == ["first", "highwater", "beside"]
     assert [it["secret"]["secretName"] for it in pod["volumes"] if it["name"] == "trust"] == ["authorities"]
     broker = pod["containers"][0]

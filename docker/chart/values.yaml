@@ -67,8 +67,9 @@ spread:
   # Whether two controllers may share a machine. All pods prefer the machine with the fewest brokers.
   #   Strict: never. Use this in production.
   #   DoNotSchedule: only while Kubernetes has fewer than three machines, counting drained and tainted ones.
-  #   ScheduleAnyway: yes. Use this if you have only one or two worker nodes and a tainted control plane.
-  nodes: DoNotSchedule
+  #   ScheduleAnyway: yes, if the scheduler finds no better place.
+  #   Auto: ScheduleAnyway, but an installed cluster keeps DoNotSchedule unless its controllers share a machine.
+  nodes: Auto
   # How strictly all pods are spread evenly over zones: DoNotSchedule or ScheduleAnyway. With DoNotSchedule, nodes
   # without a zone get no pod.
   zones: ScheduleAnyway

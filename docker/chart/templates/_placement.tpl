@@ -1,19 +1,30 @@
-{{/* The rule for machines that applies: spread.nodes, with one exception. The default does not begin to bind an installed
-cluster before its controllers are apart, since their volumes may hold them where they are. */}}
+{{/* The rule for machines that applies. It differs from spread.nodes in two cases:
+- DoNotSchedule does not begin to bind an installed cluster before its controllers are apart, since their volumes may hold
+  them where they are.
+- Auto is ScheduleAnyway, because every binding rule leaves a pod Pending on some small cluster. But a cluster that has a
+  binding rule keeps it, unless its controllers share a machine anyway. */}}
 {{- define "highwater.nodeRule" -}}
 {{- $rule := .Values.spread.nodes }}
 {{- $installed := include "highwater.installed" . | fromJson }}
-{{- $isBound := empty $installed }}
+{{- /* A constraint with Honor, as up to 0.1.14, lets the controllers move together during a drain. */}}
+{{- $hasConstraint := false }}{{ $isBound := false }}
 {{- range dig "spec" "template" "spec" "topologySpreadConstraints" list $installed }}
-  {{- if and (eq .topologyKey "kubernetes.io/hostname") (eq (toString .nodeTaintsPolicy) "Ignore") }}{{ $isBound = true }}{{ end }}
-{{- end }}
-{{- if and (eq $rule "DoNotSchedule") (not $isBound) }}
-  {{- $voters := include "highwater.voters" . | int }}
-  {{- $machines := list }}
-  {{- range until $voters }}
-    {{- $machines = include "highwater.installedPod" (list $ .) | fromJson | dig "spec" "nodeName" "" | append $machines }}
+  {{- if and (eq .topologyKey "kubernetes.io/hostname") (eq .whenUnsatisfiable "DoNotSchedule") }}
+    {{- $hasConstraint = true }}{{ $isBound = eq (toString .nodeTaintsPolicy) "Ignore" }}
   {{- end }}
-  {{- if lt (compact $machines | uniq | len) $voters }}{{ $rule = "ScheduleAnyway" }}{{ end }}
+{{- end }}
+{{- $voters := include "highwater.voters" . | int }}
+{{- $machines := list }}
+{{- range until (empty $installed | ternary 0 $voters) }}
+  {{- $machines = include "highwater.installedPod" (list $ .) | fromJson | dig "spec" "nodeName" "" | append $machines | compact }}
+{{- end }}
+{{- $mayBind := or $isBound (eq (uniq $machines | len) $voters) }}
+{{- if eq $rule "Auto" }}
+  {{- $hasThree := eq (include "highwater.installedVoters" .) "3" }}
+  {{- $isShared := lt (uniq $machines | len) (len $machines) }}
+  {{- $rule = and $hasConstraint $mayBind $hasThree (not $isShared) | ternary "DoNotSchedule" "ScheduleAnyway" }}
+{{- else if and (eq $rule "DoNotSchedule") $installed (not $mayBind) }}
+  {{- $rule = "ScheduleAnyway" }}
 {{- end }}
 {{- $rule }}
 {{- end }}
@@ -34,7 +45,7 @@ cluster before its controllers are apart, since their volumes may hold them wher
     "whenUnsatisfiable" .Values.spread.zones "nodeTaintsPolicy" "Honor" "labelSelector" $all) }}
 {{- end }}
 {{- if and (ne .Values.spread.nodes "ScheduleAnyway") (has (list $machine "DoNotSchedule") $given) }}
-  {{- fail "topologySpreadConstraints: a pod can have only one DoNotSchedule constraint for kubernetes.io/hostname, and the chart already sets one to keep the controllers on separate machines. To use your own constraint instead, set spread.nodes=ScheduleAnyway." }}
+  {{- fail "topologySpreadConstraints: a pod can have only one DoNotSchedule constraint for kubernetes.io/hostname, and the chart may set one to keep the controllers on separate machines. To use your own constraint instead, set spread.nodes=ScheduleAnyway." }}
 {{- end }}
 
 {{- $avoided := list $all }}

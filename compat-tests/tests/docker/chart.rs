@@ -1,11 +1,9 @@
 //! The Helm chart, in Kubernetes' own control plane. `production/chart.py` has the steps.
 
-use std::process::Command;
-
-use compat_tests::cache::{client_sources, digest, get_or_install, run, workspace_root};
+use compat_tests::cache::{client_sources, run, workspace_root};
 use compat_tests::clients;
 
-use crate::daemon::{MINIMAL, docker};
+use crate::daemon::{MINIMAL, conda_programs, docker};
 
 const PROGRAMS: [&str; 4] = [
     "etcd=3.4.16",
@@ -17,22 +15,11 @@ const PROGRAMS: [&str; 4] = [
 #[test]
 fn the_api_server_accepts_it_and_its_pods_serve_through_updates_and_losses() {
     let Some(docker) = docker() else { return };
-    let key = format!("kubernetes-{}", digest(PROGRAMS.map(str::as_bytes)));
-    let programs = get_or_install(&key, |folder| {
-        run(Command::new("micromamba")
-            .args(["create", "--quiet", "--yes", "--override-channels"])
-            .args(["--channel", "conda-forge", "--prefix"])
-            .arg(folder.join("prefix"))
-            .args(PROGRAMS))?;
-        Ok(())
-    });
+    let programs = conda_programs("kubernetes", &PROGRAMS);
     let python = clients::python("confluent-kafka", &client_sources("confluent-kafka")).unwrap();
     let mut command = docker.command("unshare");
     command.args(["--mount", "sh", "-c", r#"PATH=$0:$PATH exec "$@""#]);
-    command
-        .arg(programs.unwrap().join("prefix/bin"))
-        .arg(python)
-        .arg("-B");
+    command.arg(programs).arg(python).arg("-B");
     command.arg(workspace_root().join("compat-tests/production/chart.py"));
     command.env("HOME", docker.folder_of_root("helm-home"));
     let printed = run(command.arg(MINIMAL)).unwrap_or_else(|error| panic!("{error:#}"));

@@ -58,6 +58,20 @@ fn start_once(docker: &'static OnceLock<Option<Docker>>) -> Option<&'static Dock
     docker.as_ref()
 }
 
+/// The folder with the programs of these packages of conda-forge.
+pub(crate) fn conda_programs(name: &str, packages: &[&str]) -> PathBuf {
+    let key = format!("{name}-{}", digest(packages.iter().map(|it| it.as_bytes())));
+    let folder = get_or_install(&key, |folder| {
+        run(Command::new("micromamba")
+            .args(["create", "--quiet", "--yes", "--override-channels"])
+            .args(["--channel", "conda-forge", "--prefix"])
+            .arg(folder.join("prefix"))
+            .args(packages))?;
+        Ok(())
+    });
+    folder.unwrap().join("prefix/bin")
+}
+
 impl Docker {
     fn start() -> Result<Self> {
         let folder = tempfile::Builder::new()

@@ -4,6 +4,7 @@
 //! Only root can run a daemon. Elsewhere the tests are skipped, unless `HIGHWATER_SKIP_NOTHING` is set.
 
 mod bad_input;
+mod building;
 mod chart;
 mod daemon;
 mod demonstrations;

@@ -1,16 +1,17 @@
 //! A broker inside the calling process, for tests.
 
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread::JoinHandle;
 
 use anyhow::{Context as _, Result, anyhow};
-use highwater_broker::broker::{BoundListeners, Broker, RunningBroker};
-use highwater_broker::log_dirs;
+use highwater_assembly::{Node, Owner};
+use highwater_broker::broker::Broker;
 use highwater_config::{DynamicConfig, StaticConfig};
 use highwater_network::Listener;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
+use crate::notices::log_notice;
 use crate::runtime;
 
 /// A broker on a free port with its data in a temporary folder. Dropping it stops it and removes the folder.
@@ -40,7 +41,18 @@ pub struct EmbeddedBroker {
 struct Started {
     broker: Arc<Broker>,
     listeners: Vec<Arc<Listener>>,
+    http_urls: Vec<String>,
     registry_urls: Vec<String>,
+    failure: Arc<OnceLock<Arc<str>>>,
+}
+
+/// The keys of the caller's settings.
+struct GivenKeys(Vec<String>);
+
+impl Owner for GivenKeys {
+    fn is_set_by_user(&self, key: &str) -> bool {
+        self.0.iter().any(|given| given == key)
+    }
 }
 
 impl EmbeddedBroker {
@@ -65,11 +77,11 @@ impl EmbeddedBroker {
         ];
         let entries = defaults.into_iter().chain(settings.iter().copied());
         let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
-        // The broker's start checks this too, but by then the data directories are formatted.
-        config.static_config().check_protection(&config.current())?;
+        config.static_config().notices().iter().for_each(log_notice);
+        let keys = GivenKeys(settings.iter().map(|&(key, _)| key.to_owned()).collect());
         let (on_started, started) = mpsc::channel();
         let (stop, stopped) = oneshot::channel();
-        let run = move || runtime::build()?.block_on(run(config, on_started, stopped));
+        let run = move || runtime::build()?.block_on(run(config, keys, on_started, stopped));
         let thread = std::thread::Builder::new()
             .name("highwater".to_owned())
             .spawn(highwater_host::inherit(run))?;
@@ -87,6 +99,16 @@ impl EmbeddedBroker {
     pub fn bootstrap_servers(&self) -> String {
         let first = self.listeners().first();
         first.map_or_else(String::new, |listener| listener.local_address.to_string())
+    }
+
+    /// The URL of the metrics, the probes and the console, which the setting `http.listeners=127.0.0.1:0` turns on.
+    pub fn http_url(&self) -> Option<&str> {
+        self.started.http_urls.first().map(String::as_str)
+    }
+
+    /// Why the broker has shut down by itself, for example because its metadata could not be written. `None` while it runs.
+    pub fn failure(&self) -> Option<&str> {
+        self.started.failure.get().map(|reason| &**reason)
     }
 
     /// The URL of the schema registry, which the setting `schema.registry.listeners=127.0.0.1:0` turns on.
@@ -107,7 +129,7 @@ impl EmbeddedBroker {
     /// Stops the broker as dropping it does, and reports the outcome.
     ///
     /// # Errors
-    /// When its logs cannot be closed.
+    /// When it has [failed](Self::failure), or its logs cannot be closed.
     pub fn stop(mut self) -> Result<()> {
         self.shut_down()
     }
@@ -134,37 +156,32 @@ fn join(thread: JoinHandle<Result<()>>) -> Result<()> {
 
 async fn run(
     config: Arc<DynamicConfig>,
+    keys: GivenKeys,
     on_started: mpsc::Sender<Started>,
     stopped: oneshot::Receiver<()>,
 ) -> Result<()> {
-    let current = config.current();
-    let listeners = BoundListeners::bind(&current)?;
-    let registry = highwater_test_cluster::registry::bind(&config)?;
-    let dirs = log_dirs::open(current.log_manager(), current.node_id, None)?;
-    if current.quorum.is_quorum_of_one() {
-        dirs.refuse_lost_metadata()?;
-    }
     highwater_broker::release::set_commit(crate::COMMIT);
-    let running = RunningBroker::start(listeners, dirs, config).await?;
-    let registry = registry.map(|start| start(running.broker(), None));
-    let (registry_urls, registry) = match registry.transpose() {
-        Ok(started) => started.unzip(),
-        Err(error) => {
-            running.stop().await?;
-            return Err(error.into());
+    let node = Node::start(config, &keys, std::future::pending()).await?;
+    let node = node.context("the broker was stopped during its startup")?;
+    let failure = Arc::new(OnceLock::new());
+    // If the caller is gone, so is the sender of `stopped`.
+    drop(on_started.send(Started {
+        broker: Arc::clone(node.broker()),
+        listeners: node.listeners().to_vec(),
+        http_urls: node.web().urls(),
+        registry_urls: node.registry_urls(),
+        failure: Arc::clone(&failure),
+    }));
+    let served = tokio::select! {
+        biased;
+        reason = node.until_failed() => {
+            tracing::error!(%reason, "the embedded broker has failed, and shuts down");
+            Err(anyhow!("{}", failure.get_or_init(|| reason)))
         }
-    };
-    let started = Started {
-        broker: Arc::clone(running.broker()),
-        listeners: running.listeners().to_vec(),
-        registry_urls: registry_urls.unwrap_or_default(),
-    };
-    if on_started.send(started).is_ok() {
         // Nothing is ever sent: the sender is dropped.
-        let _ = stopped.await;
-    }
-    drop(registry);
-    Ok(running.stop().await?)
+        _ = stopped => Ok(()),
+    };
+    served.and(node.stop().await)
 }
 
 #[cfg(test)]

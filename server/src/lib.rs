@@ -18,6 +18,7 @@
 #[cfg(feature = "cli")]
 pub mod cli;
 mod embedded;
+mod notices;
 mod runtime;
 
 pub use embedded::EmbeddedBroker;

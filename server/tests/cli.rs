@@ -1,5 +1,8 @@
 //! The binary as its users run it: arguments, exit codes, files, signals.
 
+#[cfg(target_os = "linux")]
+#[path = "cli/addresses.rs"]
+mod addresses;
 #[path = "cli/arguments.rs"]
 mod arguments;
 #[path = "support/child.rs"]
@@ -12,6 +15,8 @@ mod console;
 mod consumer_groups;
 #[path = "cli/directories.rs"]
 mod directories;
+#[path = "cli/embedded.rs"]
+mod embedded;
 #[path = "cli/first_words.rs"]
 mod first_words;
 #[path = "cli/from_kafka.rs"]

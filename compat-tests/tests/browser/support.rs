@@ -36,7 +36,7 @@ impl Playground {
         Self::start_at(free_ports_in_a_row(PORTS).expect("ports"))
     }
 
-    /// With 0 it chooses its ports itself, some time before its brokers bind them. Only one test may do that.
+    /// With 0 it chooses its ports itself.
     pub(crate) fn start_at(first_port: u16) -> Self {
         let temporary = tempfile::tempdir().expect("a folder");
         let log = temporary.path().join("output");

@@ -22,6 +22,7 @@ const LOGGERS: &[&str] = &[
     "highwater_controller",
     "highwater_coordinator",
     "highwater_groups",
+    "highwater_host",
     "highwater_metadata",
     "highwater_network",
     "highwater_peer",

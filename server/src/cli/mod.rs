@@ -131,6 +131,10 @@ pub struct StartArguments {
     /// Shut down when stdin closes, so that the broker does not outlive the process that started it
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
+
+    /// Open the ports of 127.0.0.1 on ::1 too, as for the default addresses
+    #[arg(long, hide = true)]
+    both_loopbacks: bool,
 }
 
 /// Form of the log lines.

@@ -1,13 +1,12 @@
 //! `highwater playground`: its arguments, its folder, and its start and end. The rest is in [`highwater_playground`].
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use highwater_playground::{LOG_FILTER, Playground, open_in_browser, take_ports};
+use highwater_playground::{LOG_FILTER, Playground, Ports, open_in_browser, take_ports};
 use highwater_test_cluster::folder::{self, TemporaryFolder};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -61,9 +60,9 @@ async fn run(arguments: &PlaygroundArguments) -> anyhow::Result<()> {
     if arguments.until_stdin_closes {
         signals.watch_stdin();
     }
-    let page_socket = take_ports(arguments.port).map_err(anyhow::Error::msg)?;
+    let ports = take_ports(arguments.port).map_err(anyhow::Error::msg)?;
     if let Some(dir) = &arguments.data_dir {
-        return play(arguments, page_socket, prepare_dir(dir)?, &mut signals).await;
+        return play(arguments, ports, prepare_dir(dir)?, &mut signals).await;
     }
     let parent = std::env::temp_dir();
     for left in folder::sweep(&parent) {
@@ -76,7 +75,7 @@ async fn run(arguments: &PlaygroundArguments) -> anyhow::Result<()> {
     let temporary =
         TemporaryFolder::make(&parent).context("cannot create a temporary directory")?;
     let path = temporary.path().to_owned();
-    let ended = play(arguments, page_socket, path.clone(), &mut signals).await;
+    let ended = play(arguments, ports, path.clone(), &mut signals).await;
     if let Err(error) = temporary.remove() {
         let path = path.display();
         print_line("playground", &format!("{path} cannot be removed: {error}"));
@@ -87,7 +86,7 @@ async fn run(arguments: &PlaygroundArguments) -> anyhow::Result<()> {
 /// Serves until a signal comes or the cluster fails. When this returns, no node uses `data_dir` any more.
 async fn play(
     arguments: &PlaygroundArguments,
-    page_socket: TcpListener,
+    ports: Ports,
     data_dir: PathBuf,
     signals: &mut StopSignals,
 ) -> anyhow::Result<()> {
@@ -103,7 +102,7 @@ async fn play(
         }
     };
     logging::begin_for_nodes(LOG_FILTER, LogFormat::Json, on_line).map_err(anyhow::Error::msg)?;
-    let playground = Playground::new(page_socket, data_dir, log_lines)?;
+    let playground = Playground::new(ports, data_dir, log_lines)?;
     let ended = tokio::select! {
         failed = serve(&playground, arguments.no_open) => failed,
         received = signals.next() => {

@@ -4,6 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use highwater_assembly::PORT_KEYS;
 use highwater_config::{
     ConfigError, ConfigNotice, DynamicConfig, Origin, Sources, VARIABLE_PREFIX, container_file,
     environment_properties, other_container_file,
@@ -86,12 +87,14 @@ impl SettingsArguments {
         };
         let mut sources =
             Sources::read(origin, file.as_deref(), variables.clone(), &self.overrides)?;
+        let port_keys = Vec::from_iter(PORT_KEYS.into_iter().filter(|key| sources.has(key)));
         let notice = self
             .shortcuts
             .apply(&mut sources, &self.overrides, self.container)?;
         Ok(Settings {
             has_console_flag: self.shortcuts.console.is_some(),
             sources,
+            port_keys,
             notices: Vec::from_iter(notice),
             overrides: self.overrides.clone(),
             variables: if self.without_variables {
@@ -108,6 +111,8 @@ pub(super) struct Settings {
     pub(super) sources: Sources,
     /// What is to be said about the arguments, besides what the configuration says about the entries.
     pub(super) notices: Vec<ConfigNotice>,
+    /// Those of [`PORT_KEYS`] that were set before any flag added its entries.
+    pub(super) port_keys: Vec<&'static str>,
     has_console_flag: bool,
     overrides: Vec<String>,
     /// The environment variables that may set keys.

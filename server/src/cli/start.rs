@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use highwater_broker::broker::{BoundListeners, BrokerPages, RunningBroker, StartError};
-use highwater_broker::{log_dirs, release};
+use highwater_assembly::{Node, Owner};
+use highwater_broker::broker::BoundListeners;
+use highwater_broker::log_dirs::LogDirs;
+use highwater_broker::release;
 use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig, REGISTRY_LISTENERS};
-use highwater_peer::lifecycle::LifecycleEnded;
-use highwater_registry::{BoundRegistry, SchemaRegistry};
-use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
+use highwater_controller::InitialCredentials;
+use highwater_web::WebServer;
 use sd_notify::NotifyState;
 
 use super::initial_controllers::format_by_variables;
@@ -22,6 +23,7 @@ use super::secure::{Secured, Wanted, has_made_certificates};
 use super::settings::Settings;
 use super::signals::StopSignals;
 use super::{StartArguments, add_scram, container, exposure, logging, loopback, print};
+use crate::notices::log_notice;
 use crate::{COMMIT, runtime};
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
@@ -53,8 +55,6 @@ pub(super) fn start(
     {
         log_notice(notice);
     }
-    // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
-    config.static_config().check_protection(&config.current())?;
     let mut cluster_id = arguments
         .cluster_id
         .clone()
@@ -64,20 +64,21 @@ pub(super) fn start(
         container::check(&config, variable)?;
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
+    let mut credentials = initial_users(&config);
+    credentials.0.extend(arguments.add_scram.parse()?.0);
     leaving_to_owners(&dirs_to_hand_over(&config.current()), |foreign_dirs| {
         let runtime = runtime::build()?;
-        let code = runtime.block_on(serve(
+        let startup = Startup {
             arguments,
-            config,
-            DirSetup {
-                secured: secured.as_ref(),
-                cluster_id: cluster_id.as_deref(),
-                foreign_dirs,
-            },
-            variable,
-            began,
+            settings: &settings,
+            config: config.current(),
+            secured: secured.as_ref(),
+            cluster_id: cluster_id.as_deref(),
+            credentials,
+            foreign_dirs,
             on_opened,
-        ))?;
+        };
+        let code = runtime.block_on(serve(&startup, config, began))?;
         runtime.shutdown_background();
         Ok(code)
     })
@@ -139,72 +140,72 @@ fn secure(settings: &mut Settings, wanted: Wanted) -> anyhow::Result<Secured> {
     Ok(secured)
 }
 
-fn log_notice(notice: &ConfigNotice) {
-    match notice {
-        ConfigNotice::NoCounterpart { .. } => tracing::info!("{notice}"),
-        _ => tracing::warn!("{notice}"),
-    }
-}
-
-/// What startup needs to prepare the data directories.
-#[derive(Clone, Copy)]
-struct DirSetup<'a> {
+/// What the command adds to the startup of its node.
+struct Startup<'a> {
+    arguments: &'a StartArguments,
+    settings: &'a Settings,
+    config: Arc<BrokerConfig>,
     /// Writes the files of `--tls` and `--sasl`.
     secured: Option<&'a Secured>,
     cluster_id: Option<&'a str>,
+    credentials: InitialCredentials,
     foreign_dirs: &'a [ForeignDir],
+    on_opened: fn() -> anyhow::Result<()>,
 }
 
-/// Takes the addresses, opens the directories, starts the broker, and stops it when a signal asks for it.
+impl Owner for Startup<'_> {
+    fn is_set_by_user(&self, key: &str) -> bool {
+        self.settings.port_keys.contains(&key) && !self.arguments.both_loopbacks
+    }
+
+    fn on_bound(&self, listeners: BoundListeners) -> anyhow::Result<BoundListeners> {
+        let variable = |name: &str| self.settings.sources.variable(name);
+        format_by_variables(&self.config, self.cluster_id, variable)?;
+        Ok(listeners)
+    }
+
+    fn cluster_id(&self) -> Option<&str> {
+        self.cluster_id
+    }
+
+    fn on_dirs_opened(&self, dirs: &LogDirs) -> anyhow::Result<()> {
+        for dir in &dirs.formatted {
+            tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
+        }
+        for dir in self.foreign_dirs {
+            tracing::warn!(
+                "this node runs as root in the data directory {dir}. After a crash or a kill, that user cannot \
+                 start the node until root runs `{}`",
+                dir.chown_command()
+            );
+        }
+        add_scram::store(&self.credentials, &self.config, &dirs.manager)?;
+        // The directory's lock keeps other nodes from these files.
+        self.secured.map(Secured::write_files).transpose()?;
+        Ok(())
+    }
+
+    fn on_alive(&self, listeners: &BoundListeners, web: &WebServer) -> anyhow::Result<()> {
+        loopback::warn(
+            self.config.clone(),
+            listeners.all().to_vec(),
+            web.addresses(),
+        )?;
+        (self.on_opened)()
+    }
+}
+
+/// Starts the node, and stops it when a signal asks for it.
 async fn serve(
-    arguments: &StartArguments,
+    startup: &Startup<'_>,
     config: Arc<DynamicConfig>,
-    setup: DirSetup<'_>,
-    variable: impl Fn(&str) -> Option<String>,
     began: Instant,
-    on_opened: fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
-    let DirSetup {
-        secured,
-        cluster_id,
-        foreign_dirs,
-    } = setup;
+    let (arguments, current) = (startup.arguments, &startup.config);
     let mut signals = StopSignals::listen()?;
     if arguments.until_stdin_closes {
         signals.watch_stdin();
     }
-    let current = config.current();
-    let mut credentials = initial_users(&config);
-    credentials.0.extend(arguments.add_scram.parse()?.0);
-    // Before any directory: with an address in use nothing changes on disk.
-    let listeners = BoundListeners::bind(&current)?;
-    let sockets = WebSockets::bind(&current.http_listeners)?;
-    let registry = BoundRegistry::bind(&config)?;
-    format_by_variables(&current, cluster_id, variable)?;
-    let dirs = log_dirs::open(current.log_manager(), current.node_id, cluster_id)?;
-    if current.quorum.is_quorum_of_one() {
-        dirs.refuse_lost_metadata()?;
-    }
-    for dir in &dirs.formatted {
-        tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
-    }
-    for dir in foreign_dirs {
-        tracing::warn!(
-            "this node runs as root in the data directory {dir}. After a crash or a kill, that user cannot \
-             start the node until root runs `{}`",
-            dir.chown_command()
-        );
-    }
-    add_scram::store(&credentials, &current, &dirs.manager)?;
-    // The directory's lock keeps other nodes from these files.
-    secured.map(Secured::write_files).transpose()?;
-    let web_security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
-    // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
-    let pages = Arc::new(BrokerPages::before_start(&config));
-    let web = WebServer::start_secured(sockets, BrokerSite::new(pages.clone()), web_security)?;
-    loopback::warn(current.clone(), listeners.all().to_vec(), web.addresses())?;
-    on_opened()?;
-    let cluster_id = dirs.cluster_id.clone();
     // A broker that the controllers do not let in may wait for long.
     let cancelled = async {
         let signal = signals.next().await.name;
@@ -213,57 +214,30 @@ async fn serve(
             "stopping before the broker has finished starting up"
         );
     };
-    let started = RunningBroker::start_announced(listeners, dirs, config, cancelled, |broker| {
-        pages.show(broker)
-    });
-    let running = match started.await {
-        Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(ExitCode::SUCCESS),
-        started => started?,
+    let Some(node) = Node::start(config, startup, cancelled).await? else {
+        return Ok(ExitCode::SUCCESS);
     };
-    let registry = registry.map(|bound| bound.start(running.broker(), pages.node_console()));
-    let registry = match registry.transpose() {
-        Ok(registry) => registry,
-        Err(error) => {
-            running.stop().await?;
-            return Err(error.into());
-        }
-    };
-    let registry_urls = Vec::from_iter(registry.iter().flat_map(|it| it.urls()));
-    if let Some(registry) = &registry {
-        log_registry_exposure(&running.broker().config, registry)?;
-    }
-    log_exposure(&current, &running, &web, arguments.settings.container);
-    print_ready(
-        &current,
-        &running,
-        &web,
-        &registry_urls,
-        secured,
-        &cluster_id,
-        began.elapsed(),
-    );
+    log_registry_exposure(&node)?;
+    log_exposure(current, &node, arguments.settings.container);
+    print_ready(current, &node, startup.secured, began.elapsed());
     // Set-ups written for Kafka's images and start script wait for its lines.
     if arguments.settings.container || arguments.settings.without_variables {
-        print(&container::started_lines(&current));
+        print(&container::started_lines(current));
     }
     notify_systemd(NotifyState::Ready);
 
     let received = tokio::select! {
         received = signals.next() => received,
-        reason = running.until_failed() => {
-            web.stop();
-            drop(registry);
-            running.stop().await?;
+        reason = node.until_failed() => {
+            node.stop().await?;
             anyhow::bail!("{reason}");
         }
     };
     let stopping_since = tokio::time::Instant::now();
     tracing::info!(signal = received.name, "stopping");
     notify_systemd(NotifyState::Stopping);
-    web.stop();
-    drop(registry);
     tokio::select! {
-        stopped = running.stop() => {
+        stopped = node.stop() => {
             stopped?;
             tracing::info!("stopped");
             Ok(ExitCode::SUCCESS)
@@ -283,13 +257,8 @@ fn notify_systemd(state: NotifyState<'_>) {
     }
 }
 
-fn log_exposure(
-    config: &BrokerConfig,
-    running: &RunningBroker,
-    web: &WebServer,
-    is_container: bool,
-) {
-    for listener in running.listeners() {
+fn log_exposure(config: &BrokerConfig, node: &Node, is_container: bool) {
+    for listener in node.listeners() {
         match exposure::of_listener(config, &listener.name, &listener.local_address) {
             // Who reaches a container is decided where its ports are published.
             Some(warning) if is_container => tracing::info!("{warning}"),
@@ -303,8 +272,8 @@ fn log_exposure(
              --sasl are needed at every startup"
         );
     }
-    let access = running.broker().config.static_config().console_access();
-    for (index, address) in web.addresses().iter().enumerate() {
+    let access = node.broker().config.static_config().console_access();
+    for (index, address) in node.web().addresses().iter().enumerate() {
         let of_console = exposure::of_console(config, access, address);
         if let Some(warning) = of_console.or_else(|| exposure::of_http(config, index, address)) {
             tracing::warn!("{warning}");
@@ -312,10 +281,11 @@ fn log_exposure(
     }
 }
 
-fn log_registry_exposure(config: &DynamicConfig, registry: &SchemaRegistry) -> anyhow::Result<()> {
+fn log_registry_exposure(node: &Node) -> anyhow::Result<()> {
+    let config = &node.broker().config;
     let given = config.static_config().schema_registry()?.listeners;
-    loopback::warn_of_http(REGISTRY_LISTENERS, &given, registry.addresses());
-    for (url, address) in registry.urls().iter().zip(registry.addresses()) {
+    loopback::warn_of_http(REGISTRY_LISTENERS, &given, node.registry_addresses());
+    for (url, address) in node.registry_urls().iter().zip(node.registry_addresses()) {
         if let Some(warning) = exposure::of_registry(&config.current(), url, address) {
             tracing::warn!("{warning}");
         }
@@ -324,26 +294,18 @@ fn log_registry_exposure(config: &DynamicConfig, registry: &SchemaRegistry) -> a
 }
 
 /// Tells on stdout that the broker is ready; a reader that has gone away does not matter.
-fn print_ready(
-    config: &BrokerConfig,
-    running: &RunningBroker,
-    web: &WebServer,
-    registry: &[String],
-    secured: Option<&Secured>,
-    cluster_id: &str,
-    took: Duration,
-) {
-    let logs = running.broker().replicas.logs();
+fn print_ready(config: &BrokerConfig, node: &Node, secured: Option<&Secured>, took: Duration) {
+    let logs = node.broker().replicas.logs();
     let used = logs.log_dirs().into_iter().map(|dir| dir.path);
     let unusable = logs.unusable_dirs().iter().map(|dir| dir.path.clone());
     let message = Ready {
-        listeners: running.listeners(),
-        http: &web.urls(),
-        registry,
+        listeners: node.listeners(),
+        http: &node.web().urls(),
+        registry: &node.registry_urls(),
         security: &config.security,
         secured,
         node_id: config.node_id,
-        cluster_id,
+        cluster_id: node.broker().image().cluster_id(),
         log_dirs: used.collect(),
         unusable_log_dirs: unusable.collect(),
         took,

@@ -1,6 +1,5 @@
 //! `highwater test-cluster`: brokers for one test, in a temporary folder, with a control API for faults.
 
-use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use highwater_config::{BrokerConfig, Origin, Sources};
+use highwater_host::net;
 use highwater_test_cluster::Cluster;
 use highwater_test_cluster::api::{ControlApi, PREFIX};
 use highwater_test_cluster::folder::{self, TemporaryFolder};
@@ -15,7 +15,6 @@ use highwater_test_cluster::plan::{MAX_BROKERS, Options, Plan, Settings};
 use highwater_web::WebServer;
 use rustix::process::{Pid, getppid};
 use serde_json::json;
-use tokio::net::TcpListener;
 
 use super::secure::{Secured, SecurityArguments};
 use super::shortcuts::{Topics, allow_registry, topic_variables};
@@ -45,6 +44,11 @@ pub(super) struct TestClusterArguments {
     /// [env: HIGHWATER_STRICT=true]
     #[arg(long)]
     strict: bool,
+
+    /// Fail over and rebalance as slowly as Apache Kafka, to test an application's timeouts
+    /// [env: HIGHWATER_KAFKA_TIMING=true]
+    #[arg(long)]
+    kafka_timing: bool,
 
     /// Enable TLS, with certificates that are generated in the cluster's directory
     #[arg(long)]
@@ -147,6 +151,7 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     };
     let secured = arguments.secure(&mut plan)?;
     let mut options = Options::new(arguments.strict)?;
+    options.has_kafka_timing |= arguments.kafka_timing;
     options.first_console_port = arguments.console.map(Option::unwrap_or_default);
     let cluster = Arc::new(Cluster::with_options(plan, options)?);
     let served = tokio::select! {
@@ -164,14 +169,14 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
 
 /// Ends only by an error.
 async fn serve(cluster: &Arc<Cluster>, secured: Option<&Secured>) -> anyhow::Result<()> {
-    let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let socket = net::listen_on_loopback(0)?;
     let address = socket.local_addr()?;
     cluster.start().await?;
     let api = ControlApi {
         cluster: Arc::clone(cluster),
         port: address.port(),
     };
-    let _web = WebServer::on_socket(socket, Arc::new(api))?;
+    let _web = WebServer::on_listening(socket, Arc::new(api))?;
     let mut ready = json!({
         "bootstrap_servers": cluster.bootstrap_servers(),
         "control_url": format!("http://{address}{PREFIX}"),

@@ -152,7 +152,7 @@ fn a_broker_judges_its_own_listeners_and_follows_them() {
     broker.stop();
     assert!(served(second).is_err());
     let broker = start();
-    until("the stored listener serves", || served(second).is_ok());
+    served(second).expect("a broker that is ready serves its stored listener");
     tool(
         &broker.bootstrap_servers(),
         "configs --alter --broker 1 --delete-config listeners",

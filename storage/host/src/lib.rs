@@ -7,6 +7,8 @@
 //! The host is inherited rather than passed as an argument, so the code that starts a node chooses it once, and it
 //! appears in no library's signatures. The monotonic clock is the tokio runtime's.
 
+#[cfg(feature = "tokio")]
+mod addresses;
 #[doc(hidden)]
 pub mod aside;
 pub mod clock;

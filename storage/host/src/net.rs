@@ -2,9 +2,11 @@
 
 use std::hash::{Hash, Hasher};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Weak};
 
+use crate::addresses;
+pub use crate::addresses::connect;
 use crate::host::{self, Host};
 pub use crate::socket::{BindOptions, BoundSocket, Connecting, ListeningSocket};
 pub use crate::stream::Stream;
@@ -17,35 +19,53 @@ pub fn resolve(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     }
 }
 
-/// Connects to the first address that accepts, or returns the last error.
-pub async fn connect(
-    addresses: &[SocketAddr],
-    receive_buffer_bytes: Option<usize>,
-) -> io::Result<Stream> {
-    let mut last_error = None;
-    for &address in addresses {
-        match host::with(|host| host.connect(address, receive_buffer_bytes)).await {
-            Ok(stream) => return Ok(stream),
-            Err(error) => last_error = Some(error),
-        }
-    }
-    Err(last_error.unwrap_or_else(no_address))
-}
-
-/// Binds the first address of `name` that can be bound, or returns the last error. Blocks as [`resolve`] does.
+/// Binds `port` on all addresses of `name` that this machine has. Blocks as [`resolve`] does.
+///
+/// Fails if the port is in use on the address that the socket would report. Another address is left out with a warning.
 pub fn bind(name: &str, port: u16, options: BindOptions) -> io::Result<Box<dyn BoundSocket>> {
-    let mut last_error = None;
-    for address in resolve(name, port)? {
-        match host::with(|host| host.bind(address, options)) {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last_error = Some(error),
-        }
-    }
-    Err(last_error.unwrap_or_else(no_address))
+    bind_beside(&[], name, port, options, Loopback::AsNamed)
 }
 
-fn no_address() -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, "the host has no address")
+/// What a listener on 127.0.0.1 is bound to.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Loopback {
+    /// The user has chosen the address, and gets no other.
+    AsNamed,
+    /// The address is a default, which stands for this machine: `::1` is bound too, for the clients of `localhost`.
+    Both,
+}
+
+/// As [`bind`], for one of several listeners. It leaves `neighbours`, the other hosts with this port, their addresses.
+#[doc(hidden)]
+pub fn bind_beside(
+    neighbours: &[&str],
+    name: &str,
+    port: u16,
+    options: BindOptions,
+    loopback: Loopback,
+) -> io::Result<Box<dyn BoundSocket>> {
+    let addresses_of = |name: &str| resolve(if name.is_empty() { "0.0.0.0" } else { name }, port);
+    let mut own = addresses_of(name)?;
+    let first = own.first().copied();
+    if loopback == Loopback::Both && first.is_some_and(|it| it.ip() == Ipv4Addr::LOCALHOST) {
+        own.push((Ipv6Addr::LOCALHOST, port).into());
+    }
+    // A neighbour that cannot be resolved fails when it is bound itself.
+    for taken in neighbours.iter().flat_map(|it| addresses_of(it)).flatten() {
+        let is_taken = |it: &SocketAddr| {
+            *it == taken || (taken.ip().is_unspecified() && taken.is_ipv4() == it.is_ipv4())
+        };
+        own.retain(|it| Some(*it) == first || !is_taken(it));
+    }
+    addresses::bind(own, options)
+}
+
+/// Listens on `port` of 127.0.0.1, and of `::1` where that can be had. Must run inside a tokio runtime.
+#[doc(hidden)]
+pub fn listen_on_loopback(port: u16) -> io::Result<Box<dyn ListeningSocket>> {
+    let options = BindOptions::default();
+    bind_beside(&[], "127.0.0.1", port, options, Loopback::Both)?.listen(1024)
 }
 
 /// Identifies the [`Host`] that answers [resolve], so that a cache keeps the answers of different ones apart.

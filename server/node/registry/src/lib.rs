@@ -35,6 +35,7 @@ use highwater_broker::broker::Broker;
 use highwater_config::{DynamicConfig, SchemaRegistryConfig};
 use highwater_console::Console;
 use highwater_host::memory::Bound;
+use highwater_host::net::Loopback;
 use highwater_host::{system, task};
 use highwater_web::{WebSecurity, WebServer, WebSockets};
 use tokio::task::JoinHandle;
@@ -64,10 +65,10 @@ impl BoundRegistry {
     ///
     /// # Errors
     /// When a setting is invalid, or an address cannot be bound.
-    pub fn bind(config: &DynamicConfig) -> io::Result<Option<Self>> {
+    pub fn bind(config: &DynamicConfig, loopback: Loopback) -> io::Result<Option<Self>> {
         let settings = config.static_config();
         let config = settings.schema_registry().map_err(io::Error::other)?;
-        let sockets = WebSockets::bind(&config.listeners).map_err(with_own_setting)?;
+        let sockets = WebSockets::bind_on(&config.listeners, loopback).map_err(with_own_setting)?;
         Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
     }
 

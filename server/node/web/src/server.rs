@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use highwater_config::HttpAddress;
-use highwater_host::net::{self, BindOptions, BoundSocket, ListeningSocket, Stream};
+use highwater_host::net::{self, BindOptions, BoundSocket, ListeningSocket, Loopback, Stream};
 use highwater_host::task;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
@@ -57,9 +57,16 @@ impl WebSockets {
     /// # Errors
     /// When one cannot be bound; the text names it.
     pub fn bind(listeners: &[HttpAddress]) -> io::Result<Self> {
+        Self::bind_on(listeners, Loopback::AsNamed)
+    }
+
+    /// As [`bind`](Self::bind), with a choice of what 127.0.0.1 stands for.
+    #[doc(hidden)]
+    pub fn bind_on(listeners: &[HttpAddress], loopback: Loopback) -> io::Result<Self> {
         let mut sockets = Vec::new();
         for listener in listeners {
-            let socket = bind(listener, listeners).map_err(|error| not_bound(listener, &error))?;
+            let socket =
+                bind(listener, listeners, loopback).map_err(|error| not_bound(listener, &error))?;
             sockets.push((listener.clone(), socket));
         }
         Ok(WebSockets(sockets))
@@ -122,8 +129,17 @@ impl WebServer {
     /// # Errors
     /// When the socket does not report its address.
     pub fn on_socket(socket: TcpListener, handler: Arc<dyn Handler>) -> io::Result<Self> {
+        Self::on_listening(Box::new(socket), handler)
+    }
+
+    /// As [`on_socket`](Self::on_socket), for a socket of the host.
+    #[doc(hidden)]
+    pub fn on_listening(
+        socket: Box<dyn ListeningSocket>,
+        handler: Arc<dyn Handler>,
+    ) -> io::Result<Self> {
         let mut server = WebServer::new(WebSecurity::default(), None);
-        server.add(Box::new(socket), "localhost", handler)?;
+        server.add(socket, "localhost", handler)?;
         Ok(server)
     }
 
@@ -194,21 +210,22 @@ fn not_bound(listener: &HttpAddress, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), text)
 }
 
-fn bind(listener: &HttpAddress, all: &[HttpAddress]) -> io::Result<Box<dyn BoundSocket>> {
-    let host = if listener.host.is_empty() {
-        "0.0.0.0"
-    } else {
-        &listener.host
-    };
+fn bind(
+    listener: &HttpAddress,
+    all: &[HttpAddress],
+    loopback: Loopback,
+) -> io::Result<Box<dyn BoundSocket>> {
+    let HttpAddress { host, port } = listener;
     // An IPv6 listener may have the port of an IPv4 one.
-    let shares_port = all
+    let neighbours = all
         .iter()
-        .any(|other| other.port == listener.port && other.host != listener.host);
+        .filter(|it| it.port != 0 && it.port == *port && it.host != *host);
+    let neighbours = Vec::from_iter(neighbours.map(|it| it.host.as_str()));
     let options = BindOptions {
-        dual_stack: listener.port == 0 || !shares_port,
+        dual_stack: neighbours.is_empty(),
         ..BindOptions::default()
     };
-    net::bind(host, listener.port, options)
+    net::bind_beside(&neighbours, host, *port, options, loopback)
 }
 
 /// What one address is served with.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use highwater_config::settings::NetworkConfig;
 pub use highwater_config::settings::{ListenerConfig, ListenerKind};
-use highwater_host::net::{self, BindOptions, ListeningSocket};
+use highwater_host::net::{self, BindOptions, ListeningSocket, Loopback};
 use kafka_protocol::protocol::StrBytes;
 
 /// A bound listener. Clients that came in on it are sent its advertised address.
@@ -46,8 +46,9 @@ pub(super) fn bind(
     config: &ListenerConfig,
     all: &[ListenerConfig],
     network: &NetworkConfig,
+    loopback: Loopback,
 ) -> Result<(Arc<Listener>, Box<dyn ListeningSocket>), BindError> {
-    let bound = bind_socket(config, all, network).and_then(|socket| {
+    let bound = bind_socket(config, all, network, loopback).and_then(|socket| {
         let local_address = socket.local_addr()?;
         Ok((socket, local_address))
     });
@@ -75,20 +76,18 @@ fn bind_socket(
     config: &ListenerConfig,
     all: &[ListenerConfig],
     network: &NetworkConfig,
+    loopback: Loopback,
 ) -> io::Result<Box<dyn ListeningSocket>> {
     // An IPv6 listener may have the port of an IPv4 one.
-    let shares_port = all
+    let neighbours = all
         .iter()
-        .any(|other| other.port == config.port && other.host != config.host);
+        .filter(|it| it.port != 0 && it.port == config.port && it.host != config.host);
+    let neighbours = Vec::from_iter(neighbours.map(|it| it.host.as_str()));
     let options = BindOptions {
-        dual_stack: config.port == 0 || !shares_port,
+        dual_stack: neighbours.is_empty(),
         receive_buffer_bytes: network.socket_receive_buffer_bytes,
         send_buffer_bytes: network.socket_send_buffer_bytes,
     };
     let backlog = i32::try_from(network.socket_listen_backlog_size).unwrap_or(i32::MAX);
-    let host = match config.host.as_str() {
-        "" => "0.0.0.0",
-        host => host,
-    };
-    net::bind(host, config.port, options)?.listen(backlog)
+    net::bind_beside(&neighbours, &config.host, config.port, options, loopback)?.listen(backlog)
 }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use highwater_host::net::ListeningSocket;
+use highwater_host::net::{ListeningSocket, Loopback};
 use highwater_host::task;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::acceptor;
@@ -28,11 +29,13 @@ pub(super) struct Acceptors {
 
 impl Acceptors {
     /// Accepts from `bound`. The task ends when the server stops listening and all sockets are closed.
+    /// It drops `opening` once it has also opened the listeners that were added since those were bound.
     pub(super) fn spawn(
         kind: ListenerKind,
         bound: Vec<Bound>,
         handler: Arc<dyn DynHandler>,
         shared: Arc<Shared>,
+        opening: watch::Receiver<()>,
     ) -> JoinHandle<()> {
         let mut acceptors = Acceptors {
             kind,
@@ -41,10 +44,10 @@ impl Acceptors {
             running: Vec::new(),
         };
         bound.into_iter().for_each(|bound| acceptors.start(bound));
-        task::spawn(acceptors.run())
+        task::spawn(acceptors.run(Some(opening)))
     }
 
-    async fn run(mut self) {
+    async fn run(mut self, mut opening: Option<watch::Receiver<()>>) {
         let mut changes = self.shared.wanted_listeners.subscribe();
         changes.mark_changed();
         while changes.changed().await.is_ok() {
@@ -59,6 +62,7 @@ impl Acceptors {
                     self.open(config.clone(), wanted.clone()).await;
                 }
             }
+            drop(opening.take());
         }
         for (_, acceptor) in self.running {
             end(acceptor).await;
@@ -76,10 +80,12 @@ impl Acceptors {
         let network = self.shared.config();
         // Looking up the host may block.
         let binding = task::spawn_blocking(move || {
-            listener::bind(&config, &all, &network).map(|(listener, socket)| Bound {
-                config,
-                listener,
-                socket,
+            listener::bind(&config, &all, &network, Loopback::AsNamed).map(|(listener, socket)| {
+                Bound {
+                    config,
+                    listener,
+                    socket,
+                }
             })
         });
         match binding.await {

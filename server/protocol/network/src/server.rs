@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use highwater_config::settings::NetworkConfig;
+use highwater_host::net::Loopback;
 use highwater_host::process_memory;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::handler::RequestHandler;
@@ -20,6 +22,8 @@ pub struct SocketServer {
     /// Those that nobody accepts from yet.
     sockets: Vec<Bound>,
     acceptors: Vec<JoinHandle<()>>,
+    /// Each task of `acceptors` holds a receiver until it has opened its listeners.
+    opening: watch::Sender<()>,
 }
 
 impl SocketServer {
@@ -40,10 +44,22 @@ impl SocketServer {
         config: NetworkConfig,
         metrics: Arc<NetworkMetrics>,
     ) -> Result<Self, BindError> {
+        Self::bind_on(Loopback::AsNamed, memory_bytes, listeners, config, metrics)
+    }
+
+    /// As [`bind_within`](Self::bind_within), with a choice of what 127.0.0.1 stands for.
+    #[doc(hidden)]
+    pub fn bind_on(
+        loopback: Loopback,
+        memory_bytes: usize,
+        listeners: &[ListenerConfig],
+        config: NetworkConfig,
+        metrics: Arc<NetworkMetrics>,
+    ) -> Result<Self, BindError> {
         let mut bound = Vec::new();
         let mut sockets = Vec::new();
         for wanted in listeners {
-            let (listener, socket) = listener::bind(wanted, listeners, &config)?;
+            let (listener, socket) = listener::bind(wanted, listeners, &config, loopback)?;
             bound.push(Arc::clone(&listener));
             sockets.push(Bound {
                 config: wanted.clone(),
@@ -57,12 +73,19 @@ impl SocketServer {
             listeners: bound,
             sockets,
             acceptors: Vec::new(),
+            opening: watch::Sender::default(),
         })
     }
 
     /// The listeners that were bound at first, with their real ports, in the order of the configuration.
     pub fn listeners(&self) -> &[Arc<Listener>] {
         &self.listeners
+    }
+
+    /// Waits until the listeners that were added between binding and starting are open, or have logged why not.
+    #[doc(hidden)]
+    pub async fn until_listening(&self) {
+        self.opening.closed().await;
     }
 
     /// Changes the settings of the running server.
@@ -84,8 +107,13 @@ impl SocketServer {
             .collect();
         if !bound.is_empty() {
             let (handler, shared) = (Arc::new(Arc::clone(handler)), Arc::clone(&self.shared));
-            self.acceptors
-                .push(Acceptors::spawn(kind, bound, handler, shared));
+            self.acceptors.push(Acceptors::spawn(
+                kind,
+                bound,
+                handler,
+                shared,
+                self.opening.subscribe(),
+            ));
         }
     }
 

@@ -89,6 +89,7 @@ fn command(
         .arg("start")
         .arg(&plan.properties_file)
         .args(["--cluster-id", cluster_id, "--until-stdin-closes"])
+        .arg("--both-loopbacks")
         .args(log)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

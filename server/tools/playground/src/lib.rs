@@ -28,16 +28,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use highwater_host::task;
+use highwater_host::{net, task};
 use highwater_test_cluster::Cluster;
 use highwater_web::WebServer;
-use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
 pub use self::browser::open_in_browser;
-pub use self::plan::take_ports;
 use self::plan::{BROKERS, Plan};
+pub use self::plan::{Ports, take_ports};
 use self::site::{Gate, PlaygroundSite};
 use self::world::{LAG_MS, World};
 
@@ -49,21 +48,22 @@ pub struct Playground {
     world: Arc<World>,
     web: WebServer,
     url: String,
+    _ports: Ports,
 }
 
 impl Playground {
-    /// Serves the page on the socket that [`take_ports`] has returned. No node runs yet.
+    /// Serves the page on the first of the `ports`. No node runs yet.
     ///
     /// `log_lines` receives what the nodes log under [`LOG_FILTER`], as pairs of a node name and a line of JSON.
     ///
     /// # Errors
-    /// When another process has taken one of the ports in the meantime.
+    /// When one of the ports cannot be opened.
     pub fn new(
-        page_socket: std::net::TcpListener,
+        ports: Ports,
         data_dir: PathBuf,
         mut log_lines: mpsc::Receiver<(String, String)>,
     ) -> anyhow::Result<Self> {
-        let first_port = page_socket.local_addr()?.port();
+        let first_port = ports.first;
         let plan = Plan { first_port };
         let cluster = Arc::new(Cluster::new(plan.cluster(data_dir))?);
         let world = Arc::new(World::new(plan, Arc::clone(&cluster)));
@@ -75,9 +75,8 @@ impl Playground {
         }));
         let token = Uuid::new_v4().simple().to_string();
         let url = format!("http://127.0.0.1:{first_port}/?token={token}");
-        page_socket.set_nonblocking(true)?;
         let site = PlaygroundSite::new(Arc::clone(&world), Gate::new(token, first_port));
-        let web = WebServer::on_socket(TcpListener::from_std(page_socket)?, Arc::new(site))?;
+        let web = WebServer::on_listening(net::listen_on_loopback(first_port)?, Arc::new(site))?;
 
         let of_logs = Arc::clone(&world);
         task::spawn(async move {
@@ -85,7 +84,12 @@ impl Playground {
                 of_logs.on_log(&node, &line);
             }
         });
-        Ok(Playground { world, web, url })
+        Ok(Playground {
+            world,
+            web,
+            url,
+            _ports: ports,
+        })
     }
 
     /// Starts the nodes and waits until the first topic is served.

@@ -1,8 +1,9 @@
 //! The playground's nodes, ports and settings, all derived from the command-line arguments.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::io;
 use std::path::PathBuf;
 
+use highwater_host::held_port::HeldPort;
 use highwater_host::random;
 pub(crate) use highwater_test_cluster::plan::CONTROLLER;
 use highwater_test_cluster::plan::{self, Settings};
@@ -96,20 +97,26 @@ fn purpose(at: u16) -> &'static str {
     }
 }
 
-/// Checks that all ports are free, or finds such a block when `first_port` is 0. Returns the socket of the page,
-/// which has the first port.
+/// The playground's block of ports. While it is held, neither the system nor another playground takes one for free.
+#[derive(Debug)]
+pub struct Ports {
+    pub(crate) first: u16,
+    _held: Vec<HeldPort>,
+}
+
+/// Holds the block of ports that begins at `first_port`, or a free block when that is 0.
 ///
 /// # Errors
 /// A sentence that names the port that is in use.
-pub fn take_ports(first_port: u16) -> Result<TcpListener, String> {
+pub fn take_ports(first_port: u16) -> Result<Ports, String> {
     if first_port != 0 {
-        return check_ports(first_port);
+        return hold_ports(first_port, HeldPort::take);
     }
     let mut last = "no free port".to_owned();
     for _ in 0..ATTEMPTS {
         let port = FREE_PORTS.start
             + (random::u32() % u32::from(FREE_PORTS.end - FREE_PORTS.start)) as u16;
-        match check_ports(port) {
+        match hold_ports(port, HeldPort::take_unused) {
             Ok(taken) => return Ok(taken),
             Err(error) => last = error,
         }
@@ -117,39 +124,50 @@ pub fn take_ports(first_port: u16) -> Result<TcpListener, String> {
     Err(last)
 }
 
-fn check_ports(first_port: u16) -> Result<TcpListener, String> {
+fn hold_ports(first_port: u16, take: fn(u16) -> io::Result<HeldPort>) -> Result<Ports, String> {
     if first_port.checked_add(PORTS - 1).is_none() {
         return Err(format!(
             "the playground needs {PORTS} consecutive ports starting at {first_port}, but all must be below 65536"
         ));
     }
-    let mut sockets = Vec::new();
+    let mut held = Vec::new();
     for at in 0..PORTS {
         let port = first_port + at;
-        let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+        let taken = take(port).map_err(|error| {
             let purpose = purpose(at);
             format!(
                 "port {port}, for {purpose}, cannot be used: {error}; choose others with --port"
             )
         });
-        sockets.push(bound?);
+        held.push(taken?);
     }
-    Ok(sockets.swap_remove(0))
+    Ok(Ports {
+        first: first_port,
+        _held: held,
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::{Ipv4Addr, TcpListener};
+
     use super::*;
 
     #[test]
+    fn no_port_of_a_chosen_block_is_free_before_its_server_starts() {
+        let ports = take_ports(0).expect("free ports");
+        for port in ports.first..ports.first + PORTS {
+            let error = HeldPort::take_unused(port).expect_err("held");
+            assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
+        }
+    }
+
+    #[test]
     fn a_port_in_use_is_named_with_its_purpose() {
-        let page = take_ports(0).expect("free ports");
-        let first = page.local_addr().expect("bound").port();
-        // This fails only if another test has taken the port meanwhile, which does as well.
-        let other = TcpListener::bind((Ipv4Addr::LOCALHOST, first + 7));
-        let error = take_ports(first).expect_err("in use");
-        assert!(error.contains("cannot be used"), "{error}");
-        drop(other);
+        let ports = take_ports(0).expect("free ports");
+        let _other = TcpListener::bind((Ipv4Addr::LOCALHOST, ports.first + 7)).expect("bound");
+        let error = take_ports(ports.first).expect_err("in use");
+        assert!(error.contains("the controller, cannot be used"), "{error}");
         assert!(take_ports(65_530).expect_err("too high").contains("65536"));
     }
 }

@@ -50,7 +50,7 @@ impl Handler for ControlApi {
 /// # Errors
 /// The reason for rejecting the request.
 pub fn check_origin(headers: &HeaderMap, port: u16) -> std::result::Result<(), &'static str> {
-    let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}"));
+    let hosts = ["127.0.0.1", "[::1]", "localhost"].map(|host| format!("{host}:{port}"));
     if !requested_host(headers).is_some_and(|host| hosts.iter().any(|own| host == *own)) {
         return Err("the Host header must be 127.0.0.1 or localhost with this server's port");
     }
@@ -241,6 +241,7 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
     match name {
         "stop_broker" => cluster.stop_broker(fields.last("broker")?).await?,
         "kill_broker" => cluster.kill_broker(fields.last("broker")?).await?,
+        "wait_for_failover" => fields.end().map(|()| cluster.wait_for_failover())?.await?,
         "start_broker" => cluster.start_broker(fields.last("broker")?).await?,
         "pause_broker" => cluster.set_paused(fields.last("broker")?, true)?,
         "resume_broker" => cluster.resume_broker(fields.last("broker")?).await?,

@@ -47,6 +47,8 @@ pub struct Cluster {
     pub schema_registry_urls: Vec<String>,
     pub(crate) options: Options,
     pub(crate) faults: Arc<Faults>,
+    /// The killed brokers whose failover no call has waited for yet, each with the metadata from before its death.
+    pub(crate) failovers: Mutex<BTreeMap<i32, Arc<ClusterImage>>>,
     /// The listener ports in the order described at [`Plan::first_port`], followed by the console ports, if any.
     ports: Vec<Arc<Port>>,
     registry_ports: Vec<Arc<Port>>,
@@ -90,6 +92,9 @@ impl Cluster {
             "a test cluster has 1 to {MAX_BROKERS} brokers"
         );
         highwater_broker::runtime::raise_open_file_limit();
+        if options.has_kafka_timing {
+            plan.add_kafka_timing();
+        }
         let brokers = 1..=plan.brokers;
         let reserve = |callers, first: u16, owners: Vec<i32>| {
             let mut ports = Vec::new();
@@ -138,6 +143,7 @@ impl Cluster {
             schema_registry_urls,
             options,
             faults: Arc::default(),
+            failovers: Mutex::default(),
             ports,
             registry_ports,
             topics: config.static_config().initial_topics().to_vec(),
@@ -264,6 +270,7 @@ impl Cluster {
         self.kill_all().await;
         self.network.change(Links::heal);
         self.faults.reset();
+        self.failovers.lock().clear();
         for id in self.broker_ids().chain([CONTROLLER]) {
             let dir = self.plan.log_dir(id);
             match std::fs::remove_dir_all(&dir) {
@@ -338,6 +345,7 @@ impl Cluster {
             config,
             self.cluster_id.clone(),
             Arc::clone(&self.faults),
+            self.options,
         );
         let node = Arc::new(node.map_err(CallError::conflict)?);
         nodes.runs.insert(id, Arc::clone(&node));

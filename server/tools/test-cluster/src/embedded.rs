@@ -43,6 +43,31 @@ pub struct EmbeddedCluster {
     _folder: TemporaryFolder,
 }
 
+/// What [`EmbeddedCluster::start_with_options`] takes. By default both options are off.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct ClusterOptions {
+    is_strict: bool,
+    has_kafka_timing: bool,
+}
+
+impl ClusterOptions {
+    /// Turns on [strict mode](EmbeddedCluster::start_strict).
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.is_strict = true;
+        self
+    }
+
+    /// Makes failovers and rebalances take as long as in Apache Kafka: a killed broker stays the leader until its
+    /// session expires, and a new group waits 3 s for members. `HIGHWATER_KAFKA_TIMING=true` does so for every cluster.
+    #[must_use]
+    pub fn kafka_timing(mut self) -> Self {
+        self.has_kafka_timing = true;
+        self
+    }
+}
+
 fn owned(settings: &[(&str, &str)]) -> Settings {
     settings
         .iter()
@@ -65,7 +90,7 @@ impl EmbeddedCluster {
     /// # Errors
     /// The errors of [`start`](Self::start), and when a setting is invalid.
     pub fn start_with(brokers: i32, settings: &[(&str, &str)]) -> anyhow::Result<Self> {
-        Self::launch(brokers, settings, Options::new(false)?)
+        Self::start_with_options(brokers, settings, ClusterOptions::default())
     }
 
     /// Like [`start_with`](Self::start_with), in strict mode: a fault with an error code that Kafka does not define is
@@ -75,10 +100,24 @@ impl EmbeddedCluster {
     /// # Errors
     /// The errors of [`start_with`](Self::start_with), and when a setting is unknown.
     pub fn start_strict(brokers: i32, settings: &[(&str, &str)]) -> anyhow::Result<Self> {
-        Self::launch(brokers, settings, Options::new(true)?)
+        Self::start_with_options(brokers, settings, ClusterOptions::default().strict())
     }
 
-    fn launch(brokers: i32, settings: &[(&str, &str)], options: Options) -> anyhow::Result<Self> {
+    /// Like [`start_with`](Self::start_with), in strict mode, with Kafka's timing, or both.
+    ///
+    /// # Errors
+    /// The errors of [`start_with`](Self::start_with), and in strict mode when a setting is unknown.
+    pub fn start_with_options(
+        brokers: i32,
+        settings: &[(&str, &str)],
+        options: ClusterOptions,
+    ) -> anyhow::Result<Self> {
+        let ClusterOptions {
+            is_strict,
+            has_kafka_timing,
+        } = options;
+        let mut options = Options::new(is_strict)?;
+        options.has_kafka_timing |= has_kafka_timing;
         let folder = TemporaryFolder::make(&std::env::temp_dir())
             .context("cannot create a temporary folder")?;
         let plan = Plan {
@@ -152,9 +191,15 @@ impl EmbeddedCluster {
         self.call(self.cluster.stop_broker(broker))
     }
 
-    /// Kills a broker, simulating a crash: the broker sends and writes nothing more.
+    /// Kills a broker, simulating a crash: the broker sends and writes nothing more. Returns when other replicas lead,
+    /// or with [Kafka's timing](ClusterOptions::kafka_timing) as soon as the broker is dead.
     pub fn kill_broker(&self, broker: i32) -> Result<(), CallError> {
         self.call(self.cluster.kill_broker(broker))
+    }
+
+    /// Waits until the killed brokers are fenced and other replicas lead. Needed only with Kafka's timing.
+    pub fn wait_for_failover(&self) -> Result<(), CallError> {
+        self.call(self.cluster.wait_for_failover())
     }
 
     /// Restarts a stopped or killed broker with the same port and data, and waits until it is back in sync.

@@ -27,15 +27,13 @@ mod payload;
 #[doc(hidden)]
 pub mod plan;
 mod port;
-#[doc(hidden)]
-pub mod registry;
 mod requests;
 mod state;
 
 pub use calls::{Coordinated, Peer};
 #[doc(hidden)]
 pub use cluster::Cluster;
-pub use embedded::EmbeddedCluster;
+pub use embedded::{ClusterOptions, EmbeddedCluster};
 pub use error::CallError;
 pub use requests::{FaultKind, LoggedRequest, Requests, When};
 pub use state::{BrokerInfo, BrokerState, ClusterState, PartitionInfo, RequestFaultInfo};

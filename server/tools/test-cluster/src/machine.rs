@@ -107,10 +107,7 @@ impl Machine {
     }
 
     fn port(&self, address: SocketAddr) -> Option<Arc<Port>> {
-        self.ports
-            .iter()
-            .find(|port| port.address == address)
-            .cloned()
+        self.ports.iter().find(|port| port.is_at(address)).cloned()
     }
 }
 
@@ -139,7 +136,7 @@ impl Host for Machine {
 
     fn bind(&self, address: SocketAddr, options: BindOptions) -> io::Result<Box<dyn BoundSocket>> {
         match self.port(address).filter(|port| port.node == self.node) {
-            Some(port) => Ok(Box::new(Bound(port, self.network.clone()))),
+            Some(port) => Ok(Box::new(Bound(port, address, self.network.clone()))),
             None => System.bind(address, options),
         }
     }

@@ -2,19 +2,17 @@
 
 use std::sync::{Arc, Weak};
 
-use anyhow::Context as _;
-use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroker};
-use highwater_broker::log_dirs;
+use highwater_assembly::Owner;
+use highwater_broker::broker::{BoundListeners, Broker};
 use highwater_config::DynamicConfig;
 use highwater_console::Console;
 use highwater_host::task;
-use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::error::{CallError, Result};
 use crate::machine::Machine;
-use crate::plan::node_name;
+use crate::plan::{CONTROLLER, Options, node_name};
 use crate::requests::{Faults, Interceptor};
 use crate::state::BrokerState;
 
@@ -67,6 +65,7 @@ impl Node {
         config: DynamicConfig,
         cluster_id: String,
         faults: Arc<Faults>,
+        options: Options,
     ) -> std::io::Result<Self> {
         let (id, machine) = (config.current().node_id, Arc::new(machine));
         let (tell, phase) = watch::channel(Phase::Starting);
@@ -76,6 +75,7 @@ impl Node {
             config: Arc::new(config),
             cluster_id,
             faults,
+            hides_disconnects: options.has_kafka_timing && id == CONTROLLER,
             tell,
             asked_to_end,
         };
@@ -162,6 +162,7 @@ struct Run {
     config: Arc<DynamicConfig>,
     cluster_id: String,
     faults: Arc<Faults>,
+    hides_disconnects: bool,
     tell: watch::Sender<Phase>,
     asked_to_end: watch::Receiver<bool>,
 }
@@ -193,58 +194,53 @@ impl Run {
     }
 
     async fn serve(&self) -> anyhow::Result<()> {
-        let (current, faults) = (self.config.current(), Arc::clone(&self.faults));
-        let listeners = BoundListeners::bind(&current)?
-            .through(move |broker| Interceptor::new(broker, Arc::clone(&faults)));
-        let web = WebSockets::bind(&current.http_listeners)?;
-        let registry = crate::registry::bind(&self.config)?;
-        let security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
-        let dirs = log_dirs::open(
-            current.log_manager(),
-            current.node_id,
-            Some(&self.cluster_id),
-        )?;
         let config = Arc::clone(&self.config);
-        let running =
-            RunningBroker::start_unless(listeners, dirs, config, self.until_asked_to_end()).await?;
-        let pages = BrokerPages::new(Arc::clone(running.broker()));
-        let served = async {
-            let console = pages
-                .node_console()
-                .context("the node has no console")?
-                .clone();
-            let (network, faults) = (self.machine.network.clone(), Arc::clone(&self.faults));
-            let controller = running.broker().controller.clone();
-            console.show_faults(Box::new(move || {
-                [
-                    network.links().describe(),
-                    faults.describe(&controller.image()),
-                ]
-                .concat()
-            }));
-            let registry = registry.map(|start| start(running.broker(), Some(&console)));
-            let _registry = registry.transpose()?;
-            let web = WebServer::start_secured(web, BrokerSite::new(Arc::new(pages)), security)?;
-            self.tell.send_replace(Phase::Serving(
-                Arc::downgrade(running.broker()),
-                Handle::current(),
-                console,
-            ));
-            let outcome = tokio::select! {
-                () = self.until_asked_to_end() => Ok(()),
-                reason = running.until_failed() => Err(anyhow::anyhow!("{reason}")),
-            };
-            web.stop();
-            outcome
+        let started = highwater_assembly::Node::start(config, self, self.until_asked_to_end());
+        let Some(node) = started.await? else {
+            return Ok(());
         };
-        let served = served.await;
+        let (network, faults) = (self.machine.network.clone(), Arc::clone(&self.faults));
+        let controller = node.broker().controller.clone();
+        node.console().show_faults(Box::new(move || {
+            [
+                network.links().describe(),
+                faults.describe(&controller.image()),
+            ]
+            .concat()
+        }));
+        self.tell.send_replace(Phase::Serving(
+            Arc::downgrade(node.broker()),
+            Handle::current(),
+            node.console().clone(),
+        ));
+        let served = tokio::select! {
+            () = self.until_asked_to_end() => Ok(()),
+            reason = node.until_failed() => Err(anyhow::anyhow!("{reason}")),
+        };
         // A killed node also runs its shutdown, so that its threads exit. The machine keeps that shutdown from writing
         // or sending anything.
         let stopped = if self.machine.is_killed() {
-            running.stop_without_handover().await
+            node.stop_without_handover().await
         } else {
-            running.stop().await
+            node.stop().await
         };
-        served.and(stopped.map_err(Into::into))
+        served.and(stopped)
+    }
+}
+
+impl Owner for Run {
+    fn is_set_by_user(&self, _: &str) -> bool {
+        false
+    }
+
+    fn on_bound(&self, listeners: BoundListeners) -> anyhow::Result<BoundListeners> {
+        let (faults, hides_disconnects) = (Arc::clone(&self.faults), self.hides_disconnects);
+        Ok(listeners.through(move |broker| {
+            Interceptor::new(broker, Arc::clone(&faults), hides_disconnects)
+        }))
+    }
+
+    fn cluster_id(&self) -> Option<&str> {
+        Some(&self.cluster_id)
     }
 }

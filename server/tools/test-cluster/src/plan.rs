@@ -20,6 +20,9 @@ pub(crate) const FOR_BROKERS: &str = "BROKERS";
 pub(crate) const NODE_PRINCIPAL: &str = "User:highwater-node";
 /// Turns on strict mode for every test cluster.
 const STRICT_VARIABLE: &str = "HIGHWATER_STRICT";
+/// Gives every test cluster Kafka's timing.
+const KAFKA_TIMING_VARIABLE: &str = "HIGHWATER_KAFKA_TIMING";
+const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
 /// The test cluster's default settings. docs/test-cluster.md lists the ones that differ from a broker's defaults.
 const DEFAULTS: [(&str, &str); 8] = [
@@ -32,9 +35,21 @@ const DEFAULTS: [(&str, &str); 8] = [
     ("group.initial.rebalance.delay.ms", "0"),
     // A leader stays where a test has put it.
     ("auto.leader.rebalance.enable", "false"),
-    ("broker.heartbeat.interval.ms", "400"),
+    (HEARTBEAT_INTERVAL, "400"),
     ("replica.fetch.backoff.ms", "50"),
     ("replica.fetch.wait.max.ms", "200"),
+];
+
+/// Kafka's defaults for the waits that a test cluster, or any broker of ours, otherwise shortens.
+const KAFKA_TIMING: [(&str, &str); 7] = [
+    ("group.initial.rebalance.delay.ms", "3000"),
+    // An interval that is set is not shortened during a rebalance.
+    ("group.consumer.heartbeat.interval.ms", "5000"),
+    ("group.share.heartbeat.interval.ms", "5000"),
+    ("group.streams.heartbeat.interval.ms", "5000"),
+    (HEARTBEAT_INTERVAL, "2000"),
+    ("replica.fetch.backoff.ms", "1000"),
+    ("replica.fetch.wait.max.ms", "500"),
 ];
 
 /// Settings that a test may not set, because they would conflict with settings that the cluster chooses.
@@ -64,30 +79,28 @@ pub struct Plan {
     pub settings: Settings,
 }
 
-/// Options for strict mode and for the brokers' consoles.
+/// Options for strict mode, the timing and the brokers' consoles.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct Options {
     /// Whether a mistake in the test, such as an unknown setting, is an error instead of a warning.
     pub is_strict: bool,
+    /// Whether failovers and rebalances take as long as in Apache Kafka.
+    pub has_kafka_timing: bool,
     /// If set, each broker serves a console, on consecutive ports starting at this one. 0 chooses free ports.
     pub first_console_port: Option<u16>,
 }
 
 impl Options {
-    /// Options without consoles. Strict mode is on if `is_strict` or `HIGHWATER_STRICT` asks for it.
+    /// Options without consoles. Strict mode is on if `is_strict` or `HIGHWATER_STRICT` asks for it, and Kafka's timing
+    /// if `HIGHWATER_KAFKA_TIMING` does.
     ///
     /// # Errors
-    /// When `HIGHWATER_STRICT` is neither true nor false, so that a typo cannot silently disable strict mode.
+    /// When a variable is neither true nor false, so that a typo cannot silently disable its option.
     pub fn new(is_strict: bool) -> anyhow::Result<Self> {
-        let value = std::env::var_os(STRICT_VARIABLE).unwrap_or_default();
-        let is_strict = match value.to_string_lossy().trim().to_ascii_lowercase().as_str() {
-            "true" | "yes" | "1" => true,
-            "false" | "no" | "0" | "" => is_strict,
-            _ => anyhow::bail!("{STRICT_VARIABLE}: true or false is expected"),
-        };
         Ok(Options {
-            is_strict,
+            is_strict: is_on(STRICT_VARIABLE)? || is_strict,
+            has_kafka_timing: is_on(KAFKA_TIMING_VARIABLE)?,
             first_console_port: None,
         })
     }
@@ -102,7 +115,31 @@ impl Options {
     }
 }
 
+fn is_on(variable: &str) -> anyhow::Result<bool> {
+    let value = std::env::var_os(variable).unwrap_or_default();
+    match value.to_string_lossy().trim().to_ascii_lowercase().as_str() {
+        "true" | "yes" | "1" => Ok(true),
+        "false" | "no" | "0" | "" => Ok(false),
+        _ => anyhow::bail!("{variable}: true or false is expected"),
+    }
+}
+
 impl Plan {
+    /// Adds [`KAFKA_TIMING`] where the test has set nothing else.
+    pub(crate) fn add_kafka_timing(&mut self) {
+        for (key, value) in KAFKA_TIMING {
+            // A session or a lag time that the test has shortened may end between two of Kafka's requests.
+            let limit = match key {
+                HEARTBEAT_INTERVAL => "broker.session.timeout.ms",
+                _ if key.starts_with("replica.") => "replica.lag.time.max.ms",
+                _ => key,
+            };
+            if !self.settings.iter().any(|(it, _)| it == key || it == limit) {
+                self.settings.push((key.to_owned(), value.to_owned()));
+            }
+        }
+    }
+
     /// A warning for each `listener.name.*` setting that names a listener that the cluster does not have.
     pub(crate) fn keys_of_unknown_listeners(&self) -> Vec<String> {
         let names = [FOR_CLIENTS, FOR_BROKERS, "CONTROLLER"];

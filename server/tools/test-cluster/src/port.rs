@@ -1,7 +1,7 @@
 //! A port that stays reserved for the cluster while the node that listens on it is down.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 
 use crate::network::{Direction, Network};
 
-/// A port of 127.0.0.1.
+/// A port of 127.0.0.1. Its node also listens on `::1` if it can, where the port is not reserved.
 #[derive(Debug)]
 pub(crate) struct Port {
     pub(crate) node: i32,
@@ -42,6 +42,10 @@ impl Port {
         })
     }
 
+    pub(crate) fn is_at(&self, address: SocketAddr) -> bool {
+        address == self.address || address == (Ipv6Addr::LOCALHOST, self.address.port()).into()
+    }
+
     /// Opens a connection from the node `source`.
     pub(crate) fn connect(&self, source: i32, network: &Network) -> io::Result<Stream> {
         let inbox = self.inbox.lock().clone().filter(|inbox| !inbox.is_closed());
@@ -54,20 +58,26 @@ impl Port {
     }
 }
 
-/// A port that its node has bound but does not listen on yet.
+/// One address of a port, which its node has bound but does not listen on yet.
 #[derive(Debug)]
-pub(crate) struct Bound(pub(crate) Arc<Port>, pub(crate) Network);
+pub(crate) struct Bound(
+    pub(crate) Arc<Port>,
+    pub(crate) SocketAddr,
+    pub(crate) Network,
+);
 
 impl BoundSocket for Bound {
     fn listen(self: Box<Self>, backlog: i32) -> io::Result<Box<dyn ListeningSocket>> {
-        let Bound(port, network) = *self;
-        let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+        let Bound(port, address, network) = *self;
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
         socket.set_nonblocking(true)?;
-        socket.bind(&port.address.into())?;
+        socket.bind(&address.into())?;
         socket.listen(backlog)?;
         let (inbox, of_nodes) = mpsc::unbounded_channel();
-        *port.inbox.lock() = Some(inbox);
+        if address == port.address {
+            *port.inbox.lock() = Some(inbox);
+        }
         Ok(Box::new(Listening {
             of_clients: TcpListener::from_std(socket.into())?,
             of_nodes,
@@ -86,7 +96,7 @@ struct Listening {
 
 impl ListeningSocket for Listening {
     fn local_addr(&self) -> io::Result<SocketAddr> {
-        Ok(self.port.address)
+        self.of_clients.local_addr()
     }
 
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<(Stream, SocketAddr)>> {

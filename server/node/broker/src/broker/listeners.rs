@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_config::BrokerConfig;
+use highwater_host::net::Loopback;
 use highwater_network::{BindError, ListenerKind, NetworkMetrics, RequestHandler, SocketServer};
 
 use crate::node::Broker;
@@ -24,8 +25,16 @@ impl BoundListeners {
     /// # Errors
     /// When one cannot be bound; the text names it.
     pub fn bind(config: &BrokerConfig) -> Result<Self, BindError> {
+        Self::bind_on(config, Loopback::AsNamed)
+    }
+
+    /// As [`bind`](Self::bind), with a choice of what 127.0.0.1 stands for.
+    #[doc(hidden)]
+    pub fn bind_on(config: &BrokerConfig, loopback: Loopback) -> Result<Self, BindError> {
         let metrics = Arc::new(NetworkMetrics::default());
-        let server = SocketServer::bind(
+        let server = SocketServer::bind_on(
+            loopback,
+            highwater_host::process_memory(),
             &config.network_listeners(),
             config.network(),
             Arc::clone(&metrics),

@@ -1,6 +1,7 @@
 //! What a broker shows on its HTTP port.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
@@ -18,6 +19,7 @@ use crate::node::Broker;
 pub struct BrokerPages {
     /// Empty while a starting node reads its copy of the metadata.
     node: OnceLock<Node>,
+    are_ports_open: AtomicBool,
     max_response_bytes: usize,
 }
 
@@ -32,6 +34,7 @@ impl BrokerPages {
     pub fn new(broker: Arc<Broker>) -> Self {
         let pages = Self::before_start(&broker.config);
         pages.show(&broker);
+        pages.on_ports_open();
         pages
     }
 
@@ -41,6 +44,7 @@ impl BrokerPages {
         let memory = highwater_host::process_memory();
         Self {
             node: OnceLock::new(),
+            are_ports_open: AtomicBool::new(false),
             max_response_bytes: config.static_config().budget(Budget::HTTP, memory),
         }
     }
@@ -60,6 +64,12 @@ impl BrokerPages {
         });
     }
 
+    /// Notes that all ports of the node are served. Until then the node counts as starting.
+    #[doc(hidden)]
+    pub fn on_ports_open(&self) {
+        self.are_ports_open.store(true, Ordering::Release);
+    }
+
     /// The node's console, once the pages have their node.
     #[doc(hidden)]
     pub fn node_console(&self) -> Option<&highwater_console::Console> {
@@ -73,8 +83,10 @@ impl BrokerPages {
             .node
             .get()
             .ok_or_else(|| waiting("reading the metadata"))?;
+        let is_opening = !self.are_ports_open.load(Ordering::Acquire);
         node.broker
             .start_waits_for()
+            .or(is_opening.then_some("opening its ports"))
             .map(waiting)
             .map_or(Ok(node), Err)
     }

@@ -39,6 +39,12 @@ impl RunningBroker {
         self.server.listeners()
     }
 
+    /// Waits until the listeners that only the stored settings name are open too, or have logged why not.
+    #[doc(hidden)]
+    pub async fn until_listening(&self) {
+        self.server.until_listening().await;
+    }
+
     /// Waits until this node cannot go on, and says why: its copy of the metadata no longer follows the cluster's, its
     /// controller can write none, or it cannot report a failed log.
     pub async fn until_failed(&self) -> Arc<str> {

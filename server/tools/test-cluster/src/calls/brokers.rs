@@ -48,27 +48,43 @@ impl Cluster {
     pub(crate) async fn stop_broker(&self, id: i32) -> Result {
         let (node, before) = (self.living_broker(id)?, self.image()?);
         node.stop();
-        self.until_gone(id, &node).await?;
+        until_ended(id, &node).await?;
+        self.until_fenced(id).await?;
         self.until_taken_over(&before).await
     }
 
-    /// Kills a broker, simulating a crash.
+    /// Kills a broker, simulating a crash. With Kafka's timing it does not wait for the failover, or the test's
+    /// clients would never meet the outage.
     ///
     /// # Errors
     /// When the broker is already down.
     pub async fn kill_broker(&self, id: i32) -> Result {
         let (node, before) = (self.living_broker(id)?, self.image()?);
         node.kill();
-        self.until_gone(id, &node).await?;
+        until_ended(id, &node).await?;
+        if self.options.has_kafka_timing {
+            self.failovers.lock().insert(id, before);
+            return Ok(());
+        }
+        self.until_fenced(id).await?;
         self.until_taken_over(&before).await
     }
 
-    async fn until_gone(&self, id: i32, node: &Node) -> Result {
-        if let Some(cause) = in_time("the broker has not shut down", node.until_ended()).await? {
-            return Err(CallError::conflict(format!(
-                "broker {id} exited with an error: {cause}"
-            )));
+    /// Waits for the failovers that [`kill_broker`](Self::kill_broker) has not waited for. Every call that needs a leader
+    /// begins with this, so that the timing affects only the clients under test.
+    pub(crate) async fn wait_for_failover(&self) -> Result {
+        let failovers = self.failovers.lock().clone();
+        for id in failovers.keys() {
+            self.until_fenced(*id).await?;
         }
+        for (id, before) in failovers {
+            self.until_taken_over(&before).await?;
+            self.failovers.lock().remove(&id);
+        }
+        Ok(())
+    }
+
+    async fn until_fenced(&self, id: i32) -> Result {
         // Over a cut or slow link, the controller notices that the broker is gone only when the broker's session
         // expires. The call does not wait for that.
         if self.network.links().is_obstructed(id, CONTROLLER) {
@@ -100,6 +116,7 @@ impl Cluster {
                 format!("broker {id} cannot start while its link to the controller is cut");
             return Err(CallError::Conflict(reason));
         }
+        self.wait_for_failover().await?;
         let before = self.image()?;
         self.boot_broker(id).await?;
         self.until_recovered().await?;
@@ -163,5 +180,14 @@ impl Cluster {
             }
         });
         Ok(())
+    }
+}
+
+async fn until_ended(id: i32, node: &Node) -> Result {
+    match in_time("the broker has not shut down", node.until_ended()).await? {
+        Some(cause) => Err(CallError::conflict(format!(
+            "broker {id} exited with an error: {cause}"
+        ))),
+        None => Ok(()),
     }
 }

@@ -69,6 +69,7 @@ impl Cluster {
         replicas: Option<i16>,
         settings: Settings,
     ) -> Result {
+        self.wait_for_failover().await?;
         for (field, count) in [
             ("partitions", partitions),
             ("replicas", replicas.map(i32::from)),
@@ -110,6 +111,7 @@ impl Cluster {
         index: i32,
         to: Option<i32>,
     ) -> Result<i32> {
+        self.wait_for_failover().await?;
         let image = self.image()?;
         let partition = partition_of(&image, topic, index)?;
         let leader = leader_of(partition, topic, index)?;
@@ -224,6 +226,7 @@ impl Cluster {
     }
 
     pub(super) async fn loaded_coordinator(&self, of: Coordinated<'_>) -> Result<Serving> {
+        self.wait_for_failover().await?;
         let id = self.find_coordinator(of)?;
         let is_decided = || self.serving(id).map_or(true, |node| of.is_loaded(&node));
         until("the coordinator has not loaded its state", is_decided).await?;
@@ -233,6 +236,7 @@ impl Cluster {
     /// Makes the leader reject the follower's fetches, and has the controller remove the follower from the ISR. Left to
     /// the leader, the ISR would shrink only after `replica.lag.time.max.ms`, and only if new records arrive.
     pub(crate) async fn hold_follower(&self, topic: &str, index: i32, id: i32) -> Result {
+        self.wait_for_failover().await?;
         let image = self.image()?;
         self.leader_above(&image, topic, index, id)?;
         let hold = (topic_of(&image, topic)?.id, index, id);

@@ -60,6 +60,7 @@ impl Cluster {
         fn bytes(payload: &Option<Payload>) -> Option<&[u8]> {
             payload.as_ref().map(|payload| &*payload.0)
         }
+        self.wait_for_failover().await?;
         // The topic may just have been created by a client.
         self.until_known().await?;
         let count = topic_of(&*self.image()?, topic)?.partitions.len();
@@ -95,6 +96,7 @@ impl Cluster {
         partition: Option<i32>,
         is_uncommitted: bool,
     ) -> Result<Vec<Record>> {
+        self.wait_for_failover().await?;
         self.until_known().await?;
         let (mut records, mut room) = (Vec::new(), MAX_ANSWER_BYTES);
         for partition in self.partitions_of(topic, partition)? {
@@ -164,6 +166,7 @@ impl Cluster {
         topic: Option<&str>,
         partition: Option<i32>,
     ) -> Result {
+        self.wait_for_failover().await?;
         if topic.is_none() && partition.is_some() {
             return Err(CallError::invalid(
                 "partition",

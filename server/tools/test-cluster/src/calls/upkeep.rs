@@ -65,6 +65,7 @@ impl Cluster {
         topic: &str,
         index: Option<i32>,
     ) -> Result {
+        self.wait_for_failover().await?;
         // A topic's settings may just have been changed.
         self.until_known().await?;
         let image = self.image()?;

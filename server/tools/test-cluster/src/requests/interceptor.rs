@@ -25,6 +25,9 @@ const DISCONNECT: Reply = Reply::Close(CloseReason::FailedWithoutResponse);
 pub(crate) struct Interceptor {
     broker: Arc<Broker>,
     faults: Arc<Faults>,
+    /// Keeps the controller from learning that a broker's connection has closed. Like Kafka's, it then goes by the
+    /// session timeout alone, both to fence the broker and to let its next run register.
+    hides_disconnects: bool,
 }
 
 /// A fault that has matched a request.
@@ -35,8 +38,12 @@ enum Met {
 }
 
 impl Interceptor {
-    pub(crate) fn new(broker: Arc<Broker>, faults: Arc<Faults>) -> Self {
-        Interceptor { broker, faults }
+    pub(crate) fn new(broker: Arc<Broker>, faults: Arc<Faults>, hides_disconnects: bool) -> Self {
+        Interceptor {
+            broker,
+            faults,
+            hides_disconnects,
+        }
     }
 
     fn id(&self) -> i32 {
@@ -251,7 +258,9 @@ impl RequestHandler for Interceptor {
     }
 
     fn on_connection_end(&self, ctx: &RequestContext) {
-        self.broker.on_connection_end(ctx);
+        if !self.hides_disconnects {
+            self.broker.on_connection_end(ctx);
+        }
     }
 
     fn may_overlap(&self, parked_api_key: i16, api_key: i16) -> bool {

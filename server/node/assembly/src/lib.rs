@@ -1,0 +1,184 @@
+//! Starts and stops a whole node: its broker, its HTTP port and its schema registry.
+//!
+//! `highwater start`, `EmbeddedBroker` and the test cluster all call [`Node::start`], and differ only in their [`Owner`].
+//! A node is **ready** when every port that its settings name is served. That is when `Node::start` returns, and when
+//! `/ready` begins to succeed.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+#[cfg(not(feature = "schema-registry"))]
+mod without_registry;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::Result;
+use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroker, StartError};
+use highwater_broker::log_dirs::{self, LogDirs};
+use highwater_config::{DynamicConfig, REGISTRY_LISTENERS};
+use highwater_console::Console;
+use highwater_host::net::Loopback;
+use highwater_network::Listener;
+use highwater_peer::lifecycle::LifecycleEnded;
+#[cfg(feature = "schema-registry")]
+use highwater_registry::{BoundRegistry, SchemaRegistry};
+use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
+
+#[cfg(not(feature = "schema-registry"))]
+use self::without_registry::{BoundRegistry, SchemaRegistry};
+
+/// The settings that name a node's ports.
+pub const PORT_KEYS: [&str; 3] = ["listeners", "http.listeners", REGISTRY_LISTENERS];
+
+/// What the program that runs a node adds to its startup, in the order of the calls. An error ends the startup.
+pub trait Owner {
+    /// Whether the user has written the addresses of `key`, one of [`PORT_KEYS`]. If not, 127.0.0.1 is a default there,
+    /// and stands for both loopbacks.
+    fn is_set_by_user(&self, key: &str) -> bool;
+
+    /// All ports are taken, and nothing has changed on disk. Returns the listeners, possibly with another handler.
+    fn on_bound(&self, listeners: BoundListeners) -> Result<BoundListeners> {
+        Ok(listeners)
+    }
+
+    /// The id with which empty data directories are formatted, and which the others must have.
+    fn cluster_id(&self) -> Option<&str> {
+        None
+    }
+
+    /// The data directories are formatted and locked, and no key store has been read yet.
+    fn on_dirs_opened(&self, _: &LogDirs) -> Result<()> {
+        Ok(())
+    }
+
+    /// The HTTP port answers probes. What follows may take long.
+    fn on_alive(&self, _: &BoundListeners, _: &WebServer) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// A node that is ready.
+pub struct Node {
+    running: RunningBroker,
+    pages: Arc<BrokerPages>,
+    web: WebServer,
+    registry: Option<SchemaRegistry>,
+}
+
+impl Node {
+    /// Starts a node, and waits until it is ready. Returns `None`, with the node stopped in order, if `cancelled`
+    /// completes while it waits for the controllers. Must run inside a tokio runtime, on a thread that may block.
+    ///
+    /// # Errors
+    /// When a setting, a port or the data cannot be used, or the controllers do not let the broker in.
+    pub async fn start(
+        config: Arc<DynamicConfig>,
+        owner: &dyn Owner,
+        cancelled: impl Future<Output = ()>,
+    ) -> Result<Option<Self>> {
+        let current = config.current();
+        // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
+        config.static_config().check_protection(&current)?;
+        let [for_kafka, for_http, for_registry] = PORT_KEYS.map(|key| {
+            if owner.is_set_by_user(key) {
+                Loopback::AsNamed
+            } else {
+                Loopback::Both
+            }
+        });
+        // Before any directory: with an address in use nothing changes on disk.
+        let listeners = BoundListeners::bind_on(&current, for_kafka)?;
+        let sockets = WebSockets::bind_on(&current.http_listeners, for_http)?;
+        let registry = BoundRegistry::bind(&config, for_registry)?;
+        let listeners = owner.on_bound(listeners)?;
+
+        let dirs = log_dirs::open(current.log_manager(), current.node_id, owner.cluster_id())?;
+        if current.quorum.is_quorum_of_one() {
+            dirs.refuse_lost_metadata()?;
+        }
+        owner.on_dirs_opened(&dirs)?;
+
+        // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
+        let security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
+        let pages = Arc::new(BrokerPages::before_start(&config));
+        let web = WebServer::start_secured(sockets, BrokerSite::new(pages.clone()), security)?;
+        owner.on_alive(&listeners, &web)?;
+
+        let show = |broker: &_| pages.show(broker);
+        let started = RunningBroker::start_announced(listeners, dirs, config, cancelled, show);
+        let running = match Box::pin(started).await {
+            Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
+            started => started?,
+        };
+        let registry = registry.map(|bound| bound.start(running.broker(), pages.node_console()));
+        let registry = match registry.transpose() {
+            Ok(registry) => registry,
+            Err(error) => {
+                running.stop().await?;
+                return Err(error.into());
+            }
+        };
+        running.until_listening().await;
+        pages.on_ports_open();
+        Ok(Some(Node {
+            running,
+            pages,
+            web,
+            registry,
+        }))
+    }
+
+    pub fn broker(&self) -> &Arc<Broker> {
+        self.running.broker()
+    }
+
+    /// The bound listeners, in the order of the configuration.
+    pub fn listeners(&self) -> &[Arc<Listener>] {
+        self.running.listeners()
+    }
+
+    /// The server of `http.listeners`, which has no address if that is empty.
+    pub fn web(&self) -> &WebServer {
+        &self.web
+    }
+
+    /// The console's backend, which also exists without an HTTP port.
+    pub fn console(&self) -> &Console {
+        self.pages
+            .node_console()
+            .expect("startup has shown the pages their node")
+    }
+
+    /// Empty if the registry is off.
+    pub fn registry_urls(&self) -> Vec<String> {
+        self.registry.iter().flat_map(|it| it.urls()).collect()
+    }
+
+    /// In the order of [`registry_urls`](Self::registry_urls).
+    pub fn registry_addresses(&self) -> &[SocketAddr] {
+        self.registry.as_ref().map_or(&[], |it| it.addresses())
+    }
+
+    /// Waits until the node cannot go on, and says why. Its owner then has to stop it.
+    pub async fn until_failed(&self) -> Arc<str> {
+        self.running.until_failed().await
+    }
+
+    /// Closes the HTTP ports, hands over what the broker leads, and stops it.
+    ///
+    /// # Errors
+    /// When the logs cannot be closed; the next start recovers them.
+    pub async fn stop(self) -> Result<()> {
+        Ok(Box::pin(self.close_http().stop()).await?)
+    }
+
+    /// As [`stop`](Self::stop), but asks no controller to move what the broker leads.
+    pub async fn stop_without_handover(self) -> Result<()> {
+        Ok(Box::pin(self.close_http().stop_without_handover()).await?)
+    }
+
+    /// The HTTP server and the registry stop when they are dropped.
+    fn close_http(self) -> RunningBroker {
+        self.running
+    }
+}

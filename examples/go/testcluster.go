@@ -18,7 +18,7 @@ type Cluster struct {
 	SchemaRegistryURL string `json:"schema_registry_url"` // With --schema-registry. Separated by commas.
 }
 
-// Start returns a cluster that serves until the test ends, and then adds its log to the test's.
+// Start returns a cluster that serves until the test ends, and then logs its output. Pass flags such as --kafka-timing.
 func Start(t testing.TB, args ...string) (cluster Cluster) {
 	log := new(bytes.Buffer)
 	cmd := exec.Command(cmp.Or(os.Getenv("HIGHWATER_BIN"), "highwater"), append([]string{"test-cluster"}, args...)...)

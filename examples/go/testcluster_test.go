@@ -57,6 +57,18 @@ func TestRecordsSurviveALostResponseAndTheDeathOfTheLeader(t *testing.T) {
 	}
 }
 
+func TestWithKafkasTimingTheProducerOutlastsTheFailover(t *testing.T) {
+	cluster := Start(t, "--kafka-timing", "--brokers", "3", "--topic", "orders:1:3")
+	call(t, cluster, "move_leader", `{"topic": "orders", "partition": 0, "broker": 2}`)
+	ctx, client := connect(t, cluster)
+
+	call(t, cluster, "kill_broker", `{"broker": 2}`)
+
+	if err := client.ProduceSync(ctx, kgo.StringRecord("late")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestAnErrorReachesTheProducer(t *testing.T) {
 	cluster := Start(t, "--strict", "--topic", "orders")
 	ctx, client := connect(t, cluster)

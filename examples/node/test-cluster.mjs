@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 
 /**
  * Resolves to a cluster that serves. Its log goes to the standard error of this process.
- * @param {...string} args Arguments of `highwater test-cluster`.
+ * @param {...string} args Arguments of `highwater test-cluster`, such as `--kafka-timing`.
  */
 export async function startCluster(...args) {
   const child = spawn(process.env.HIGHWATER_BIN || "highwater", ["test-cluster", ...args]);

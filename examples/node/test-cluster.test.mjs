@@ -52,6 +52,19 @@ test("the producer follows a leader that moves", { timeout: 60_000 }, async (t) 
   assert.deepEqual(await readUntil(consumer, "second"), ["first", "second"]);
 });
 
+test("with Kafka's timing a dead broker is replaced only later", { timeout: 60_000 }, async (t) => {
+  const cluster = await startCluster("--kafka-timing", "--brokers", "3");
+  t.after(cluster.stop);
+  const coordinator = () => cluster.call("find_coordinator", { group: "billing" });
+  const first = await coordinator();
+
+  await cluster.call("kill_broker", first);
+  assert.deepEqual(await coordinator(), first);
+
+  await cluster.call("wait_for_failover");
+  assert.notDeepEqual(await coordinator(), first);
+});
+
 test("a refused call has the message of the server", async (t) => {
   const cluster = await startCluster();
   t.after(cluster.stop);

@@ -24,7 +24,7 @@ def blocks(page, language):
 
 @pytest.mark.parametrize(
     ("page", "tests"),
-    [(PAGE, 4), (README, 3), (FRONT_PAGE, 1), (REGISTRY_PAGE, 1)],
+    [(PAGE, 5), (README, 3), (FRONT_PAGE, 1), (REGISTRY_PAGE, 1)],
     ids=["page", "readme", "front", "registry"],
 )
 def test_the_python_examples_pass(pytester, page, tests):

@@ -52,8 +52,13 @@ class Calls(ABC):
         """Stops a broker as a crash would: it sends and writes nothing more.
 
         Returns when the other brokers know of the new leaders, unless its link to the controller is cut.
+        With `kafka_timing`, returns as soon as the broker is dead, so that your clients meet the outage.
         """
         self._post("kill_broker", broker=broker)
+
+    def wait_for_failover(self) -> None:
+        """Waits until the killed brokers are fenced and other replicas lead. Needed only with `kafka_timing`."""
+        self._post("wait_for_failover")
 
     def start_broker(self, broker: int) -> None:
         """Starts a stopped or killed broker with the same port and data.

@@ -67,6 +67,8 @@ class Cluster(Calls):
         sasl: Require SASL authentication, with this mapping from user names to passwords.
         console: Each broker serves the web console, on free ports or on consecutive ports from the given one.
         schema_registry: Each broker serves the schema registry, on ports that are chosen as for `console`.
+        kafka_timing: Failovers and rebalances take as long as in Apache Kafka, and `kill_broker` does not wait for
+            the failover. HIGHWATER_KAFKA_TIMING=true enables that for every cluster.
 
     Attributes:
         bootstrap_servers: The value of `bootstrap.servers` for clients.
@@ -96,9 +98,11 @@ class Cluster(Calls):
         sasl: Mapping[str, str] | None = None,
         console: bool | int = False,
         schema_registry: bool | int = False,
+        kafka_timing: bool = False,
     ) -> None:
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
-        arguments += [flag for flag, is_on in (("--strict", strict), ("--tls", tls)) if is_on]
+        flags = {"--strict": strict, "--tls": tls, "--kafka-timing": kafka_timing}
+        arguments += [flag for flag, is_on in flags.items() if is_on]
         for flag, port in (("--console", console), ("--schema-registry", schema_registry)):
             if port:
                 arguments.append(flag if port is True else f"{flag}={port}")

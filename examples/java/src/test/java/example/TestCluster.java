@@ -21,6 +21,7 @@ public final class TestCluster implements BeforeEachCallback, AfterEachCallback 
     private Path log;
     private String ready;
 
+    /** Takes the arguments of the command, such as {@code --kafka-timing}. */
     public TestCluster(String... arguments) {
         command.addAll(List.of(System.getenv().getOrDefault("HIGHWATER_BIN", "highwater"), "test-cluster"));
         command.addAll(List.of(arguments));

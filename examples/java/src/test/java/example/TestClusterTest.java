@@ -1,6 +1,7 @@
 package example;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -23,6 +24,7 @@ import org.apache.kafka.common.errors.OffsetMetadataTooLarge;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
+import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -132,6 +134,23 @@ class TestClusterTest {
     void aFailedStartHasItsCause() {
         var error = assertThrows(IOException.class, () -> new TestCluster("--topic", "orders:many").beforeEach(null));
         assertTrue(error.getMessage().contains("orders:many"), error.getMessage());
+    }
+
+    @Nested
+    class WithKafkasTiming {
+        @RegisterExtension
+        final TestCluster slow = new TestCluster("--kafka-timing", "--brokers", "3");
+
+        @Test
+        void aDeadBrokerIsReplacedOnlyLater() throws Exception {
+            var group = """
+                {"group": "billing"}""";
+            var first = slow.call("find_coordinator", group);
+            slow.call("kill_broker", first);
+            assertEquals(first, slow.call("find_coordinator", group));
+            slow.call("wait_for_failover", "");
+            assertNotEquals(first, slow.call("find_coordinator", group));
+        }
     }
 
     private void lead(String topic, int broker) throws Exception {

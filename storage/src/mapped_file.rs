@@ -87,6 +87,11 @@ impl MappedFile {
         }
     }
 
+    /// The file beside this one whose name continues with `suffix`; nothing is opened.
+    pub(crate) fn with_suffix(&self, suffix: &str) -> Self {
+        Self::new(Arc::clone(&self.dir), format!("{}{suffix}", self.name))
+    }
+
     pub(crate) fn path(&self) -> PathBuf {
         self.dir.join(&*self.name)
     }

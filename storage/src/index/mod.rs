@@ -25,8 +25,8 @@ pub(crate) use offset_index::OffsetIndex;
 use sparse_index::Entry;
 pub use time_index::TimeEntry;
 pub(crate) use time_index::TimeIndex;
-pub(crate) use transaction_index::TransactionIndex;
 pub use transaction_index::{AbortedTxn, read_transaction_index};
+pub(crate) use transaction_index::{Entries, TransactionIndex};
 
 /// Whether the sparse indexes of a segment at `base_offset` can express `offset`. They have 31 bits for the difference.
 pub(crate) fn can_index(base_offset: i64, offset: i64) -> bool {

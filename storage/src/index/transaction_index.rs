@@ -1,4 +1,10 @@
 //! Aborted transactions (`.txnindex`), in order of their markers. The file is only there when there are any.
+//!
+//! Only the first and the last entry stay in memory, so that a broker's memory does not grow with the aborts in its
+//! logs. The others are [searched in the file](entries). A start reads the whole file once, to check it: nothing may be
+//! missing from this index, and only a start can rebuild it.
+
+mod entries;
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -7,11 +13,14 @@ use std::sync::Arc;
 use highwater_host::fs;
 use parking_lot::Mutex;
 
+pub(crate) use self::entries::Entries;
 use crate::errors::if_found;
 use crate::mapped_file::{MappedFile, SyncError, unless_absent};
 
 const VERSION: i16 = 0;
 const ENTRY_BYTES: usize = 34;
+/// So many entries are read from the disk, or written in bulk, at a time.
+const BLOCK_ENTRIES: usize = 1024;
 
 /// A transaction that was aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,19 +91,37 @@ fn invalid(reason: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
+fn out_of_order() -> io::Error {
+    invalid("the offsets of the transaction markers are not in ascending order".to_owned())
+}
+
 #[derive(Debug)]
 pub(crate) struct TransactionIndex {
     file: MappedFile,
     base_offset: i64,
-    state: Mutex<State>,
+    /// `None` until the file has been checked.
+    state: Mutex<Option<State>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct State {
-    /// The whole index, once it was needed.
-    entries: Option<Arc<Vec<AbortedTxn>>>,
-    /// How many of the entries are not in the file, for want of space. They are never forgotten.
-    unwritten: usize,
+    /// The number of entries in the file.
+    written: usize,
+    /// The first and the last of those, which answer most look-ups.
+    ends: Option<Arc<[AbortedTxn; 2]>>,
+    /// The later entries, for which there was no space yet. They are never forgotten.
+    unwritten: Vec<AbortedTxn>,
+}
+
+impl State {
+    /// Records that the file continues with `entries`.
+    fn on_written(&mut self, entries: &[AbortedTxn]) {
+        if let Some((first, last)) = entries.first().zip(entries.last()) {
+            let ends = self.ends.get_or_insert_with(|| Arc::new([*first; 2]));
+            Arc::make_mut(ends)[1] = *last;
+            self.written += entries.len();
+        }
+    }
 }
 
 impl TransactionIndex {
@@ -118,10 +145,13 @@ impl TransactionIndex {
 
     /// Records that the index has no file, which saves looking for it.
     pub(crate) fn assume_empty(&self) {
-        *self.state.lock() = State {
-            entries: Some(Arc::default()),
-            unwritten: 0,
-        };
+        *self.state.lock() = Some(State::default());
+    }
+
+    /// Records that the file is that of `other`, or a copy of it, which saves checking it again.
+    pub(crate) fn assume_same_as(&self, other: &Self) {
+        let state = other.state.lock().clone();
+        *self.state.lock() = state;
     }
 
     /// Empties the index by removing its file, if there is one. The first entry creates the file.
@@ -133,44 +163,49 @@ impl TransactionIndex {
         Ok(())
     }
 
-    /// All entries, in order of their markers.
-    pub(crate) fn entries(&self) -> io::Result<Arc<Vec<AbortedTxn>>> {
-        self.load(&mut self.state.lock())
+    /// The entries that the index has now, in order of their markers.
+    pub(crate) fn entries(&self) -> io::Result<Entries<'_>> {
+        let state = self.load(&mut self.state.lock())?.clone();
+        Ok(Entries::new(&self.file, state))
     }
 
-    /// The entries in `state`, which are read from the file first if they are not in memory.
-    fn load(&self, state: &mut State) -> io::Result<Arc<Vec<AbortedTxn>>> {
-        if let Some(entries) = &state.entries {
-            return Ok(Arc::clone(entries));
+    /// What `state` holds, after a check of the file if it holds nothing yet.
+    fn load<'a>(&self, state: &'a mut Option<State>) -> io::Result<&'a mut State> {
+        match state {
+            Some(state) => Ok(state),
+            None => Ok(state.insert(self.check_file()?)),
         }
-        let read = Arc::new(self.read()?);
-        state.entries = Some(Arc::clone(&read));
-        Ok(read)
     }
 
     /// Reads and checks the file. An absent file has no entries.
-    fn read(&self) -> io::Result<Vec<AbortedTxn>> {
-        let bytes = if_found(fs::read(self.path()))?.unwrap_or_default();
-        let entries = read_transaction_index(&bytes)?;
-        let ascends = |pair: &[AbortedTxn]| pair[0].last_offset < pair[1].last_offset;
-        if !entries.windows(2).all(ascends)
-            || entries
-                .first()
-                .is_some_and(|first| first.last_offset < self.base_offset)
-        {
-            return Err(invalid(
-                "the offsets of the transaction markers are not in ascending order".to_owned(),
-            ));
+    fn check_file(&self) -> io::Result<State> {
+        let mut state = State::default();
+        let Some(file) = if_found(self.file.file())? else {
+            return Ok(state);
+        };
+        self.file.close();
+        let len = file.metadata()?.len() as usize;
+        let mut buffer = vec![0; len.min(BLOCK_ENTRIES * ENTRY_BYTES)];
+        let mut previous_offset = self.base_offset - 1;
+        for position in (0..len).step_by(BLOCK_ENTRIES * ENTRY_BYTES) {
+            buffer.truncate(len - position);
+            fs::read_exact_at(&file, &mut buffer, position as u64)?;
+            let entries = read_transaction_index(&buffer)?;
+            for entry in &entries {
+                if entry.last_offset <= previous_offset {
+                    return Err(out_of_order());
+                }
+                previous_offset = entry.last_offset;
+            }
+            state.on_written(&entries);
         }
-        Ok(entries)
+        Ok(state)
     }
 
     /// Whether the file may have been created at or after `offset`: its first marker lies there, or it cannot be read.
     pub(crate) fn may_begin_from(&self, offset: i64) -> bool {
-        match self.entries() {
-            Ok(entries) => entries
-                .first()
-                .is_some_and(|first| first.last_offset >= offset),
+        match self.entries().and_then(|mut entries| entries.get(0)) {
+            Ok(first) => first.is_some_and(|first| first.last_offset >= offset),
             Err(_) => true,
         }
     }
@@ -184,12 +219,9 @@ impl TransactionIndex {
     /// and is tried again by [`Self::write_pending`].
     pub(crate) fn append(&self, entry: AbortedTxn) -> io::Result<()> {
         let mut state = self.state.lock();
-        drop(self.load(&mut state)?);
-        if let Some(entries) = &mut state.entries {
-            Arc::make_mut(entries).push(entry);
-        }
-        state.unwritten += 1;
-        if let Err(error) = self.write(&mut state) {
+        let state = self.load(&mut state)?;
+        state.unwritten.push(entry);
+        if let Err(error) = self.write(state) {
             tracing::warn!(
                 index = %self.path().display(), %error,
                 "cannot write an aborted transaction to the transaction index, trying again later"
@@ -198,81 +230,101 @@ impl TransactionIndex {
         Ok(())
     }
 
+    /// Adds an entry to an index that is being built. The last ones are left for [`Self::write_pending`].
+    pub(crate) fn append_buffered(&self, entry: AbortedTxn) -> io::Result<()> {
+        let mut state = self.state.lock();
+        let state = self.load(&mut state)?;
+        state.unwritten.push(entry);
+        if state.unwritten.len() >= BLOCK_ENTRIES {
+            self.write(state)?;
+        }
+        Ok(())
+    }
+
     /// Writes the entries that are not in the file yet, and creates it if need be.
     fn write(&self, state: &mut State) -> io::Result<()> {
-        let Some(entries) = &state.entries else {
-            return Ok(());
-        };
-        if state.unwritten == 0 {
+        if state.unwritten.is_empty() || self.file.is_retired() {
             return Ok(());
         }
-        let written = entries.len() - state.unwritten;
-        let mut bytes = Vec::with_capacity(state.unwritten * ENTRY_BYTES);
-        entries[written..]
-            .iter()
-            .for_each(|entry| entry.encode(&mut bytes));
+        let mut bytes = Vec::with_capacity(state.unwritten.len() * ENTRY_BYTES);
+        for entry in &state.unwritten {
+            entry.encode(&mut bytes);
+        }
         self.file.open_or_create()?;
-        self.file
-            .write_at((written * ENTRY_BYTES) as u64, &mut [IoSlice::new(&bytes)])?;
-        state.unwritten = 0;
+        let position = (state.written * ENTRY_BYTES) as u64;
+        self.file.write_at(position, &mut [IoSlice::new(&bytes)])?;
+        let written = std::mem::take(&mut state.unwritten);
+        state.on_written(&written);
         Ok(())
     }
 
     /// Writes what could not be written before.
     pub(crate) fn write_pending(&self) -> io::Result<()> {
-        self.write(&mut self.state.lock())
+        let mut state = self.state.lock();
+        state.as_mut().map_or(Ok(()), |state| self.write(state))
     }
 
-    /// Drops the entries of markers from `end_offset` on. Only for an index without readers.
-    pub(crate) fn keep_below(&self, end_offset: i64) -> io::Result<()> {
-        match self
-            .read()?
-            .partition_point(|txn| txn.last_offset < end_offset)
-        {
-            0 => self.create(),
-            count => self.file.shorten((count * ENTRY_BYTES) as u64),
+    /// Takes the file over from `old`, without the entries of markers from `end_offset` on. Readers of `old` that need
+    /// the file are sent back to the log's list of segments.
+    pub(crate) fn take_over_below(&self, old: &Self, end_offset: i64) -> io::Result<()> {
+        let kept = old.entries()?.state_below(end_offset)?;
+        old.file.retire_unmapped();
+        match kept.written {
+            0 => self.create()?,
+            count => self.file.shorten((count * ENTRY_BYTES) as u64)?,
         }
+        *self.state.lock() = Some(kept);
+        Ok(())
     }
 
-    /// Replaces all entries.
-    pub(crate) fn replace(&self, new: &[AbortedTxn]) -> io::Result<()> {
-        if new.is_empty() {
+    /// An empty index in a temporary file beside this one, which can [replace it](Self::replace_by).
+    pub(crate) fn draft(&self) -> io::Result<Self> {
+        let draft = Self {
+            file: self.file.with_suffix(".tmp"),
+            base_offset: self.base_offset,
+            state: Mutex::default(),
+        };
+        draft.create().map(|()| draft)
+    }
+
+    /// Replaces all entries in one step. Only for an index without readers.
+    pub(crate) fn replace_by(&self, draft: &Self) -> io::Result<()> {
+        if draft.entries()?.is_empty() {
             return self.create();
         }
-        let mut bytes = Vec::with_capacity(new.len() * ENTRY_BYTES);
-        new.iter().for_each(|entry| entry.encode(&mut bytes));
-        let mut new_path = self.path().into_os_string();
-        new_path.push(".tmp");
-        let mut state = self.state.lock();
-        self.file.replace(new_path.as_ref(), &bytes, || ()).1?;
-        *state = State {
-            entries: Some(Arc::new(new.to_vec())),
-            unwritten: 0,
-        };
+        draft.sync().map_err(SyncError::into_source)?;
+        fs::rename(draft.path(), self.path())?;
+        self.file.close();
+        self.file.forget_writes();
+        self.assume_same_as(draft);
         Ok(())
+    }
+
+    /// The number of entries in the file, if that has been checked.
+    fn written(&self) -> Option<usize> {
+        self.state.lock().as_ref().map(|state| state.written)
     }
 
     /// Forces the file to disk, if there is one.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
-        let mut state = self.state.lock();
-        self.write(&mut state)?;
-        if state
-            .entries
-            .as_ref()
-            .is_some_and(|entries| entries.is_empty())
-        {
+        self.write_pending()?;
+        if self.written() == Some(0) {
             return Ok(());
         }
-        // The sync runs without the lock, which appends and fetches need.
-        drop(state);
         unless_absent(self.file.sync())
     }
 
-    /// Writes pending entries, closes the file and drops the entries from memory, to be read again when needed. If the
-    /// write fails, it only logs that, and keeps everything.
+    /// Stops the index from opening its path again, before its file is deleted or replaced; see [`MappedFile::retire`].
+    pub(crate) fn retire(&self) {
+        match self.written() {
+            None | Some(0) => self.file.retire_unmapped(),
+            Some(count) => self.file.retire(|| Ok((count * ENTRY_BYTES) as u64)),
+        }
+    }
+
+    /// Writes pending entries and closes the file. If the write fails, it only logs that, and keeps everything.
     pub(crate) fn close(&self) {
-        let mut state = self.state.lock();
-        if let Err(error) = self.write(&mut state) {
+        if let Err(error) = self.write_pending() {
             tracing::warn!(
                 index = %self.path().display(), %error,
                 "cannot write aborted transactions to the transaction index"
@@ -280,14 +332,6 @@ impl TransactionIndex {
             return;
         }
         self.file.close();
-        // An empty list is kept: it costs nothing and saves looking for the file.
-        if state
-            .entries
-            .as_ref()
-            .is_some_and(|entries| !entries.is_empty())
-        {
-            state.entries = None;
-        }
     }
 }
 
@@ -304,6 +348,24 @@ mod tests {
         }
     }
 
+    fn all(index: &TransactionIndex) -> Vec<AbortedTxn> {
+        let entries = index.entries().expect("checked").starting_at(0);
+        entries.collect::<io::Result<_>>().expect("read")
+    }
+
+    #[test]
+    fn a_search_fails_where_the_file_was_damaged_after_its_check() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let index = TransactionIndex::new(dir.path().into(), "x.txnindex".into(), 0);
+        for offset in 1..100 {
+            index.append(txn(offset, offset)).expect("appended");
+        }
+        let search = || index.entries().expect("checked").count_below(50);
+        assert_eq!(search().expect("read"), 49);
+        std::fs::write(index.path(), [0; 99 * ENTRY_BYTES]).expect("written");
+        assert!(search().is_err());
+    }
+
     #[test]
     fn entries_survive_a_close_and_no_file_is_made_for_none() {
         let dir = tempfile::tempdir().expect("a directory");
@@ -313,13 +375,17 @@ mod tests {
         index.append(txn(1, 5)).expect("appended");
         index.append(txn(0, 6)).expect("appended");
         index.close();
-        assert_eq!(*index.entries().expect("read"), vec![txn(1, 5), txn(0, 6)]);
+        assert_eq!(all(&index), vec![txn(1, 5), txn(0, 6)]);
         assert_eq!(std::fs::metadata(index.path()).expect("there").len(), 68);
-        index.replace(&[txn(1, 5)]).expect("replaced");
+        let draft = index.draft().expect("created");
+        draft.append_buffered(txn(1, 5)).expect("appended");
+        index.replace_by(&draft).expect("replaced");
         index.append(txn(2, 9)).expect("appended");
         index.close();
-        assert_eq!(*index.entries().expect("read"), vec![txn(1, 5), txn(2, 9)]);
-        index.replace(&[]).expect("replaced");
+        assert_eq!(all(&index), vec![txn(1, 5), txn(2, 9)]);
+        index
+            .replace_by(&index.draft().expect("created"))
+            .expect("replaced");
         assert!(!index.path().exists());
     }
 

@@ -31,12 +31,12 @@ use std::sync::Arc;
 use highwater_host::fs;
 
 use super::Log;
+use super::aborts::AbortWindow;
 use super::compaction_check::CompactionCheck;
 use super::compaction_types::{CompactionError, DirtyRange};
 use super::swap::groups;
 use super::throttle::Throttle;
 use crate::errors::{ReadError, StorageError};
-use crate::index::AbortedTxn;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::record_batch::compaction::{
@@ -164,13 +164,11 @@ impl Log {
         let config = self.config.load_full();
         let limits = DecompressLimits::OF_A_LOG;
         let segments = self.segments.load_full();
-        let aborted = aborted_transactions(&segments)?;
         let mut map = OffsetMap::new(map_bytes);
         let builder = OffsetMapBuilder {
             dirty,
             log_start_offset: self.log_start_offset(),
             limits,
-            aborted: &aborted,
             throttle,
             now_ms,
         };
@@ -201,7 +199,8 @@ impl Log {
             first_uncleanable_offset: dirty.first_uncleanable_offset,
             config: &config,
             rules,
-            transactions: TransactionFilter::new(aborted),
+            transactions: TransactionFilter::default(),
+            aborts: AbortWindow::new(&segments),
             map,
             throttle,
         };
@@ -234,7 +233,6 @@ struct OffsetMapBuilder<'a> {
     dirty: &'a DirtyRange,
     log_start_offset: i64,
     limits: DecompressLimits,
-    aborted: &'a [AbortedTxn],
     now_ms: i64,
     throttle: &'a Throttle,
 }
@@ -245,8 +243,9 @@ impl OffsetMapBuilder<'_> {
     fn fill_map(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
         let start = self.dirty.first_dirty_offset;
         let first_uncleanable_offset = self.dirty.first_uncleanable_offset;
-        let mut transactions = TransactionFilter::new(self.aborted.iter().copied());
-        let mut check = CompactionCheck::new(self.aborted, self.log_start_offset);
+        let mut transactions = TransactionFilter::default();
+        let mut aborts = AbortWindow::new(segments);
+        let mut check = CompactionCheck::new(self.log_start_offset);
         let mut has_room = true;
         for segment in segments.as_slice() {
             let is_rewritten = has_room && segment.base_offset() < first_uncleanable_offset;
@@ -255,6 +254,7 @@ impl OffsetMapBuilder<'_> {
             }
             let mut is_over = false;
             let mut paid = Ok(());
+            let mut looked_up = Ok(());
             let end = segment.scan(0, segment.size(), |_, header, bytes| {
                 let is_compacted = is_rewritten && header.base_offset < first_uncleanable_offset;
                 is_over = !is_compacted && !check.awaits_marker();
@@ -270,10 +270,17 @@ impl OffsetMapBuilder<'_> {
                 if paid.is_err() {
                     return Err(String::new());
                 }
-                check.on_batch(header, bytes, is_compacted)?;
+                let aborted = aborts.advance_to(header.base_offset).map_err(|error| {
+                    looked_up = Err(error);
+                    String::new()
+                })?;
+                check.on_batch(header, bytes, is_compacted, &aborts)?;
                 if !is_mapped {
                     return Ok(());
                 }
+                transactions.add_aborted(aborted);
+                // Only the second half needs them.
+                transactions.take_retained();
                 let is_expired = header
                     .delete_horizon_ms()
                     .is_some_and(|horizon| horizon <= self.now_ms);
@@ -293,6 +300,7 @@ impl OffsetMapBuilder<'_> {
                 Ok(())
             })?;
             paid?;
+            looked_up?;
             if is_over {
                 break;
             }
@@ -313,6 +321,7 @@ struct Pass<'a> {
     config: &'a LogConfig,
     rules: CompactionRules,
     transactions: TransactionFilter,
+    aborts: AbortWindow<'a>,
     map: OffsetMap,
     throttle: &'a Throttle,
 }
@@ -357,6 +366,7 @@ impl Pass<'_> {
         );
         for segment in group {
             let end = segment.scan(0, segment.size(), |_, header, bytes| {
+                output.note(self.look_up_aborts(header.base_offset, new))?;
                 let (rules, map) = (&self.rules, &self.map);
                 output.pay_for(bytes)?;
                 // A rewritten batch gets a new checksum, which would hide the damage.
@@ -385,10 +395,8 @@ impl Pass<'_> {
                 return Err(damaged(segment, end.position, &damage));
             }
         }
+        self.index_retained_aborts(new)?;
         output.finish()?;
-        new.txn_index
-            .replace(&self.transactions.take_retained())
-            .map_err(|error| StorageError::io("write", new.txn_index.path(), error))?;
         if let Some(last) = group.last()
             && let Err(error) = new.copy_modified_time(last)
         {
@@ -406,6 +414,19 @@ impl Pass<'_> {
             .map_err(|error| StorageError::io("flush", new.path(), error.into_source()))?;
         new.close();
         Ok(())
+    }
+
+    /// Tells the filter of the aborted transactions around the batch at `offset`, and relieves it of those before.
+    fn look_up_aborts(&mut self, offset: i64, new: &Segment) -> Result<(), CompactionError> {
+        self.transactions
+            .add_aborted(self.aborts.advance_to(offset)?);
+        Ok(self.index_retained_aborts(new)?)
+    }
+
+    fn index_retained_aborts(&mut self, new: &Segment) -> Result<(), StorageError> {
+        (self.transactions.take_retained().into_iter())
+            .try_for_each(|txn| new.txn_index.append_buffered(txn))
+            .map_err(|error| StorageError::io("write", new.txn_index.path(), error))
     }
 }
 
@@ -508,19 +529,6 @@ fn damaged(segment: &Segment, position: u32, reason: &str) -> CompactionError {
         ReadError::Storage(error) => error.into(),
         damage => CompactionError::Damaged(damage.to_string()),
     }
-}
-
-/// The aborted transactions of all segments. All are needed, since a record's abort marker may be many segments later.
-fn aborted_transactions(segments: &SegmentList) -> Result<Vec<AbortedTxn>, StorageError> {
-    let mut all = Vec::new();
-    for segment in segments.as_slice() {
-        let entries = segment
-            .txn_index
-            .entries()
-            .map_err(|error| StorageError::io("read", segment.txn_index.path(), error))?;
-        all.extend_from_slice(&entries);
-    }
-    Ok(all)
 }
 
 /// The size of the batches that end before `offset`, among the first `size` bytes of a segment.

@@ -7,29 +7,25 @@
 
 use std::collections::HashMap;
 
-use crate::index::AbortedTxn;
+use super::aborts::AbortWindow;
 use crate::producer_state::read_marker;
 use crate::record_batch::{BatchHeader, verify_crc};
 
 /// Follows the batches of a log in order.
 pub(super) struct CompactionCheck {
-    /// The entries of the transaction indexes, by producer and then by marker.
-    aborted: Vec<AbortedTxn>,
     log_start_offset: i64,
-    /// For each producer whose marker is still to come, the offset of the first batch that it will end.
-    open: HashMap<i64, i64>,
+    /// For each producer whose marker is still to come, the offset of the first batch that it will end, and
+    /// that of the abort marker which the indexes give for this batch.
+    open: HashMap<i64, (i64, Option<i64>)>,
     next_offset: i64,
     /// No offset is missing from here on.
     contiguous_from: i64,
 }
 
 impl CompactionCheck {
-    /// A check of a log whose transaction indexes hold `aborted`. It ignores transactions below `log_start_offset`.
-    pub(super) fn new(aborted: &[AbortedTxn], log_start_offset: i64) -> Self {
-        let mut aborted = aborted.to_vec();
-        aborted.sort_by_key(|txn| (txn.producer_id, txn.last_offset));
+    /// A check that ignores transactions below `log_start_offset`.
+    pub(super) fn new(log_start_offset: i64) -> Self {
         Self {
-            aborted,
             log_start_offset,
             open: HashMap::new(),
             next_offset: 0,
@@ -48,6 +44,7 @@ impl CompactionCheck {
         header: &BatchHeader,
         batch: &[u8],
         is_compacted: bool,
+        aborts: &AbortWindow<'_>,
     ) -> Result<(), String> {
         let (offset, producer_id) = (header.base_offset, header.producer_id);
         if offset < self.next_offset {
@@ -63,11 +60,13 @@ impl CompactionCheck {
         if !header.is_control() {
             let has_records = header.records_count > 0 && self.next_offset > self.log_start_offset;
             if is_compacted && header.is_transactional() && has_records {
-                self.open.entry(producer_id).or_insert(offset);
+                self.open
+                    .entry(producer_id)
+                    .or_insert_with(|| (offset, aborts.marker_of(producer_id, offset)));
             }
             return Ok(());
         }
-        let Some(first_offset) = self.open.remove(&producer_id) else {
+        let Some((first_offset, listed_marker)) = self.open.remove(&producer_id) else {
             return Ok(());
         };
         verify_crc(batch).map_err(|error| error.to_string())?;
@@ -75,10 +74,10 @@ impl CompactionCheck {
             return Ok(());
         };
         let agrees = if marker.is_commit {
-            !self.is_listed(producer_id, offset, offset)
+            aborts.marker_of(producer_id, offset).is_none()
         } else {
             // In a gap there may have been an earlier marker.
-            first_offset < self.contiguous_from || self.is_listed(producer_id, first_offset, offset)
+            first_offset < self.contiguous_from || listed_marker >= Some(offset)
         };
         if agrees {
             return Ok(());
@@ -87,13 +86,5 @@ impl CompactionCheck {
             "the transaction index contradicts the marker at offset {offset}; to rebuild the index, stop the broker \
              and remove this partition's .index and .txnindex files"
         ))
-    }
-
-    /// Whether the indexes have an aborted transaction of this producer that spans both offsets.
-    fn is_listed(&self, producer_id: i64, first_offset: i64, last_offset: i64) -> bool {
-        let is_before =
-            |txn: &AbortedTxn| (txn.producer_id, txn.last_offset) < (producer_id, last_offset);
-        let next = self.aborted.get(self.aborted.partition_point(is_before));
-        next.is_some_and(|txn| txn.producer_id == producer_id && txn.first_offset <= first_offset)
     }
 }

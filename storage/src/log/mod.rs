@@ -32,6 +32,7 @@
 //! 2. The flushing lock, to force files to disk.
 //! 3. The writer lock, to append and to change the list of segments.
 
+mod aborts;
 mod append;
 mod checkpoints;
 mod compaction;
@@ -67,6 +68,7 @@ mod throttle;
 mod truncate;
 mod truncated;
 mod truncated_file;
+mod txn_index_recovery;
 mod types;
 mod upkeep;
 mod wide_gap;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::Log;
 use super::listing::Listing;
 use super::producers::{Replay, aborted};
+use super::txn_index_recovery::TxnIndexRecovery;
 use crate::errors::{StorageError, is_transient};
 use crate::index::AbortedTxn;
 use crate::mapped_file::SyncError;
@@ -23,7 +24,7 @@ pub(super) fn recover_producers(
     recovery_point: Option<i64>,
 ) -> Result<(), StorageError> {
     let all = segments.as_slice();
-    // Load every index first. A failure for lack of descriptors or memory ends the start of this log, so below, an
+    // Check every index first. A failure for lack of descriptors or memory ends the start of this log, so below, an
     // index that cannot be read is damaged.
     for index in all.iter().map(|segment| &segment.txn_index) {
         if let Some(error) = index.entries().err().filter(is_transient) {
@@ -44,16 +45,17 @@ pub(super) fn recover_producers(
     let may_be_in = |segment: &Segment, txn: &AbortedTxn| {
         txn.last_offset < end_offset && !is_contradicted(txn, segment, segments)
     };
+    let failed =
+        |segment: &Segment, error| StorageError::io("rebuild", segment.txn_index.path(), error);
     let mut doubtful = Vec::new();
     for (index, segment) in all.iter().enumerate() {
         let known = segment.txn_index.entries();
         let may_fit = known
             .as_ref()
-            .is_ok_and(|it| it.last().is_none_or(|txn| may_be_in(segment, txn)));
+            .is_ok_and(|it| it.last().is_none_or(|txn| may_be_in(segment, &txn)));
         if index >= suspect_from || !may_fit || is_lost(segment) {
-            let is_marked = |txn: &AbortedTxn| Some(txn.last_offset) < marked_below;
-            let kept = Vec::from_iter(known.unwrap_or_default().iter().copied().filter(is_marked));
-            doubtful.push((Arc::clone(segment), kept));
+            let recovery = TxnIndexRecovery::new(&segment.txn_index, marked_below);
+            doubtful.push((segment, recovery.map_err(|error| failed(segment, error))?));
         }
     }
     if let Some((first, _)) = doubtful.first() {
@@ -65,39 +67,34 @@ pub(super) fn recover_producers(
             .max(flushed.unwrap_or(0))
             .min(replay.end_offset);
     }
+    let mut compared = Ok(());
     let is_complete = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
         if txn.is_aborted
-            && let Some((_, txns)) = doubtful
-                .iter_mut()
-                .find(|(doubtful, _)| Arc::ptr_eq(doubtful, segment))
+            && compared.is_ok()
+            && let Ok(at) =
+                doubtful.binary_search_by_key(&segment.base_offset(), |it| it.0.base_offset())
         {
-            txns.push(aborted(txn));
+            compared =
+                (doubtful[at].1.on_abort(aborted(txn))).map_err(|error| failed(segment, error));
         }
     })?;
-    for (segment, mut txns) in doubtful {
-        if !is_complete && let Ok(known) = segment.txn_index.entries() {
+    compared?;
+    for (segment, mut recovery) in doubtful {
+        let failed = |error| failed(segment, error);
+        if !is_complete {
             // The index knows of batches that can no longer be read.
-            txns.splice(
-                ..0,
-                known.iter().copied().filter(|txn| may_be_in(&segment, txn)),
-            );
-            txns.sort_by_key(|txn| txn.last_offset);
-            txns.dedup_by_key(|txn| txn.last_offset);
+            recovery
+                .keep_unreplayed(|txn| may_be_in(segment, txn))
+                .map_err(failed)?;
         }
         // An empty file must not stay, or each start would replay its segment.
-        let is_empty_file = is_lost(&segment) && has_file(&segment);
-        let entries = segment.txn_index.entries();
-        let fits = !is_empty_file && entries.is_ok_and(|entries| *entries == txns);
+        let is_empty_file = is_lost(segment) && has_file(segment);
+        let fits = !is_empty_file && recovery.fits();
         if !fits {
-            tracing::warn!(
-                segment = %segment.path().display(), entries = txns.len(),
-                "rebuilding the transaction index"
-            );
-            segment
-                .txn_index
-                .replace(&txns)
-                .map_err(|error| StorageError::io("write", segment.txn_index.path(), error))?;
+            tracing::warn!(segment = %segment.path().display(), "rebuilding the transaction index");
+            recovery.replace_index().map_err(failed)?;
         }
+        let txns = segment.txn_index.entries().map_err(failed)?;
         // Synced now, because no flush may come for offsets below the recovery point, and after a roll no start
         // rebuilds this index.
         let is_flushed = recovery_point.is_none_or(|offset| segment.base_offset() < offset);

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use highwater_host::{aside, fs};
 
+use super::aborts::find_aborted;
 use super::damage::keep_file;
 use super::ended_transactions::end_compacted_transactions;
 use super::listing::remove;
@@ -216,25 +217,18 @@ impl Log {
         to_offset: i64,
     ) -> Result<Vec<AbortedTxn>, ReadError> {
         self.check_open()?;
-        let segments = self.segments.load();
-        let mut found = Vec::new();
-        for segment in &segments.as_slice()[segments.index_for(from_offset)..] {
-            let entries = segment
-                .txn_index
-                .entries()
-                .map_err(|error| StorageError::io("read", segment.txn_index.path(), error))?;
-            let ended_before = entries.partition_point(|entry| entry.last_offset < from_offset);
-            for entry in &entries[ended_before..] {
-                if entry.first_offset < to_offset {
-                    found.push(*entry);
-                }
-                // No later marker ends a transaction that began before this offset.
-                if entry.last_stable_offset >= to_offset {
-                    return Ok(found);
-                }
+        let search = |segments: &SegmentList| {
+            let found = find_aborted(segments, from_offset..to_offset, usize::MAX);
+            // The files of a log that was deleted meanwhile are gone.
+            self.check_open()?;
+            Ok(found?.0)
+        };
+        match search(&self.segments.load()) {
+            Err(ReadError::Storage(error)) if error.is_retired() => {
+                aside::run(|| self.with_segments(search))
             }
+            found => found,
         }
-        Ok(found)
     }
 
     /// Makes `producers` what the log up to `end_offset` says: the latest snapshot at or before

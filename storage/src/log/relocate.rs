@@ -127,7 +127,8 @@ impl Log {
             log_dir: Arc::clone(target),
             dir: target.path().join(partition.to_string()).into(),
         };
-        let renamed = retire(&segments).and_then(|()| self.rename_dirs(moved, future.dir(), &to));
+        segments.as_slice().iter().for_each(|old| old.retire());
+        let renamed = self.rename_dirs(moved, future.dir(), &to);
         if renamed.is_ok() {
             RwLockUpgradableReadGuard::upgrade(epochs).on_moved(&to.dir);
             self.recovery_point
@@ -219,16 +220,4 @@ impl Log {
             self.segments.store(Arc::new(segments));
         }
     }
-}
-
-/// Stops all `segments` from opening files by path, before their directory is renamed. Their transaction indexes are
-/// loaded first, for readers that still hold them.
-fn retire(segments: &SegmentList) -> Result<(), StorageError> {
-    segments.as_slice().iter().try_for_each(|segment| {
-        let txns = &segment.txn_index;
-        txns.entries()
-            .map_err(|error| StorageError::io("read", txns.path(), error))?;
-        segment.retire();
-        Ok(())
-    })
 }

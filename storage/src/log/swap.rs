@@ -54,12 +54,6 @@ impl Log {
         if !group.iter().all(|old| segments.contains(old)) {
             return Err(CompactionError::Outdated);
         }
-        // Loaded now, so that readers of the old segments never load a transaction index from the new segment's file.
-        for old in group {
-            old.txn_index
-                .entries()
-                .map_err(|error| StorageError::io("read", old.txn_index.path(), error))?;
-        }
         let base_offset = cleaned.base_offset();
         // The recovery point must pass the group first: recovery takes a gap beyond it for lost records.
         let last = segments.index_for(base_offset) + group.len() - 1;
@@ -71,6 +65,7 @@ impl Log {
         let new = self
             .swap_files(base_offset, group)
             .inspect_err(|error| self.set_failed(error.clone()))?;
+        new.txn_index.assume_same_as(&cleaned.txn_index);
         rewrites.swaps += 1;
         {
             let _writer = self.writer.lock();

@@ -437,6 +437,7 @@ impl Segment {
         self.log.retire(|| Ok(self.size().into()));
         self.offset_index.retire();
         self.time_index.retire();
+        self.txn_index.retire();
     }
 
     /// Gives the `.log` file the modification time of that of `other`, which it replaces, so that retention sees the

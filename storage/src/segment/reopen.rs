@@ -12,6 +12,7 @@ impl Segment {
     pub(crate) fn reopen_in(&self, dir: &Arc<Path>, config: &LogConfig) -> Self {
         let new = Self::new(dir, self.base_offset, "", self.size(), config);
         new.set_max_timestamp(*self.max_timestamp.lock());
+        new.txn_index.assume_same_as(&self.txn_index);
         Self {
             has_damage: self.has_damage().into(),
             ..new

@@ -24,7 +24,7 @@ impl Segment {
         let new = Self::new(dir, self.base_offset, "", size, config);
         (new.offset_index.keep_while(|entry| entry.position < size))
             .and_then(|()| new.time_index.keep_while(|entry| entry.offset < end_offset))
-            .and_then(|()| new.txn_index.keep_below(end_offset))
+            .and_then(|()| new.txn_index.take_over_below(&self.txn_index, end_offset))
             .map_err(|error| StorageError::io("truncate the indexes of", self.path(), error))?;
         Ok(new)
     }

@@ -247,7 +247,7 @@ fn a_truncation_at_a_hole_drops_the_aborted_transactions_of_the_hole() {
         let segments = log.segments.load_full();
         segments.as_slice()[1]
             .txn_index
-            .replace(&[later])
+            .append(later)
             .expect("written");
         let aborted = || log.aborted_transactions(0, 15).expect("read").len();
         assert_eq!(aborted(), 1);

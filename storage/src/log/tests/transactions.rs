@@ -1,6 +1,7 @@
 //! Transactions in a log: what a leader refuses, and what a `read_committed` consumer gets.
 
 mod lost_index;
+mod many_aborts;
 mod reading;
 mod verifying;
 
@@ -92,7 +93,7 @@ fn an_abort_that_only_the_index_has_is_dropped_after_a_clean_stop() {
     std::fs::remove_file(fixture.dir().join("00000000000000000002.snapshot")).expect("removed");
 
     let segment = fixture.open_with(true, 1).active_segment().expect("open");
-    assert_eq!(*segment.txn_index.entries().expect("read"), []);
+    assert!(segment.txn_index.entries().expect("read").is_empty());
 }
 
 #[test]

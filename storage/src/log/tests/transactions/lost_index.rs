@@ -28,7 +28,7 @@ fn remove_indexes(fixture: &Fixture) {
 }
 
 /// Runs a pass of compaction, and returns the offsets of the values that are left.
-fn compact(log: &Log) -> (Result<(), CompactionError>, Vec<i64>) {
+pub(super) fn compact(log: &Log) -> (Result<(), CompactionError>, Vec<i64>) {
     replicate(log);
     let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     let result = log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);

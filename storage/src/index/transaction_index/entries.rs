@@ -1,0 +1,131 @@
+//! Reads a transaction index through a map of its file.
+
+use std::io;
+use std::sync::Arc;
+
+use highwater_host::{aside, read_errors};
+
+use super::{AbortedTxn, BLOCK_ENTRIES, ENTRY_BYTES, State, out_of_order};
+use crate::mapped_file::{FileMap, MappedFile, is_resident, prefault};
+
+/// The entries that an index had at one moment, numbered from 0. A network thread may read them: it steps
+/// [aside] for those that are not in the page cache.
+pub(crate) struct Entries<'a> {
+    file: &'a MappedFile,
+    state: State,
+    map: Option<Arc<FileMap>>,
+    /// The block of entries that was last found in the page cache.
+    resident_block: Option<usize>,
+}
+
+impl<'a> Entries<'a> {
+    pub(super) fn new(file: &'a MappedFile, state: State) -> Self {
+        Self {
+            file,
+            state,
+            map: None,
+            resident_block: None,
+        }
+    }
+
+    /// Maps the file now, so that the entries can still be read when it has been removed.
+    pub(crate) fn mapped(mut self) -> io::Result<Self> {
+        if self.state.written > 0 {
+            self.read(0)?;
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.state.written + self.state.unwritten.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub(crate) fn last(&self) -> Option<AbortedTxn> {
+        let last_written = self.state.ends.as_ref().map(|ends| ends[1]);
+        self.state.unwritten.last().copied().or(last_written)
+    }
+
+    pub(crate) fn get(&mut self, number: usize) -> io::Result<Option<AbortedTxn>> {
+        let written = self.state.written;
+        let Some(&[first, last]) = self.state.ends.as_deref().filter(|_| number < written) else {
+            return Ok(self.state.unwritten.get(number - written).copied());
+        };
+        if number == 0 {
+            return Ok(Some(first));
+        }
+        if number == written - 1 {
+            return Ok(Some(last));
+        }
+        let entry = self.read(number)?;
+        if entry.last_offset <= first.last_offset || entry.last_offset >= last.last_offset {
+            return Err(out_of_order());
+        }
+        Ok(Some(entry))
+    }
+
+    fn read(&mut self, number: usize) -> io::Result<AbortedTxn> {
+        const BLOCK_BYTES: usize = BLOCK_ENTRIES * ENTRY_BYTES;
+        let len = self.state.written * ENTRY_BYTES;
+        let map = match &mut self.map {
+            Some(map) => map,
+            unmapped => unmapped.insert(self.file.map(len as u64, 2 * len as u64)?),
+        };
+        let block = number / BLOCK_ENTRIES;
+        let bytes = map.get(block * BLOCK_BYTES..len.min((block + 1) * BLOCK_BYTES));
+        if self.resident_block.replace(block) != Some(block) && !is_resident(bytes) {
+            aside::run(|| prefault(bytes))?;
+        }
+        let entry = AbortedTxn::decode(&bytes.as_chunks().0[number % BLOCK_ENTRIES]);
+        if self.file.is_unreadable() {
+            return Err(read_errors::unreadable());
+        }
+        entry
+    }
+
+    /// The number of entries whose marker lies below `offset`.
+    pub(crate) fn count_below(&mut self, offset: i64) -> io::Result<usize> {
+        let (mut low, mut high) = (0, self.len());
+        // The ends first, since they are in memory, and then the last block, where most consumers are.
+        let mut likely = [high.saturating_sub(1), 0, high - high % BLOCK_ENTRIES].into_iter();
+        while low < high {
+            let guess = likely.find(|number| (low..high).contains(number));
+            let middle = guess.unwrap_or(low.midpoint(high));
+            if self
+                .get(middle)?
+                .is_some_and(|txn| txn.last_offset < offset)
+            {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
+        }
+        Ok(low)
+    }
+
+    /// The entries from the one with this `number` on.
+    pub(crate) fn starting_at(
+        mut self,
+        number: usize,
+    ) -> impl Iterator<Item = io::Result<AbortedTxn>> {
+        (number..self.len()).filter_map(move |number| self.get(number).transpose())
+    }
+
+    /// The state of the index without the markers from `end_offset` on.
+    pub(super) fn state_below(mut self, end_offset: i64) -> io::Result<State> {
+        let count = self.count_below(end_offset)?;
+        let written = count.min(self.state.written);
+        let ends = match written {
+            0 => None,
+            _ => self.get(0)?.zip(self.get(written - 1)?),
+        };
+        Ok(State {
+            written,
+            ends: ends.map(|ends| Arc::new(ends.into())),
+            unwritten: self.state.unwritten[..count - written].to_vec(),
+        })
+    }
+}

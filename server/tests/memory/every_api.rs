@@ -83,13 +83,6 @@ fn served(
     response(client, api, version, body).filter(|_| metrics.refused_for_memory().eq(before))
 }
 
-/// Whether the share coordinator had no room for a group's offsets. The broker tries that for 10 s before it responds.
-/// Each such request still adds a small group, so it would take hours until the groups are refused too.
-fn has_filled_share_state(api: Api, response: &[u8]) -> bool {
-    api.name() == "AlterShareGroupOffsets"
-        && String::from_utf8_lossy(response).contains("InitializeShareGroupState needs")
-}
-
 /// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
 fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     let mut client = node.connect();
@@ -111,10 +104,8 @@ fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
                 "the series of {} v{version} does not end",
                 api.name()
             );
-            match served(node, &mut client, api, version, &maker.next_body()) {
-                Some(response) if has_filled_share_state(api, &response) => return client,
-                Some(_) => {}
-                None => client = node.connect(),
+            if served(node, &mut client, api, version, &maker.next_body()).is_none() {
+                client = node.connect();
             }
         }
         let has_grown = node.meter.in_use() >= before + 64 * requests;

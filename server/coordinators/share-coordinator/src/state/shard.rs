@@ -182,7 +182,7 @@ impl ShareShard {
         }
         if before.is_none() {
             let bytes = ENTRY_BYTES + key.group_id.len();
-            self.admit("InitializeShareGroupState", bytes, Growth::New)?;
+            self.admit(Failure::NEEDS_ROOM, bytes, Growth::New)?;
         }
         let entry = self.entry(key);
         // Reset only for a higher epoch. Apache Kafka also resets at an equal epoch, so a late retry loses

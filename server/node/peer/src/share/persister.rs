@@ -93,7 +93,7 @@ impl SharePersister {
                         _ => Err(failure(ResponseError::UnknownTopicOrPartition)),
                     });
                 }
-                if !is_transient(failed.error) {
+                if !is_transient(failed.error) || failed.is_state_full() {
                     return Some(Err(failed));
                 }
                 last = Some(failed.message);

@@ -10,6 +10,7 @@ mod partitions;
 mod rounds;
 
 use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -46,8 +47,8 @@ pub(super) struct ShareGroups {
     /// The groups after the committed records only.
     pub(super) committed: HashMap<GroupId, StoredGroup>,
     /// The last state epochs of deleted groups, oldest first. A new group of the same id continues with higher epochs,
-    /// and so fences the calls and the partition leaders of the old one.
-    deleted: VecDeque<(GroupId, i32)>,
+    /// and so fences the calls and the partition leaders of the old one. An id may have 32 KB, so only its hash is kept.
+    deleted: VecDeque<(u64, i32)>,
     common: Arc<ShareCommon>,
 }
 
@@ -67,13 +68,18 @@ impl ShareGroups {
         if self.deleted.len() == REMEMBERED_GROUPS {
             self.deleted.pop_front();
         }
-        self.deleted.push_back((group_id.clone(), state_epoch));
+        self.deleted.push_back((hash_of(group_id), state_epoch));
     }
 
     fn last_epoch_of_deleted(&self, group_id: &GroupId) -> i32 {
-        let deleted = self.deleted.iter().rfind(|(id, _)| id == group_id);
+        let hash = hash_of(group_id);
+        let deleted = self.deleted.iter().rfind(|(of, _)| *of == hash);
         deleted.map_or(0, |(_, state_epoch)| *state_epoch)
     }
+}
+
+fn hash_of(group_id: &GroupId) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(group_id)
 }
 
 /// Returns a share group's state. Members never wait for each other, so a group with members is always Stable.

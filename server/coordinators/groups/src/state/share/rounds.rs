@@ -58,6 +58,7 @@ pub(crate) struct Round {
     pub(crate) state_epoch: i32,
     pub(crate) calls: BTreeMap<TopicIdPartition, Call>,
     id: ReplyToken,
+    has_created_group: bool,
 }
 
 /// The results of a round's calls.
@@ -138,6 +139,7 @@ impl GroupShard {
         let mut effects = Effects::default();
         let is_due = self.is_round_due(group_id, now);
         let mut change = self.change_of(GroupType::Share, group_id, now, &mut effects);
+        let has_created_group = !change.group.stored.exists();
         let calls = match intent {
             Intent::Follow if is_due => Ok(change.follow()),
             Intent::Follow => Ok(BTreeMap::new()),
@@ -157,6 +159,7 @@ impl GroupShard {
                     state_epoch: change.group.rounds.used_epoch,
                     calls,
                     id: token,
+                    has_created_group,
                 }
             })
         });
@@ -335,10 +338,11 @@ impl Change<'_> {
             states.initializing.extend(lost);
         }
         self.note_outcome(round, outcome);
-        if matches!(intent, Intent::DeleteGroup)
-            && states.deleting.is_empty()
-            && self.group.is_empty()
-        {
+        // Share groups do not expire, so a request that was refused as a whole must not leave one behind.
+        let refused = outcome.failures.values().filter(|it| it.is_state_full());
+        let is_in_vain = round.has_created_group && refused.count() == round.calls.len();
+        let is_deleted = matches!(intent, Intent::DeleteGroup) && states.deleting.is_empty();
+        if (is_deleted || is_in_vain) && self.group.is_empty() {
             let used_epoch = self.group.rounds.used_epoch;
             self.shard.shares.remember_deleted(&self.id, used_epoch);
             self.delete_consumer_group();

@@ -27,6 +27,8 @@ use tokio::time::{Instant, sleep_until};
 const MAX_CALLS: usize = 2048;
 /// Connections to one broker. Stuck requests time out before they have taken all.
 const MAX_CONNECTIONS: usize = 48;
+/// A link that was unused for so long ends when another begins, since its broker may have left the cluster.
+const MAX_IDLE: Duration = Duration::from_secs(600);
 
 /// How long a request holds back the next: 10 ms, doubled for each that is overdue, up to 640 ms.
 fn hold_time(overdue_requests: usize) -> Duration {
@@ -72,9 +74,10 @@ struct Link<C: Call> {
     host: String,
     port: u16,
     queue: mpsc::Sender<Queued<C>>,
+    used_at: Instant,
 }
 
-/// The links to all brokers that were called so far.
+/// The links to all brokers that were called lately.
 pub(crate) struct Links<C: Call> {
     listener_name: String,
     client: Arc<ClientConfig>,
@@ -105,11 +108,13 @@ impl<C: Call> Links<C> {
     fn queue(&self, broker: &BrokerRegistration) -> Option<mpsc::Sender<Queued<C>>> {
         let address = broker.end_point(&self.listener_name)?;
         let mut links = self.by_broker.lock();
-        if let Some(link) = links.get(&broker.id)
+        if let Some(link) = links.get_mut(&broker.id)
             && (&link.host, link.port) == (&address.host, address.port)
         {
+            link.used_at = clock::now();
             return Some(link.queue.clone());
         }
+        links.retain(|_, link| clock::now() < link.used_at + MAX_IDLE);
         let link = Link::start(address.host.clone(), address.port, Arc::clone(&self.client));
         let queue = link.queue.clone();
         links.insert(broker.id, link);
@@ -122,7 +127,12 @@ impl<C: Call> Link<C> {
         let (queue, queued) = mpsc::channel(MAX_CALLS);
         let clients = (0..MAX_CONNECTIONS).map(|_| Client::new(&*host, port, Arc::clone(&config)));
         task::spawn(run::<C>(queued, clients.collect()));
-        Self { host, port, queue }
+        Self {
+            host,
+            port,
+            queue,
+            used_at: clock::now(),
+        }
     }
 }
 

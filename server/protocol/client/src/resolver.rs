@@ -22,6 +22,8 @@ const FRESH_RESULT_WAIT: Duration = Duration::from_millis(50);
 const RECENT: Duration = Duration::from_secs(30);
 /// A lookup that takes longer is logged.
 const SLOW_LOOKUP: Duration = Duration::from_secs(1);
+/// So many names are remembered. A broker that is replaced may come with a new one each time.
+const MAX_HOSTS: usize = 1024;
 
 /// Shared by the process, since clients are often dropped after one failed attempt.
 static HOSTS: LazyLock<Mutex<HashMap<(ResolverId, String), CachedHost>>> =
@@ -59,10 +61,24 @@ pub fn prefetch(host: &str) {
 }
 
 fn look_up(name: &str) -> CachedHost {
-    let key = (ResolverId::current(), name.to_owned());
-    let host = HOSTS.lock().entry(key).or_default().clone();
+    let host = entry(&mut HOSTS.lock(), name);
     host.refresh(name, |name| net::resolve(name, 0));
     host
+}
+
+/// What is known of `name`. Beyond [`MAX_HOSTS`], a new name replaces the one that was found longest ago.
+fn entry(hosts: &mut HashMap<(ResolverId, String), CachedHost>, name: &str) -> CachedHost {
+    let key = (ResolverId::current(), name.to_owned());
+    let own = || hosts.iter().filter(|(other, _)| other.0 == key.0);
+    if !hosts.contains_key(&key)
+        && own().count() >= MAX_HOSTS
+        && let Some((oldest, _)) =
+            own().min_by_key(|(_, host)| host.0.borrow().found.as_ref().map(|it| it.1))
+    {
+        let oldest = (ResolverId::current(), oldest.1.clone());
+        hosts.remove(&oldest);
+    }
+    hosts.entry(key).or_default().clone()
 }
 
 /// What the lookups of one host have found.
@@ -226,5 +242,16 @@ mod tests {
                 "{host}"
             );
         }
+    }
+
+    #[test]
+    fn names_that_are_no_longer_found_make_room() {
+        let mut hosts = HashMap::new();
+        entry(&mut hosts, "alive").finish(Ok(Vec::new()), false);
+        for number in 0..MAX_HOSTS + 10 {
+            entry(&mut hosts, &format!("gone-{number}"));
+        }
+        assert_eq!(hosts.len(), MAX_HOSTS);
+        assert!(entry(&mut hosts, "alive").0.borrow().found.is_some());
     }
 }

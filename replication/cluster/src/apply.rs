@@ -11,8 +11,8 @@ use highwater_types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicI
 use super::acls::Acl;
 use super::delta::ClusterDelta;
 use super::image::{
-    BrokerRegistration, ClusterImage, ConfigMap, ConfigResource, ControllerRegistration,
-    PartitionImage, ResourceType, TopicImage, has_collision_chars, unify_collision_chars,
+    BrokerRegistration, ClusterImage, ConfigResource, ControllerRegistration, PartitionImage,
+    ResourceType, TopicImage, has_collision_chars, unify_collision_chars,
 };
 use super::merge::{broker_ids, leader, recovering};
 use super::records::*;
@@ -423,19 +423,18 @@ impl ClusterImage {
             resource_type,
             name: record.resource_name.as_str().into(),
         };
-        let mut configs = self
-            .configs
-            .get(&resource)
-            .map(|configs| ConfigMap::clone(configs))
-            .unwrap_or_default();
-        match &record.value {
-            Some(value) => configs.insert(record.name.clone(), value.clone()),
-            None => configs.remove(&record.name),
-        };
-        if configs.is_empty() {
-            self.configs.remove_mut(&resource);
-        } else {
-            self.configs.insert_mut(resource.clone(), Arc::new(configs));
+        if !self.configs.contains_key(&resource) {
+            self.configs.insert_mut(resource.clone(), Arc::default());
+        }
+        // Only the first record of a replay copies the map, which an earlier image shares.
+        if let Some(configs) = self.configs.get_mut(&resource).map(Arc::make_mut) {
+            match &record.value {
+                Some(value) => configs.insert(record.name.clone(), value.clone()),
+                None => configs.remove(&record.name),
+            };
+            if configs.is_empty() {
+                self.configs.remove_mut(&resource);
+            }
         }
         delta.changed_configs.insert(resource);
         Ok(())

@@ -42,6 +42,12 @@ impl QuotaEntity {
         Self(parts.into_iter().map(owned).collect())
     }
 
+    #[doc(hidden)]
+    pub fn of_record(record: &ClientQuotaRecord) -> Self {
+        let parts = record.entity.iter();
+        Self::of(parts.map(|part| (&*part.entity_type, part.entity_name.as_deref())))
+    }
+
     /// The entity's name of `entity_type`: `None` if it lacks the type, `Some(None)` if it has the
     /// type's default.
     pub fn name(&self, entity_type: &str) -> Option<Option<&str>> {
@@ -109,9 +115,7 @@ impl ClientQuotas {
 
     /// Sets or removes the quota that `record` names.
     pub(super) fn apply(&mut self, record: &ClientQuotaRecord) {
-        let parts = record.entity.iter();
-        let entity =
-            QuotaEntity::of(parts.map(|part| (&*part.entity_type, part.entity_name.as_deref())));
+        let entity = QuotaEntity::of_record(record);
         let mut values = self.0.get(&entity).cloned().unwrap_or_default();
         if record.remove {
             values.remove(&record.key)

@@ -158,7 +158,13 @@ impl Node {
 
     pub(super) fn remove(&mut self, entry: &Arc<Entry>) {
         let entries = self.entries_mut(&entry.acl);
-        entries.retain(|(_, other)| !Arc::ptr_eq(other, entry));
+        let key = principal_key(&entry.acl.principal);
+        let first = entries.partition_point(|(other, _)| *other < key);
+        if let Some(position) =
+            (first..entries.len()).find(|at| Arc::ptr_eq(&entries[*at].1, entry))
+        {
+            entries.remove(position);
+        }
         self.prune(entry.acl.indexed_name());
     }
 

@@ -14,8 +14,8 @@ use super::permissions::make_private;
 use super::snapshot::{self, Content, SnapshotId};
 use super::{History, MetadataError, MetadataLog, RECOVERY_HINT};
 
-/// Bytes of the log that are decoded at a time.
-const READ_BYTES: usize = 4 << 20;
+/// Bytes of the log that are decoded at a time. Their records take ten times as much memory.
+const READ_BYTES: usize = 64 << 10;
 
 /// The metadata log with the image that it makes. Everything in the log is committed: a node writes to it only what
 /// cannot be taken back any more.
@@ -169,7 +169,8 @@ impl MetadataReplica {
         now_ms: i64,
     ) -> Result<ClusterDelta, MetadataError> {
         let next_offset = self.image.offset() + 1;
-        let step = self.replay(split_batches(batches, next_offset)?, next_offset)?;
+        let split = split_batches(batches, next_offset)?;
+        let step = self.replay(self.replay.clone(), split, next_offset)?;
         if self.log().log_end_offset() > next_offset {
             // Left by an earlier attempt, on a disk that was too full even for the truncation.
             self.log().truncate_to(next_offset)?;
@@ -281,7 +282,9 @@ impl MetadataReplica {
                     "no batch can be read at offset {next_offset}, although the log ends at offset {end_offset}"
                 )));
             }
-            let step = self.replay(batches, next_offset)?;
+            // Not copied: an open transaction may span many reads, and an error ends the start.
+            let replay = std::mem::take(&mut self.replay);
+            let step = self.replay(replay, batches, next_offset)?;
             self.take(step);
             next_offset = self.image.offset() + 1;
         }
@@ -291,10 +294,10 @@ impl MetadataReplica {
     /// What the image becomes with these batches, of which the first begins at `from_offset` or holds it.
     fn replay(
         &self,
+        mut replay: Replay,
         batches: Vec<(BatchHeader, Bytes)>,
         from_offset: i64,
     ) -> Result<Step, MetadataError> {
-        let mut replay = self.replay.clone();
         let mut history = History::clone(&self.log.history());
         let mut effective = Vec::new();
         let (mut offset, mut epoch) = (from_offset, self.image.epoch());

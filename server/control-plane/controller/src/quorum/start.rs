@@ -214,7 +214,7 @@ fn raft_config(settings: &QuorumSettings) -> Config {
         heartbeat_interval: u32::MAX.into(),
         install_snapshot_timeout: u32::MAX.into(),
         max_payload_entries: MAX_ENTRIES,
-        // Snapshots are taken by the size of the log, not by the number of entries.
+        // `watch` triggers the snapshots, mostly by the size of the log.
         snapshot_policy: SnapshotPolicy::Never,
         replication_lag_threshold: u64::MAX,
         max_in_snapshot_log_to_keep: ENTRIES_KEPT,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use openraft::LogIdOptionExt as _;
 use openraft::ServerState;
 use tokio::time::sleep;
 
@@ -23,6 +24,8 @@ pub(super) async fn watch_consensus(
     mut copy_detector: CopyDetector,
 ) {
     let mut metrics = raft.metrics();
+    // Each entry keeps some 60 bytes of memory until a snapshot covers it. Together they get under 1 % of the node's.
+    let max_entries = highwater_host::memory_limit().map_or(u64::MAX, |bytes| bytes / 8192);
     let (mut known, mut snapshot_asked_at) = (Role::default(), None);
     let (mut membership, mut committed) = (Arc::default(), Arc::default());
     let failure = loop {
@@ -54,7 +57,13 @@ pub(super) async fn watch_consensus(
             node.report(QuorumEvent::Role(role));
         }
         let progress = (now.last_applied, now.snapshot);
-        if state_machine.is_snapshot_due(node.roster.settings.max_bytes_between_snapshots)
+        let entries = (now.last_applied.next_index()).saturating_sub(now.snapshot.next_index());
+        let max_bytes = if entries < max_entries {
+            node.roster.settings.max_bytes_between_snapshots
+        } else {
+            1
+        };
+        if state_machine.is_snapshot_due(max_bytes)
             // A trigger wakes this loop again, so repeating it would spin while a snapshot waits for disk space.
             && snapshot_asked_at.replace(progress) != Some(progress)
             && let Err(error) = raft.trigger().snapshot().await

@@ -96,6 +96,13 @@ fn a_password_in_a_jaas_entry_does_not_outlive_a_change_or_a_deletion() {
         assert_first_is_gone();
         if cluster.is_highwater() {
             cluster.stop(1).unwrap();
+            // More deletions than the controller remembers without need.
+            let controller = &mut at_controller(cluster);
+            for number in 0..120 {
+                let job = Login::new(SCRAM[0], &format!("job-{number}"), "password");
+                admin::set_password(controller, &job);
+                admin::delete_password(controller, &job);
+            }
             cluster.start_again(1).unwrap();
             assert_first_is_gone();
         }

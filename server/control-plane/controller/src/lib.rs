@@ -85,6 +85,6 @@ pub use quorum::{
 };
 pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
 #[doc(hidden)]
-pub use scram_notes::ScramNotes;
+pub use scram_notes::{ScramNotes, jaas_users_features, sweep_deleted_users};
 pub use start::{Controller, ControllerSettings};
 pub use voter_set::{VOTERS_TAG, VoterChange, VoterChangeError, VoterSet};

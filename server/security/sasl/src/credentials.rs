@@ -16,7 +16,7 @@ pub trait Credentials: Send + Sync {
     /// The delegation token with this id, also if it has expired.
     fn token(&self, id: &str) -> Option<Token>;
 
-    /// Whether a credential of this user was ever deleted.
+    /// Whether a credential of this user, whom a JAAS entry names, was deleted.
     #[doc(hidden)]
     fn was_deleted(&self, _user: &str) -> bool {
         false

@@ -125,6 +125,15 @@ impl ServerMechanism {
         }
     }
 
+    /// The SCRAM users whose source is [`UserSource::JaasEntry`].
+    #[doc(hidden)]
+    pub fn scram_users_of_jaas_entry(&self) -> Vec<String> {
+        match &self.kind {
+            Kind::Scram(scram) if !scram.is_of_flag() => scram.users(),
+            _ => Vec::new(),
+        }
+    }
+
     pub fn begin(&self) -> ServerExchange {
         ServerExchange {
             server: self.clone(),

@@ -1,8 +1,9 @@
 //! How a handler changes the metadata: it submits a rule to the controller and gets the rule's response or one error.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use highwater_controller::{ControllerHandle, Decision};
+use highwater_controller::{ControllerHandle, Decision, ScramNotes};
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterError, ClusterImage, MetadataRecord};
@@ -21,11 +22,49 @@ pub(super) async fn submit<R: Send + 'static>(
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
     let budget = part.metadata_budget.clone();
-    let within_budget = move |image: &ClusterImage| {
+    submit_admitted(part, move |image| {
         let (records, response) = rule(image)?;
         budget.admit(image, &records).map(|()| (records, response))
+    })
+    .await
+}
+
+/// [`submit`] for a request whose entries succeed or fail one by one; `entry_of` says which a record belongs to. Without
+/// memory for all, only the entries that need some are refused, and returned. So a revocation beside them takes effect.
+pub(super) async fn submit_entries<R: Send + 'static, K: Ord + Send + 'static>(
+    part: &ClusterPart,
+    rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
+    entry_of: fn(&MetadataRecord) -> Option<K>,
+) -> Result<(R, BTreeMap<K, ClusterError>), ChangeError> {
+    let budget = part.metadata_budget.clone();
+    submit_admitted(part, move |image| {
+        let (mut records, response) = rule(image)?;
+        let mut refused = BTreeMap::new();
+        if let Err(error) = budget.admit(image, &records) {
+            let growing = records.iter().filter(|it| budget.growth(image, it) > 0);
+            refused.extend(
+                growing
+                    .filter_map(entry_of)
+                    .map(|entry| (entry, error.clone())),
+            );
+            records.retain(|it| entry_of(it).is_some_and(|entry| !refused.contains_key(&entry)));
+        }
+        Ok((records, (response, refused)))
+    })
+    .await
+}
+
+/// [`submit`] for a rule that has asked the budget. The notes that go with its records are never refused.
+async fn submit_admitted<R: Send + 'static>(
+    part: &ClusterPart,
+    rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
+) -> Result<R, ChangeError> {
+    let with_notes = move |image: &ClusterImage| {
+        let (mut records, response) = rule(image)?;
+        records.extend(ScramNotes::for_change(image, &records));
+        Ok((records, response))
     };
-    let response = commit(&part.controller, within_budget).await;
+    let response = commit(&part.controller, with_notes).await;
     part.controller.until_published().await;
     response
 }

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use highwater_config::{BrokerConfig, QuorumVoter};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
-    QuorumSettings, QuorumView, replication_defaults,
+    QuorumSettings, QuorumView, replication_defaults, sweep_deleted_users,
 };
 use highwater_host::task;
 use highwater_metadata::{MetadataPublisher, MetadataReplica};
@@ -32,7 +32,8 @@ pub(super) struct MetadataSource {
     part: Part,
     /// Periodic work of a controller.
     background: Option<ControllerBackground>,
-    /// Keeps a controller registered with the active one, and tells the authorizer when it has caught up.
+    /// Keeps a controller registered with the active one, tells the authorizer when it has caught up, and clears
+    /// deleted users.
     registering: JoinSet<()>,
     failure: watch::Sender<Option<Arc<str>>>,
 }
@@ -137,6 +138,8 @@ impl MetadataSource {
                 .controllers
                 .channel("registration", REGISTRATION_TIMEOUT);
             let handle = controller.handle().clone();
+            let sweep = sweep_deleted_users(handle.clone(), registration.features.clone());
+            self.registering.spawn(task::boxed(sweep));
             self.registering.spawn(task::boxed(on_caught_up(
                 Arc::clone(broker),
                 registration.clone(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use highwater_config::Budget;
 use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_controller::jaas_users_features;
 use highwater_host::clock::now_ms;
 use highwater_metadata::InertNotices;
 use highwater_network::ListenerKind;
@@ -105,6 +106,7 @@ impl RunningBroker {
         let security = NodeSecurity::start(&config, &configured.security, server.settings())
             .await
             .map_err(|error| not_started(&logs, StartError::Security(error)))?;
+        let jaas_users = jaas_users_features(&security.jaas_users(), image.offset());
 
         let own = own_voter(id, server.listeners());
         let directory_id = metadata_directory_id.0;
@@ -156,7 +158,8 @@ impl RunningBroker {
         // The other controllers are answered at once: without this one they may have no majority.
         serve(&mut server, ListenerKind::Controller, &broker);
         metadata.until_usable().await?;
-        let as_controller = controller_registration(&current, server.listeners());
+        let mut as_controller = controller_registration(&current, server.listeners());
+        as_controller.features.extend_from_slice(&jaas_users);
         let metadata = metadata.with_background(&broker, as_controller);
 
         let mut running = RunningBroker {
@@ -168,13 +171,14 @@ impl RunningBroker {
             _reloading: reloading,
         };
         if current.quorum.roles.broker {
-            let registration = registration(
+            let mut registration = registration(
                 &current,
                 running.server.listeners(),
                 &cluster_id,
                 &directory_ids,
                 running.broker.replicas.logs(),
             );
+            registration.request.features.extend(jaas_users);
             let failed = running.metadata.until_failed();
             let entering = async {
                 running.enter(&current, &image, registration).await?;

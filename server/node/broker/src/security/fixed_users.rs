@@ -1,5 +1,7 @@
 //! Changes of SCRAM users that this node's own settings would undo, or that would lock the nodes out.
 
+use std::collections::BTreeSet;
+
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::scram::ScramMechanism;
 use highwater_sasl::scram::Algorithm;
@@ -13,6 +15,15 @@ const OF_NODES: &str = "The nodes log in to each other as this user, and would b
      another user with a rolling restart";
 
 impl NodeSecurity {
+    /// The SCRAM users that have a password in a JAAS entry of this node.
+    pub(crate) fn jaas_users(&self) -> BTreeSet<String> {
+        let loaded = self.loaded.load();
+        let mechanisms = loaded.sasl.values().flat_map(|sasl| &sasl.mechanisms);
+        mechanisms
+            .flat_map(|offered| offered.server.scram_users_of_jaas_entry())
+            .collect()
+    }
+
     /// Where a SCRAM mechanism of this node has a password for `user` from, other than the metadata.
     pub(crate) fn source_of(&self, user: &str) -> Option<UserSource> {
         let loaded = self.loaded.load();

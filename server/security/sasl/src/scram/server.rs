@@ -82,6 +82,10 @@ impl ScramServer {
         self.passwords.contains_key(name)
     }
 
+    pub(crate) fn users(&self) -> Vec<String> {
+        self.passwords.keys().cloned().collect()
+    }
+
     pub(crate) fn is_of_flag(&self) -> bool {
         self.is_of_flag
     }

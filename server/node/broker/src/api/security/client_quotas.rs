@@ -1,6 +1,7 @@
 //! DescribeClientQuotas and AlterClientQuotas (KIP-546).
 
 use highwater_network::{Draft, RequestContext};
+use highwater_replication::cluster::MetadataRecord;
 use highwater_replication::cluster::quotas::{
     QuotaChange, QuotaEntity, QuotaFilter, QuotaValues, alter_client_quotas,
 };
@@ -12,7 +13,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::text;
-use crate::api::metadata_change::{submit, unless_validating};
+use crate::api::metadata_change::{submit_entries, unless_validating};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
@@ -64,14 +65,24 @@ pub(super) async fn alter(
 ) -> Result<AlterClientQuotasResponse, Refusal> {
     let changes: Vec<QuotaChange> = request.entries.iter().map(change).collect();
     let validate_only = request.validate_only;
-    let submitted = submit(part, move |image| {
-        let decided = alter_client_quotas(image.client_quotas(), &changes);
-        unless_validating(validate_only, decided)
-    });
+    let submitted = submit_entries(
+        part,
+        move |image| {
+            let decided = alter_client_quotas(image.client_quotas(), &changes);
+            unless_validating(validate_only, decided)
+        },
+        |record| match record {
+            MetadataRecord::ClientQuota(it) => Some(QuotaEntity::of_record(it)),
+            _ => None,
+        },
+    );
     let entries = match submitted.await.map_err(Refusal::from) {
-        Ok(results) => results
+        Ok((results, mut without_room)) => results
             .into_iter()
-            .map(|(entity, result)| answer(entity, outcome(ctx, result.err())))
+            .map(|(entity, result)| {
+                let error = result.err().or_else(|| without_room.remove(&entity));
+                answer(entity, outcome(ctx, error))
+            })
             .collect(),
         Err(refusal) => {
             let refused = |entry| answer(entity(entry), outcome(ctx, Some(refusal.clone())));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_authorizer::{Operation, ResourceType};
-use highwater_controller::{ScramNotes, scram_record};
+use highwater_controller::scram_record;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::MetadataRecord;
@@ -26,7 +26,7 @@ use kafka_protocol::messages::*;
 use super::scram_objections::take_objected;
 use crate::api::coordinator_answer::{error_message, text};
 use crate::api::forwarding::Screened;
-use crate::api::metadata_change::submit;
+use crate::api::metadata_change::submit_entries;
 use crate::api::refusal::{Refusable, Refusal};
 use crate::node::ClusterPart;
 
@@ -109,23 +109,20 @@ pub(super) async fn alter(
         });
     let deletions = deletions.collect();
     let upsertions = request.upsertions.iter().map(record).collect();
-    let submitted = submit(part, move |image| {
-        let (mut records, results) =
-            alter_scram_credentials(image.scram_credentials(), deletions, upsertions)?;
-        let notes = ScramNotes::of(image);
-        let noted = records.iter().filter_map(|record| match record {
-            MetadataRecord::RemoveUserScramCredential(removed) => {
-                notes.note_deletion(&removed.name)
-            }
+    let submitted = submit_entries(
+        part,
+        move |image| alter_scram_credentials(image.scram_credentials(), deletions, upsertions),
+        |record| match record {
+            MetadataRecord::UserScramCredential(it) => Some(it.name.clone()),
+            MetadataRecord::RemoveUserScramCredential(it) => Some(it.name.clone()),
             _ => None,
-        });
-        records.extend(Vec::from_iter(noted));
-        Ok((records, results))
-    });
+        },
+    );
     let mut results: Results = match submitted.await {
-        Ok(results) => {
+        Ok((results, mut without_room)) => {
             let explained = |(user, result): (String, Result<(), ScramError>)| {
                 let refusal = result.err().map(|error| refusal(part, &user, error));
+                let refusal = refusal.or_else(|| without_room.remove(&user).map(Refusal::from));
                 (user, refusal)
             };
             results.into_iter().map(explained).collect()

@@ -1,0 +1,278 @@
+//! Clears the marks of deleted SCRAM users that no node needs.
+//!
+//! Each node lists the users of its JAAS entries in its registration, which stays while the node is down.
+//!
+//! - The mark of a listed user becomes permanent, so that it outlasts the return of an old configuration file.
+//! - Of the other marks the [newest](RECENT_MARKS) stay, for a node that is about to join.
+//! - No mark is cleared while the users of some node are unknown: it is of an earlier release, or its listeners were
+//!   changed after its start.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use highwater_replication::cluster::records::{Endpoint, FeatureRange};
+use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
+use highwater_storage::BrokerId;
+
+use super::{
+    DELETED, LISTENERS_CHANGED, PERMANENT, ScramNotes, digest, has_sasl, may_add_jaas_users, record,
+};
+use crate::error::log_failure;
+use crate::handle::{ControllerHandle, Decision};
+
+/// The start of a feature's name, which continues with a metadata offset and with digests, all separated by commas.
+/// Kafka's registrations have no other place for them. The feature is never finalized, so any controller accepts it.
+const FEATURE: &str = "highwater.jaas.users:";
+/// A name has at most 32,767 bytes.
+const USERS_PER_FEATURE: usize = 1000;
+const RECENT_MARKS: usize = 100;
+const MAX_RECORDS: usize = 5000;
+/// The pause between sweeps, each of which reads all marks.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The features by which a node says that its JAAS entries have these SCRAM `users`, under the dynamic settings up to
+/// `metadata_offset`.
+#[doc(hidden)]
+pub fn jaas_users_features(users: &BTreeSet<String>, metadata_offset: i64) -> Vec<FeatureRange> {
+    let digests = Vec::from_iter(users.iter().map(|user| digest(user)));
+    let lists = digests.chunks(USERS_PER_FEATURE).map(|list| list.join(","));
+    let feature = |list| FeatureRange {
+        name: format!("{FEATURE}{metadata_offset},{list}"),
+        min_supported_version: 0,
+        max_supported_version: 1,
+    };
+    lists
+        .chain(users.is_empty().then(String::new))
+        .map(feature)
+        .collect()
+}
+
+/// The users of all nodes' JAAS entries.
+#[derive(Default)]
+struct JaasUsers<'a> {
+    digests: BTreeSet<&'a str>,
+    /// The nodes that may have others.
+    unknown_nodes: BTreeSet<i32>,
+}
+
+impl<'a> JaasUsers<'a> {
+    /// `own` are the features of the active controller, which does not register if it is the only one.
+    fn of(image: &'a ClusterImage, own: &'a [FeatureRange], other_voters: &[i32]) -> Self {
+        let (mut users, notes) = (Self::default(), ScramNotes::of(image));
+        users.add(own, &[], None);
+        for (id, broker) in image.brokers() {
+            let settings = image.configs(&ConfigResource::broker(*id));
+            let is_changed =
+                settings.is_some_and(|all| all.keys().any(|key| may_add_jaas_users(key)));
+            // Earlier releases noted no offset.
+            let changed_at = (notes.get(&format!("{LISTENERS_CHANGED}{id}")))
+                .map(|offset| offset.parse().unwrap_or(i64::MAX))
+                .or(is_changed.then_some(0));
+            if !users.add(&broker.features, &broker.end_points, changed_at) {
+                users.unknown_nodes.insert(id.0);
+            }
+        }
+        for id in other_voters {
+            let voter = image.controllers().get(id);
+            if !voter.is_some_and(|it| users.add(&it.features, &it.end_points, None)) {
+                users.unknown_nodes.insert(*id);
+            }
+        }
+        users
+    }
+
+    /// Adds the users of one node, whose listeners were last changed at the offset `changed_at`. Returns whether
+    /// these are all that it has.
+    fn add(
+        &mut self,
+        features: &'a [FeatureRange],
+        end_points: &[Endpoint],
+        changed_at: Option<i64>,
+    ) -> bool {
+        let mut listed_at = None;
+        for list in features
+            .iter()
+            .filter_map(|it| it.name.strip_prefix(FEATURE))
+        {
+            let mut items = list.split(',');
+            listed_at = items.next().and_then(|offset| offset.parse::<i64>().ok());
+            self.digests.extend(items);
+        }
+        listed_at >= changed_at && (listed_at.is_some() || !end_points.iter().any(has_sasl))
+    }
+}
+
+/// The records of one sweep, and the nodes because of which marks stay that would otherwise go.
+fn decide(
+    image: &ClusterImage,
+    own: &[FeatureRange],
+    other_voters: &[i32],
+) -> (Vec<MetadataRecord>, BTreeSet<i32>) {
+    let (notes, mut users) = (
+        ScramNotes::of(image),
+        JaasUsers::of(image, own, other_voters),
+    );
+    let (needed, mut spare): (Vec<_>, Vec<_>) = (notes.with_prefix(DELETED))
+        .filter(|(_, value)| *value != PERMANENT)
+        .partition(|(digest, _)| users.digests.contains(digest));
+    spare.sort_by_cached_key(|(_, offset)| offset.parse::<i64>().ok());
+    spare.truncate(spare.len().saturating_sub(RECENT_MARKS));
+    if spare.is_empty() {
+        users.unknown_nodes.clear();
+    } else if !users.unknown_nodes.is_empty() {
+        spare.clear();
+    }
+    let is_registered = |id| image.broker(BrokerId(id)).is_some();
+    let of_former_brokers = (notes.with_prefix(LISTENERS_CHANGED))
+        .filter(|(id, _)| !id.parse().is_ok_and(is_registered));
+    let records = (needed
+        .iter()
+        .map(|(digest, _)| (DELETED, *digest, Some(PERMANENT))))
+    .chain(spare.iter().map(|(digest, _)| (DELETED, *digest, None)))
+    .chain(of_former_brokers.map(|(id, _)| (LISTENERS_CHANGED, id, None)))
+    .map(|(prefix, rest, value)| record(format!("{prefix}{rest}"), value.map(str::to_owned)));
+    (records.take(MAX_RECORDS).collect(), users.unknown_nodes)
+}
+
+/// Sweeps after changes of the metadata while this node, which has the features `own`, is the active controller. Runs
+/// until the controller stops.
+#[doc(hidden)]
+pub async fn sweep_deleted_users(controller: ControllerHandle, own: Vec<FeatureRange>) {
+    let mut published = controller.committed().published_offset();
+    let mut active = controller.active_controller();
+    let mut warned_of = BTreeSet::new();
+    loop {
+        let image = controller.committed().image();
+        if controller.is_active() && ScramNotes::of(&image).0.is_some() {
+            let mut voters = controller.quorum().voter_ids();
+            voters.retain(|id| *id != controller.quorum().node_id());
+            let (due, nodes) = decide(&image, &own, &voters);
+            if !nodes.is_subset(&warned_of) {
+                tracing::warn!(
+                    ?nodes,
+                    "deleted SCRAM users stay in the metadata until these nodes have reported the users of their JAAS \
+                     entries: restart them with this release, or unregister them if they are gone"
+                );
+            }
+            warned_of = nodes;
+            if !due.is_empty() {
+                let own = own.clone();
+                let submitted = controller.commit(move |image, _| Decision {
+                    records: decide(image, &own, &voters).0,
+                    response: (),
+                });
+                match submitted.await {
+                    Ok(()) if due.len() == MAX_RECORDS => continue,
+                    Ok(()) => {}
+                    Err(error) => log_failure("clearing deleted SCRAM users", &error),
+                }
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        drop(image);
+        tokio::select! {
+            Ok(()) = published.changed() => {}
+            Ok(()) = active.changed() => {}
+            else => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_config::SecurityProtocol;
+    use highwater_replication::cluster::records::{
+        ConfigRecord, RegisterBrokerRecord, RemoveUserScramCredentialRecord,
+    };
+
+    use super::super::deletion_key;
+    use super::*;
+
+    struct Cluster(ClusterImage);
+
+    fn features(users: &[&str], offset: i64) -> Vec<FeatureRange> {
+        jaas_users_features(&users.iter().map(|it| (*it).to_owned()).collect(), offset)
+    }
+
+    impl Cluster {
+        /// An earlier release has deleted `old`, and this one the users `0` to `299`.
+        fn new() -> Self {
+            let mut cluster = Self(ClusterImage::empty("c"));
+            cluster.write(vec![record(deletion_key("old"), Some("true".to_owned()))]);
+            for name in (0..300).map(|number| number.to_string()) {
+                cluster.write(vec![
+                    RemoveUserScramCredentialRecord { name, mechanism: 1 }.into(),
+                ]);
+            }
+            cluster
+        }
+
+        fn write(&mut self, mut records: Vec<MetadataRecord>) {
+            records.extend(ScramNotes::for_change(&self.0, &records));
+            let offset = self.0.offset() + records.len() as i64;
+            self.0 = self.0.apply(&records, offset, 1).expect("applied").0;
+        }
+
+        fn register(&mut self, features: Vec<FeatureRange>) {
+            let end_points = vec![Endpoint {
+                security_protocol: SecurityProtocol::SaslSsl.id(),
+                ..Default::default()
+            }];
+            let broker = RegisterBrokerRecord {
+                broker_id: 1,
+                features,
+                end_points,
+                ..Default::default()
+            };
+            self.write(vec![broker.into()]);
+        }
+
+        /// Returns the number of marks that are left, and the nodes that are waited for.
+        fn sweep(&mut self, own: &[&str], other_voters: &[i32]) -> (usize, Vec<i32>) {
+            let (records, nodes) = decide(&self.0, &features(own, 0), other_voters);
+            self.write(records);
+            (
+                ScramNotes::of(&self.0).with_prefix(DELETED).count(),
+                Vec::from_iter(nodes),
+            )
+        }
+    }
+
+    #[test]
+    fn only_the_newest_marks_stay_and_those_that_a_node_has_ever_needed() {
+        let mut cluster = Cluster::new();
+        cluster.register(features(&["old", "5", "alive"], 0));
+        assert_eq!(cluster.sweep(&["6"], &[]), (103, vec![]));
+        cluster.register(features(&[], 0));
+        assert_eq!(cluster.sweep(&[], &[]), (103, vec![]));
+        let notes = ScramNotes::of(&cluster.0);
+        assert!(
+            ["old", "5", "6", "200", "299"]
+                .iter()
+                .all(|it| notes.was_deleted(it))
+        );
+        assert!(!notes.was_deleted("199") && !notes.was_deleted("alive"));
+    }
+
+    #[test]
+    fn no_mark_goes_while_the_users_of_a_node_are_unknown() {
+        let mut cluster = Cluster::new();
+        assert_eq!(cluster.sweep(&[], &[9]), (301, vec![9]));
+        cluster.register(Vec::new());
+        assert_eq!(cluster.sweep(&[], &[]), (301, vec![1]));
+
+        let before_change = features(&[], cluster.0.offset());
+        let listeners = ConfigRecord {
+            resource_type: 4,
+            resource_name: "1".to_owned(),
+            name: "listeners".to_owned(),
+            value: None,
+        };
+        cluster.write(vec![listeners.into()]);
+        cluster.register(before_change);
+        assert_eq!(cluster.sweep(&[], &[]), (301, vec![1]));
+        cluster.register(features(&[], cluster.0.offset()));
+        assert_eq!(cluster.sweep(&[], &[]), (100, vec![]));
+        assert!(!ScramNotes::of(&cluster.0).was_deleted("old"));
+    }
+}

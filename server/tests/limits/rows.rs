@@ -49,6 +49,7 @@ producer.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_markers_is_written_and_stays_within_the_budget
 metadata.state.max.bytes
     both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
+    both    server/tests/memory/revocations.rs::a_full_cluster_refuses_no_revocation
 http.max.response.bytes
     both    server/tests/memory/routes.rs::no_route_takes_a_broker_beyond_its_budgets
     both    server/node/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not

@@ -2,13 +2,14 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
-use std::sync::atomic::AtomicIsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicIsize, AtomicUsize};
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 static IN_USE: AtomicIsize = AtomicIsize::new(0);
 static PEAK: AtomicIsize = AtomicIsize::new(0);
+static CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
     static IS_COUNTED: Cell<bool> = const { Cell::new(true) };
@@ -18,6 +19,7 @@ struct Counting;
 
 fn count(bytes: isize) {
     if IS_COUNTED.get() {
+        CALLS.fetch_add(1, Relaxed);
         PEAK.fetch_max(IN_USE.fetch_add(bytes, Relaxed) + bytes, Relaxed);
     }
 }
@@ -42,6 +44,11 @@ unsafe impl GlobalAlloc for Counting {
         // SAFETY: as for both of the above.
         unsafe { System.realloc(pointer, layout, size) }
     }
+}
+
+/// The calls of the allocator so far: a measure of work that does not depend on the machine.
+pub(crate) fn calls() -> usize {
+    CALLS.load(Relaxed)
 }
 
 /// For the threads of clients.

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn commit(client: &mut Client, group: &str, partitions: i32) -> i16 {
+pub(crate) fn commit(client: &mut Client, group: &str, partitions: i32) -> i16 {
     use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     let partition = |index| OffsetCommitRequestPartition::default().with_partition_index(index);
     let topic = OffsetCommitRequestTopic::default()
@@ -12,7 +12,11 @@ fn commit(client: &mut Client, group: &str, partitions: i32) -> i16 {
     client.call(&request.with_topics(vec![topic]), 8).topics[0].partitions[0].error_code
 }
 
-fn join(client: &mut Client, group: &str, member: &str) -> ConsumerGroupHeartbeatResponse {
+pub(crate) fn join(
+    client: &mut Client,
+    group: &str,
+    member: &str,
+) -> ConsumerGroupHeartbeatResponse {
     let request = ConsumerGroupHeartbeatRequest::default()
         .with_group_id(text(group).into())
         .with_member_id(text(member))
@@ -245,4 +249,36 @@ fn a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted() {
         0
     );
     assert_eq!(create(&mut client, "b").error_code, 0);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
+fn share_offsets_without_room_are_refused_at_the_first_attempt_and_leave_no_group() {
+    use initialize_share_group_state_request::{InitializeStateData, PartitionData};
+
+    let _turn = take_turn();
+    let node = Metered::within(16 * MIB);
+    let mut client = node.connect();
+    assert_eq!(changes::share_offset(&mut client, "known"), None);
+    let partitions = (0..PARTITIONS).map(|index| PartitionData::default().with_partition(index));
+    let topic = InitializeStateData::default()
+        .with_topic_id(node.topic_id)
+        .with_partitions(partitions.collect());
+    let mut fill = InitializeShareGroupStateRequest::default().with_topics(vec![topic]);
+    let mut names = (0..).map(|number| format!("group-{number}"));
+    let refusal = names.find_map(|name| {
+        fill.group_id = text(&format!("filler-{name}"));
+        client.call(&fill, 0);
+        changes::share_offset(&mut client, &name).map(|message| (name, message))
+    });
+    let (refused, message) = refusal.unwrap();
+    // After retries it would begin with the coordinator being unavailable.
+    assert!(
+        message.starts_with("InitializeShareGroupState needs"),
+        "{message}"
+    );
+    let groups = client.call(&ListGroupsRequest::default(), 5).groups;
+    let is_listed = |name: &str| groups.iter().any(|it| it.group_id.as_str() == name);
+    assert!(is_listed("known") && !is_listed(&refused));
+    assert_eq!(changes::share_offset(&mut client, "known"), None);
 }

@@ -4,7 +4,9 @@
 //! The tests take turns, because the allocator is the process's. `--nocapture` shows what each series has left behind.
 //! Unoptimised they take ten minutes, so they run with `cargo test --release -p memory-tests`.
 
+mod ageing;
 mod allocations;
+mod changes;
 #[path = "../support/client.rs"]
 mod client;
 mod every_api;
@@ -12,6 +14,7 @@ mod honest;
 #[path = "../support/node.rs"]
 mod node;
 mod requests;
+mod revocations;
 mod routes;
 
 use std::ops::Deref;

@@ -17,7 +17,7 @@ use crate::producer_state::{
     BatchMetadata, CompletedTxn, HistoryScan, ProducerStateManager, SequenceCheck,
     VerificationGuard, snapshot_file,
 };
-use crate::record_batch::BatchHeader;
+use crate::record_batch::{BatchHeader, verify_crc};
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
@@ -245,7 +245,7 @@ impl Log {
         let first_offset = first.map_or(replay.log_start_offset, |first| first.base_offset());
         let from = load_snapshot(producers, replay, first_offset)?;
         end_compacted_transactions(producers, segments, from, replay.end_offset)?;
-        let mut is_complete = true;
+        let (mut is_complete, mut has_damaged_marker) = (true, false);
         for segment in &segments.as_slice()[segments.index_for(from)..] {
             let size = segment.size();
             let start = if from > segment.base_offset() {
@@ -261,6 +261,8 @@ impl Log {
             };
             is_complete &= segment.scan_readable(start, |header, bytes| {
                 if (from..replay.end_offset).contains(&header.base_offset) {
+                    // One wrong bit turns an abort into a commit.
+                    has_damaged_marker |= header.is_control() && verify_crc(bytes).is_err();
                     if let Some(txn) = producers.apply(header, bytes) {
                         on_completed(segment, &txn);
                         if txn.last_offset < replay.high_watermark {
@@ -272,7 +274,7 @@ impl Log {
             })?;
         }
         producers.update_map_end_offset(replay.end_offset);
-        Ok(is_complete)
+        Ok(is_complete && !has_damaged_marker)
     }
 
     /// Tells rebuilt `producers` the high watermark, and publishes their first unstable offset to readers.

@@ -10,9 +10,6 @@ use super::*;
 /// Expiry, compaction and snapshots, which take days by default, happen in each round. Records stay.
 const SETTINGS: &[(&str, &str)] = &[
     ("metadata.log.max.record.bytes.between.snapshots", "16384"),
-    ("offsets.topic.segment.bytes", "4096"),
-    ("transaction.state.log.segment.bytes", "4096"),
-    ("share.coordinator.state.topic.segment.bytes", "4096"),
     ("share.coordinator.state.topic.prune.interval.ms", "200"),
     ("log.cleaner.delete.retention.ms", "0"),
     ("log.segment.delete.delay.ms", "0"),
@@ -144,7 +141,10 @@ fn live(node: &Metered, round: i64) {
         let logs = broker.replicas.logs();
         for log in logs.logs() {
             until("the producers have expired", || log.producer_count() == 0);
-            logs.compact_now(&log, now_ms()).unwrap();
+            if log.config().cleanup_policy.compact {
+                log.roll_now(now_ms()).unwrap();
+                logs.compact_now(&log, now_ms()).unwrap();
+            }
         }
         logs.delete_renamed(i64::MAX);
     });

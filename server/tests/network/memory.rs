@@ -191,9 +191,11 @@ fn a_handler_learns_which_responses_have_ended_with_their_connection() {
     let mut client = served.connect();
     client.send(&[Ask::Describe]);
     assert_eq!(client.receive(), 1);
-    client.send(&[Ask::Describe]);
+    // A new connection, because the kernel may grow the buffer of one that has read until it holds a whole response.
+    let mut unread = served.connect();
+    unread.write_frame(&request(Ask::Describe, 2, 5));
     until("it is answered", || served.handled().len() == 2);
-    drop(client);
+    drop((client, unread));
     until("it is gone", || served.connections() == 0);
     assert_eq!(*served.script.unsent.lock(), [2]);
 }

@@ -62,10 +62,6 @@ impl ClusterHistory {
         self.topics.entry(id).or_default().is_deletion_sent = true;
     }
 
-    pub(crate) fn is_deletion_sent(&self, id: Uuid) -> bool {
-        self.topics.get(&id).is_some_and(|it| it.is_deletion_sent)
-    }
-
     pub(crate) fn on_deleted(&mut self, id: Uuid, answer: Answer) {
         self.topics.entry(id).or_default().deleted = Some(answer);
     }

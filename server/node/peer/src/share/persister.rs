@@ -77,6 +77,7 @@ impl SharePersister {
     }
 
     async fn ask_until_answered(&self, key: &SharePartitionKey, operation: &Operation) -> Outcome {
+        let needs_state = matches!(operation, Operation::Read { .. } | Operation::Write(_));
         let mut last = None;
         let attempts = async {
             let mut backoff = FIRST_BACKOFF;
@@ -84,6 +85,12 @@ impl SharePersister {
                 let broker = coordinator_of(&self.metadata.peek(), key);
                 let failed = match self.ask(broker, key, operation).await {
                     Ok(state) => return Some(Ok(state)),
+                    // A coordinator calls a state that went with its topic "uninitialized", and this broker may not know
+                    // of the deletion yet. A summary tells whether the coordinator still has the topic.
+                    Err(failed) if failed.error == ResponseError::InvalidRequest && needs_state => {
+                        let summary = Box::pin(self.ask(broker, key, &Operation::Summary)).await;
+                        summary.err().unwrap_or(failed)
+                    }
                     Err(failed) => failed,
                 };
                 if !self.coordinator.has_partition(key) {

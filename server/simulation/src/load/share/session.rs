@@ -461,7 +461,7 @@ fn batches(offsets: &BTreeMap<i64, (DeliveryId, Acknowledge)>) -> Vec<Acknowledg
         .collect()
 }
 
-/// A share partition whose state is deleted with its topic, or lost, has no better error.
+/// A share partition whose state is lost has no better error.
 fn is_without_state(
     group: &ShareGroup,
     partition: &Partition,
@@ -469,10 +469,5 @@ fn is_without_state(
     by: LeaderAnswer,
 ) -> bool {
     matches!(failure, Failure::Error(UnknownServerError))
-        && (group
-            .context
-            .cluster
-            .lock()
-            .is_deletion_sent(partition.topic_id)
-            || group.may_lack_state(partition, by.answer.asked_ms))
+        && group.may_lack_state(partition, by.answer.asked_ms)
 }

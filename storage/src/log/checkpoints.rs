@@ -81,6 +81,12 @@ impl Log {
         checkpoint.set(&self.topic_partition, self.recovery_point())
     }
 
+    /// The log's entry in the checkpoint of the log starts; `None` if the name of its first segment on disk says the same.
+    pub(crate) fn log_start_for_checkpoint(&self) -> Option<i64> {
+        (self.has_start_inside_segment() || self.has_unsynced_deletion.load(Ordering::SeqCst))
+            .then(|| self.log_start_offset())
+    }
+
     /// Writes the current log start offset to its checkpoint.
     pub(super) fn checkpoint_log_start_offset(&self) -> Result<(), StorageError> {
         let checkpoint = &self.location().log_dir.log_start_offsets;

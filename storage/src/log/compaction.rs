@@ -34,6 +34,7 @@ use super::Log;
 use super::aborts::AbortWindow;
 use super::compaction_check::CompactionCheck;
 use super::compaction_types::{CompactionError, DirtyRange};
+use super::retriable_batches::RetriableBatches;
 use super::swap::groups;
 use super::throttle::Throttle;
 use crate::errors::{ReadError, StorageError};
@@ -202,6 +203,7 @@ impl Log {
             transactions: TransactionFilter::default(),
             aborts: AbortWindow::new(&segments),
             map,
+            retriable: self.retriable_batches()?,
             throttle,
         };
         let before = self.size_in_bytes();
@@ -323,6 +325,7 @@ struct Pass<'a> {
     transactions: TransactionFilter,
     aborts: AbortWindow<'a>,
     map: OffsetMap,
+    retriable: RetriableBatches,
     throttle: &'a Throttle,
 }
 
@@ -373,6 +376,9 @@ impl Pass<'_> {
                 verify_crc(bytes).map_err(|error| error.to_string())?;
                 let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
                     .and_then(|compacted| match compacted {
+                        CompactedBatch::Dropped if self.retriable.contains(header) => {
+                            emptied(header, true)
+                        }
                         // The last batch of the pass stays as an empty one: if no batch follows, nothing else would
                         // take followers and consumers to the end of the log.
                         CompactedBatch::Dropped => {

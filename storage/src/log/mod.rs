@@ -60,6 +60,7 @@ mod recovery;
 mod recovery_mark;
 mod relocate;
 mod retention;
+mod retriable_batches;
 mod roll;
 mod roll_clock;
 mod status;
@@ -189,6 +190,8 @@ pub struct Log {
     has_mark: AtomicBool,
     /// Whether `leader-epoch-checkpoint` could not be written when the log start moved. Each sweep tries again.
     owes_epochs: AtomicBool,
+    /// Whether a power cut could bring back segments that were deleted from the start of the log.
+    has_unsynced_deletion: AtomicBool,
     /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
     /// The files in which truncations have kept the removed batches; see [`truncated`].

@@ -444,6 +444,7 @@ impl OpenLog {
             appended_bytes: AtomicU64::new(0),
             has_mark: AtomicBool::new(mark.is_some()),
             owes_epochs: AtomicBool::new(false),
+            has_unsynced_deletion: AtomicBool::new(false),
             holes: RwLock::default(),
             truncated: Mutex::new(listing.truncated.clone()),
             rewriting: Mutex::new(rewrites),

@@ -90,9 +90,8 @@ impl Log {
         Ok(start)
     }
 
-    /// Raises the log start offset to `offset` in memory, as a follower does after its leader. The next periodic
-    /// checkpoint stores it; after a crash before that, the leader sends it again. An `offset` below the current start
-    /// changes nothing.
+    /// Raises the log start offset to `offset` in memory, as a follower does after its leader. The next
+    /// checkpoint stores it. An `offset` below the current start changes nothing.
     ///
     /// # Errors
     /// [`StorageError::OffsetOutOfRange`] above the high watermark.
@@ -208,6 +207,7 @@ impl Log {
             new_start <= high_watermark,
             "retention deletes records that are not committed"
         );
+        let had_failed = self.has_unsynced_deletion.swap(true, Ordering::SeqCst);
         self.log_start_offset.fetch_max(new_start, Ordering::AcqRel);
         self.segments
             .store(Arc::new(SegmentList::new(kept.to_vec())));
@@ -223,7 +223,8 @@ impl Log {
             topic_partition = %self.topic_partition, segments = count, log_start_offset = new_start,
             "deleted segments"
         );
-        if let Err(error) = self.discard(gone, delay_ms) {
+        let discarded = self.discard(gone, delay_ms);
+        if let Err(error) = &discarded {
             // The later segments stay on disk too, so the next start finds a log without a hole, and deletes them
             // again.
             tracing::error!(topic_partition = %self.topic_partition, %error, "cannot remove a segment");
@@ -232,6 +233,8 @@ impl Log {
         self.remove_snapshots(|offset| offset < new_start);
         // The deletion must be durable, since only the first segment's name records this log start offset.
         self.sync_dir()?;
+        self.has_unsynced_deletion
+            .store(had_failed || discarded.is_err(), Ordering::SeqCst);
         // Only now: until here a power cut could bring back segments that were never flushed.
         self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
         Ok(count)

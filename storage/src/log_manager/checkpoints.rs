@@ -14,7 +14,7 @@ type OffsetOf = fn(&Log) -> Option<i64>;
 
 const RECOVERY_POINT: OffsetOf = |log| Some(log.for_checkpoint(log.recovery_point()));
 const HIGH_WATERMARK: OffsetOf = |log| Some(log.for_checkpoint(log.high_watermark()));
-const LOG_START: OffsetOf = |log| (log.has_start_inside_segment()).then(|| log.log_start_offset());
+const LOG_START: OffsetOf = Log::log_start_for_checkpoint;
 
 impl LogManager {
     /// Writes recovery points, high watermarks and log starts.

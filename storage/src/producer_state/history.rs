@@ -28,7 +28,7 @@ pub struct HistoryScan {
 
 impl HistoryScan {
     /// A search for the batches before the oldest one that `entry` knows; `None` if it knows none.
-    pub(super) fn new(producer_id: i64, entry: &ProducerStateEntry) -> Option<Self> {
+    pub(crate) fn new(producer_id: i64, entry: &ProducerStateEntry) -> Option<Self> {
         debug_assert!(
             !entry.is_history_complete(),
             "a complete history is searched for"
@@ -92,6 +92,18 @@ impl HistoryScan {
     /// Whether older segments cannot add anything.
     pub fn is_done(&self) -> bool {
         self.epoch_began || self.found.len() >= self.wanted
+    }
+
+    /// The first offset of the oldest batch that was found.
+    pub(crate) fn oldest_offset(&self) -> Option<i64> {
+        self.found.front().map(BatchMetadata::first_offset)
+    }
+
+    /// Whether `entry`, which may have changed since the search began, lacks the batches that it looks for.
+    pub(crate) fn completes(&self, entry: &ProducerStateEntry) -> bool {
+        let oldest = entry.batches().first().map(BatchMetadata::first_offset);
+        !entry.is_history_complete()
+            && (entry.producer_epoch, oldest) == (self.producer_epoch, Some(self.before_offset))
     }
 
     /// The batches that were found, oldest first.

@@ -257,7 +257,7 @@ impl Producer {
         match outcome {
             Ok(_) => drop(queue.pending.pop_front()),
             Err(Failure::Error(ResponseError::OutOfOrderSequenceNumber)) => {
-                // Of the batches that are no longer in the log, only a producer's last is recognised as a retry.
+                // Of the batches below the log start, only a producer's last is recognised as a retry.
                 // The history judges a deletion by the batch before, which the first of an epoch does not have.
                 let exposure = &self.client.context.exposure;
                 let log_start =
@@ -265,8 +265,8 @@ impl Producer {
                 let answer = answer.in_epoch(partition.leader_epoch);
                 self.client.context.judge(partition, |history, lost| {
                     let is_first_again = queue.is_retried && sequence.number == 0;
-                    let may_be_gone = partition.topic.cleanup.is_compacted()
-                        || (is_first_again && history.may_lie_below(sequence, log_start, lost));
+                    let may_be_gone =
+                        is_first_again && history.may_lie_below(sequence, log_start, lost);
                     if queue.pending.len() > 1 && may_be_gone {
                         Ok(())
                     } else {

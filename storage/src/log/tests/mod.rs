@@ -20,6 +20,7 @@ mod read_errors;
 mod recovery_marks;
 mod reserved_space;
 mod retention;
+mod retries;
 mod shortening;
 mod slow_disk;
 mod synced_names;

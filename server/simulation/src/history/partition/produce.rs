@@ -132,10 +132,10 @@ impl PartitionHistory {
         let led_later = before
             .read
             .is_some_and(|(_, epoch)| answer.leader_epoch >= Some(epoch));
-        // A replica that copied a cleaned log knows only the batches that were left.
+        // A replica that began at the log start knows no batch below it.
         ensure!(
             !(self.must_know(answer, before, lost) || led_later && !lost(0))
-                || self.may_be_removed(before, answer, lost),
+                || self.may_be_deleted(before.offset, answer, lost),
             "no false sequence error",
             "{answer} said OUT_OF_ORDER_SEQUENCE to the batch after {before}, {:?}",
             self.sent[&before.record.id].sequence

@@ -1,0 +1,41 @@
+//! Retries of batches whose records compaction has removed.
+
+use super::compaction::{compacted, keyed, pass};
+use super::*;
+
+fn numbered(sequence: i32) -> Bytes {
+    let mut builder = RecordBatchBuilder::new().producer(7, 0, sequence);
+    builder.append(NOW_MS, Some(&[1]), Some(b"overwritten"));
+    builder.build().expect("a batch")
+}
+
+#[test]
+fn the_last_five_batches_are_recognised_after_compaction_and_a_restart() {
+    for restarts_first in [false, true] {
+        let fixture = Fixture::new(compacted());
+        let restart = |log: Log| {
+            log.close().expect("closed");
+            drop(log);
+            fixture.open()
+        };
+        let mut log = fixture.open();
+        for batch in (0..8)
+            .map(numbered)
+            .chain((0..30).map(|_| keyed(&[(1, Some(0))])))
+        {
+            append(&log, &batch).expect("appended");
+        }
+        if restarts_first {
+            log = restart(log);
+        }
+        assert!(pass(&log, NOW_MS));
+        let log = restart(log);
+        let first = log.read(0, 1, i64::MAX, true).expect("readable").records;
+        let first = crate::record_batch::BatchHeader::parse(&first).expect("a header");
+        assert_eq!((first.base_offset, first.records_count), (3, 0));
+        for sequence in 3..8 {
+            let original = append(&log, &numbered(sequence)).expect("a duplicate");
+            assert_eq!(original.last_offset, i64::from(sequence));
+        }
+    }
+}

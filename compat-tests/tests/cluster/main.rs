@@ -10,6 +10,7 @@ mod compaction;
 mod controller_quorum;
 mod controller_requests;
 mod dead_letters;
+mod deleted_records;
 mod disks;
 mod elections;
 mod failure_scripts;

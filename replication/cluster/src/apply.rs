@@ -293,6 +293,7 @@ impl ClusterImage {
         if self.configs.remove_mut(&resource) {
             delta.changed_configs.insert(resource);
         }
+        self.forget_deletions(id, delta);
         delta.merge(ClusterDelta {
             deleted_topics: vec![topic],
             ..ClusterDelta::default()

@@ -54,6 +54,8 @@ pub mod create_partitions;
 pub mod create_topics;
 pub mod delegation_tokens;
 pub mod delete_topics;
+#[doc(hidden)]
+pub mod deletions;
 pub mod delta;
 pub mod directories;
 pub mod elect_leaders;

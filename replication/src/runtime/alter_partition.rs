@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 
 use super::BoxFuture;
 use super::outage::Outage;
+use crate::cluster::deletions::Deletion;
 use crate::log_at;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::IsrProposal;
@@ -57,6 +58,16 @@ pub trait AlterPartitionChannel: Send + Sync + fmt::Debug {
         &self,
         partitions: Vec<AlterPartition>,
     ) -> BoxFuture<'_, Result<Vec<AlteredPartitionResponse>, AlterPartitionChannelError>>;
+
+    /// Asks the controller to record deletions that a replica has missed. Returns for each whether it
+    /// was accepted; `None` if the controller does not record deletions.
+    #[doc(hidden)]
+    fn record_deletions(
+        &self,
+        _deletions: Vec<(Key, Deletion)>,
+    ) -> BoxFuture<'_, Result<Option<Vec<bool>>, AlterPartitionChannelError>> {
+        Box::pin(async { Ok(None) })
+    }
 }
 
 type Key = (TopicId, i32);

@@ -11,6 +11,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::alter_partition::AlterPartitionQueue;
+use super::deletion_queue::DeletionQueue;
 use super::flush_queues::FlushQueues;
 use super::metrics::ReplicationMetrics;
 use super::settings::ReplicaSettings;
@@ -30,6 +31,7 @@ pub struct ReplicaContext {
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
     started: Instant,
     proposals: AlterPartitionQueue,
+    pub(super) deletions: DeletionQueue,
     flushes: Arc<FlushQueues>,
     metrics: ReplicationMetrics,
     pub(super) traffic: TrafficByTopic,
@@ -54,6 +56,7 @@ impl ReplicaContext {
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
             proposals: AlterPartitionQueue::default(),
+            deletions: DeletionQueue::default(),
             flushes: Arc::default(),
             metrics: ReplicationMetrics::default(),
             traffic: TrafficByTopic::default(),

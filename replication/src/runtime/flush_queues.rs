@@ -1,5 +1,5 @@
 //! The queues and threads that flush partitions for `flush.messages`. `partition::flush` says when a
-//! partition is queued, and what its turn does.
+//! partition is queued, and what its turn does. Followers store their log starts through them too.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};

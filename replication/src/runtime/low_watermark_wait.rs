@@ -33,8 +33,8 @@ impl LowWatermarkWait {
         }
     }
 
-    /// Completes with the low watermark once it has reached the required offset. The caller sets
-    /// the time limit.
+    /// Completes with the low watermark once it has reached the required offset, and the metadata
+    /// has the deletion if an offline replica has missed it. The caller sets the time limit.
     ///
     /// # Errors
     /// When this broker has lost the leadership. Its own records are deleted nevertheless.
@@ -42,6 +42,9 @@ impl LowWatermarkWait {
         loop {
             let low_watermark = self.partition.low_watermark()?;
             if low_watermark >= self.required_offset {
+                self.partition
+                    .record_missed_deletion(self.required_offset)
+                    .await?;
                 return Ok(low_watermark);
             }
             self.notify.notified().await;

@@ -42,6 +42,7 @@ use std::pin::Pin;
 pub mod alter_partition;
 pub mod commit_wait;
 pub mod context;
+mod deletion_queue;
 pub mod error;
 pub mod fetcher;
 mod flush_queues;
@@ -54,6 +55,7 @@ pub mod partition;
 pub mod read;
 pub mod replica_manager;
 pub mod settings;
+mod stored_log_start;
 pub mod throttle;
 pub mod topic_settings;
 #[doc(hidden)]

@@ -81,8 +81,8 @@ impl PartitionRead {
 pub struct DeletedRecords {
     /// No live replica has records before this offset.
     pub low_watermark: i64,
-    /// Set while other live replicas still have the records. It completes when they have deleted
-    /// them.
+    /// Set while other replicas still have the records. It completes when the live ones have
+    /// deleted them, and the metadata has the deletion for the rest.
     pub wait: Option<LowWatermarkWait>,
 }
 
@@ -110,7 +110,10 @@ impl Partition {
         request: PartitionReadRequest,
         client_rack: &str,
     ) -> Result<PartitionRead, PartitionError> {
-        let _view = self.check_readable(request.current_leader_epoch, request.leader_only)?;
+        let view = self.check_readable(request.current_leader_epoch, request.leader_only)?;
+        if !view.is_leader() && !self.may_followers_serve() {
+            self.check_leader(request.current_leader_epoch)?;
+        }
         if !request.leader_only
             && let Some(replica) = self.preferred_read_replica(client_rack, request.fetch_offset)
         {
@@ -365,8 +368,8 @@ impl Partition {
         let _call = self.log().begin_call();
         self.log().increment_log_start_offset(target)?;
         let low_watermark = self.low_watermark()?;
-        let wait =
-            (low_watermark < target).then(|| LowWatermarkWait::new(Arc::clone(self), target));
+        let is_missed = low_watermark < target || self.missed_deletion(target)?.is_some();
+        let wait = is_missed.then(|| LowWatermarkWait::new(Arc::clone(self), target));
         Ok(DeletedRecords {
             low_watermark,
             wait,

@@ -485,7 +485,7 @@ impl LeaderState {
     }
 
     /// Proposes to add `candidate` to the ISR if no change is pending, it has everything that may
-    /// be committed, and its broker is eligible.
+    /// be committed and nothing that is deleted, and its broker is eligible.
     ///
     /// Reaching the high watermark is not enough, because a new leader's may be behind what its
     /// predecessor committed. The candidate must also have reached the start of this leader epoch.
@@ -501,6 +501,10 @@ impl LeaderState {
         let progress = self.follower(candidate)?;
         let has_all = progress.log_end_offset >= log.high_watermark
             && progress.log_end_offset >= self.epoch_start_offset;
+        // A follower that names no log start sends -1.
+        if (0..log.log_start_offset).contains(&progress.log_start_offset) {
+            return None;
+        }
         if !has_all || !self.is_isr_eligible(candidate, progress, moment) {
             return None;
         }

@@ -16,6 +16,7 @@ pub mod alter_partition;
 pub mod commit;
 #[doc(hidden)]
 pub mod conditional;
+pub(crate) mod deletions;
 pub(crate) mod epoch_gaps;
 #[cfg(test)]
 mod epochs;

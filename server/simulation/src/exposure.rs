@@ -68,6 +68,8 @@ struct State {
     log_ends: BTreeMap<(TopicId, i32), i64>,
     /// The highest offset that DeleteRecords has named.
     deletions: BTreeMap<(TopicId, i32), i64>,
+    /// When an older copy of some broker's logs was last restored.
+    restored_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -137,6 +139,14 @@ impl Exposure {
     /// A fault may destroy records of the node from now on. Which it does destroy is read from the files.
     pub(crate) fn on_loss(&self, node: i32, loss: Loss) {
         self.node(node, |node| node.loss = node.loss.max(Some(loss)));
+    }
+
+    pub(crate) fn on_restored(&self) {
+        self.0.lock().restored_ms = Some(now_ms());
+    }
+
+    pub(crate) fn restored_ms(&self) -> Option<u64> {
+        self.0.lock().restored_ms
     }
 
     /// The worst that has happened to the node's data since the cluster was last whole.

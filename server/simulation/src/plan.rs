@@ -137,6 +137,10 @@ impl Plan {
         self.seed % 7 < 2
     }
 
+    pub(crate) fn has_deletion_act(&self) -> bool {
+        self.seed % 4 == 1 && !self.grows
+    }
+
     pub(crate) fn has_tight_fetches(&self) -> bool {
         has_tight_fetches(self.seed)
     }

@@ -11,6 +11,7 @@ mod cordon;
 mod create_partitions;
 mod create_topics;
 mod delete_topics;
+mod deletions;
 mod directories;
 mod elections;
 mod feature_migration;

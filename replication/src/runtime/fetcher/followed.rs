@@ -67,7 +67,7 @@ struct Inner {
     back_offs: BTreeSet<(i64, Key)>,
     /// The limits of the last fetch.
     limits: Limits,
-    /// Whether a slow step, or the flush after one, has ended since the last fetch.
+    /// Whether a slow step, the flush after one, or the storing of a log start has ended since the last fetch.
     has_returned: bool,
     has_ended: bool,
 }
@@ -82,6 +82,8 @@ struct Entry {
     is_joining: bool,
     /// See [`Wanted::rank`].
     rank: u64,
+    /// The log start offset when the last fetch was built.
+    log_start_offset: i64,
 }
 
 impl FollowedPartitions {
@@ -205,6 +207,12 @@ impl FollowedPartitions {
             let is_joining = inner.change(followed, |entry| entry.is_joining);
             // After a slow step, the partition may have waited for the flush that has now woken it.
             inner.has_returned |= is_joining == Some(true);
+            // A DeleteRecords may be waiting for the log start that has now been stored.
+            let stored = followed.partition.stored_log_start.get();
+            let is_news = inner
+                .entry(followed)
+                .is_some_and(|it| it.state.is_some() && it.log_start_offset < stored);
+            inner.has_returned |= is_news;
             is_joining
         };
         self.changed.notify_one();
@@ -305,6 +313,7 @@ impl Inner {
             is_in_slow_step: false,
             is_joining: true,
             rank: self.last_rank,
+            log_start_offset: 0,
         };
         self.remove(&key);
         self.entries.insert(key, entry);
@@ -376,6 +385,7 @@ impl Inner {
         if !is_flushed && partition.flush_error().is_none() {
             partition.flush_soon();
         }
+        entry.log_start_offset = partition.log_start_to_report();
         let is_ready = is_flushed && state.is_ready(now_ms) && !entry.is_in_slow_step;
         let is_held_back = || {
             is_throttled
@@ -386,7 +396,7 @@ impl Inner {
             partition: FetchPartition {
                 partition: topic_id_partition(partition),
                 position: state.position(),
-                log_start_offset: log.log_start_offset(),
+                log_start_offset: entry.log_start_offset,
                 high_watermark: log.high_watermark(),
                 max_bytes: self.limits.max_bytes,
             },

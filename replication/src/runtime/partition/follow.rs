@@ -199,7 +199,7 @@ impl Partition {
             let _call = self.log.begin_call();
             let follow_log_start = || {
                 follower_log_start_offset(leader_log_start_offset, self.offsets())
-                    .map(|offset| self.log.follow_log_start_offset(offset))
+                    .map(|offset| self.stored_log_start.raise(offset))
                     .transpose()
             };
             // The log start moves before the append as well as after it: after an unclean election,

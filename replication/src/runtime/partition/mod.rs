@@ -23,6 +23,7 @@ mod follow;
 mod idle;
 mod idle_follower;
 mod lead;
+mod log_start;
 mod preferred_replica;
 pub(super) mod role;
 pub(super) mod view;

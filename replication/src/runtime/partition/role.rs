@@ -14,6 +14,7 @@ use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
 use crate::runtime::flush_queues::Flushing;
 use crate::runtime::offset_watch::OffsetWatch;
+use crate::runtime::stored_log_start::StoredLogStart;
 use crate::runtime::topic_settings::TopicSettings;
 use crate::runtime::traffic::TopicTraffic;
 use crate::state::conditional::Turns;
@@ -40,6 +41,7 @@ pub struct Partition {
     /// Wakes the requests that wait for a flush of this replica, and its fetcher.
     pub(in crate::runtime) flush_watch: Arc<OffsetWatch>,
     pub(super) flushing: Mutex<Flushing>,
+    pub(in crate::runtime) stored_log_start: Arc<StoredLogStart>,
     /// The followers whose fetch sessions skip this partition, or last did.
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
     /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
@@ -112,7 +114,9 @@ impl Partition {
             leadership: leadership.clone(),
             role: RoleView::None,
         };
+        let flush_watch = Arc::default();
         let partition = Self {
+            stored_log_start: StoredLogStart::new(Arc::clone(&log), Arc::clone(&flush_watch)),
             topic_partition,
             topic_id,
             traffic: context.traffic.of(topic_id),
@@ -127,7 +131,7 @@ impl Partition {
             high_watermark_watch: Arc::default(),
             log_end_watch: Arc::default(),
             low_watermark_watch: Arc::default(),
-            flush_watch: Arc::default(),
+            flush_watch,
             flushing: Mutex::default(),
             idle_followers: Mutex::default(),
             role_waiters: tokio::sync::Mutex::default(),
@@ -248,6 +252,7 @@ impl Partition {
         role: &mut Role,
         next: Leadership,
     ) -> Result<(FetcherChange, DeferredEffects), PartitionError> {
+        self.apply_recorded_deletions(next.leader == Some(self.context.local_broker()));
         let offsets = self.offsets();
         let was_leader = role.replica.as_leader().is_some();
         let change = self

@@ -57,6 +57,7 @@ use super::fetcher::ReplicaFetcherManager;
 use super::partition::{Leadership, Partition};
 pub use super::topic_settings::LogDefaults;
 use super::topic_settings::{TopicSettings, warn_of_unusable};
+use crate::cluster::deletions::newly_recorded;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::image::{ClusterImage, ResourceType};
 use crate::cluster::log_ends::LogEndReport;
@@ -138,7 +139,14 @@ impl ReplicaManager {
         deadline: Option<Instant>,
     ) {
         let _changes = self.changes.lock();
+        let with_deletions = newly_recorded(&self.context.image(), image);
         self.context.set_image(Arc::clone(image));
+        for (id, index) in with_deletions {
+            let topic = self.hosted.load().by_id.get(&id).cloned();
+            if let Some(partition) = topic.as_ref().and_then(|topic| topic.hosted(index)) {
+                partition.on_deletion_recorded();
+            }
+        }
         let deleted = delta
             .deleted_topics
             .iter()

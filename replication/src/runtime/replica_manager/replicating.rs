@@ -37,8 +37,13 @@ impl ReplicaManager {
         if self.fetchers.set(fetchers).is_err() {
             return;
         }
-        let context = Arc::clone(&self.context);
         let mut tasks = self.tasks.lock();
+        let (context, controller) = (Arc::clone(&self.context), Arc::clone(&peers.controller));
+        tasks.spawn_on(
+            task::boxed(async move { context.deletions.run(controller).await }),
+            runtime,
+        );
+        let context = Arc::clone(&self.context);
         tasks.spawn_on(
             task::boxed(async move { context.proposals().run(peers.controller).await }),
             runtime,

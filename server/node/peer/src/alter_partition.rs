@@ -1,6 +1,9 @@
 //! Asking the active controller for other in-sync replicas (KIP-497).
 
 use highwater_controller::ControllerHandle;
+use highwater_replication::cluster::deletions::{
+    DELETIONS_TAG, Deletion, PartitionKey, encode_deletions,
+};
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::alter_partition::{
     AlterPartition, AlterPartitionChannel, AlterPartitionChannelError, AlteredPartitionResponse,
@@ -48,6 +51,25 @@ impl AlterPartitionChannel for PeerAlterPartition {
                 Ok(response) => altered(response),
                 Err(error) => Err(AlterPartitionChannelError(error.to_string())),
             }
+        })
+    }
+
+    fn record_deletions(
+        &self,
+        deletions: Vec<(PartitionKey, Deletion)>,
+    ) -> BoxFuture<'_, Result<Option<Vec<bool>>, AlterPartitionChannelError>> {
+        Box::pin(async move {
+            let (broker, epoch) = (self.controller.broker_id(), self.controller.broker_epoch());
+            let request = request(broker, epoch, Vec::new())
+                .with_unknown_tagged_field(DELETIONS_TAG, encode_deletions(&deletions).into());
+            let response = self.channel.call(&request).await;
+            let response =
+                response.map_err(|error| AlterPartitionChannelError(error.to_string()))?;
+            if response.error_code != 0 {
+                return Err(AlterPartitionChannelError(error_text(response.error_code)));
+            }
+            let verdicts = response.unknown_tagged_fields.get(&DELETIONS_TAG);
+            Ok(verdicts.map(|bytes| bytes.iter().map(|byte| *byte == 1).collect()))
         })
     }
 }

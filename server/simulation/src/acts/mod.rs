@@ -2,6 +2,7 @@
 //! metadata back, and so have checks of their own.
 
 pub(crate) mod clone;
+pub(crate) mod deleted_records;
 pub(crate) mod everyday;
 pub(crate) mod fairness;
 pub(crate) mod few_descriptors;

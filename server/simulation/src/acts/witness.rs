@@ -3,15 +3,21 @@
 use std::fmt::Display;
 
 use bytes::Bytes;
+use highwater_storage::TopicId;
 use highwater_storage::record_batch::{Batches, RecordBatchBuilder};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
+use kafka_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
 };
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    BrokerId, CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest, TopicName,
+    BrokerId, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest,
+    ProduceRequest, TopicName,
 };
 use kafka_protocol::protocol::Request;
 use uuid::Uuid;
@@ -109,6 +115,49 @@ impl<'a> Witness<'a> {
             story::fail(
                 "acknowledged records stay",
                 format_args!("{NAME}: the record at offset {offset} is gone"),
+            );
+        }
+    }
+
+    pub(super) fn leader(&self) -> Option<i32> {
+        Some(self.cluster.observer.image()?.partition(NAME, 0)?.leader?.0)
+    }
+
+    /// Returns once the deletion of the records below `offset` is acknowledged.
+    pub(super) fn delete_records(&self, offset: i64) {
+        let exposure = &self.cluster.exposure;
+        exposure.on_deletion_sent(TopicId(self.topic_id), 0, offset);
+        let topic = DeleteRecordsTopic::default()
+            .with_name(TopicName(NAME.into()))
+            .with_partitions(vec![DeleteRecordsPartition::default().with_offset(offset)]);
+        let request = DeleteRecordsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(TIMEOUT_MS);
+        self.ask("records are deleted", &request, |response| {
+            (response.topics.first()?.partitions.first()?.error_code == 0).then_some(())
+        });
+    }
+
+    /// Fails the seed if a consumer gets the record before `offset` from `broker`, the only replica that runs.
+    pub(super) fn check_deleted(&self, broker: i32, offset: i64) {
+        let partition = FetchPartition::default()
+            .with_fetch_offset(offset - 1)
+            .with_partition_max_bytes(i32::MAX);
+        let topic = FetchTopic::default()
+            .with_topic_id(self.topic_id)
+            .with_partitions(vec![partition]);
+        let request = FetchRequest::default().with_topics(vec![topic]);
+        let records = self.ask("a replica answers a consumer", &request, |response| {
+            let partition = response.responses.first()?.partitions.first()?;
+            let answers = [0, ResponseError::OffsetOutOfRange.code()];
+            answers
+                .contains(&partition.error_code)
+                .then(|| partition.records.clone().unwrap_or_default())
+        });
+        if !records.is_empty() {
+            story::fail(
+                "deleted records stay deleted",
+                format_args!("{NAME}: broker {broker} serves records below offset {offset}"),
             );
         }
     }

@@ -234,6 +234,9 @@ pub(super) fn swap(
         stage.damage(node.plan, Loss::Synced);
     }
     stop_or_kill(node, rng);
+    if backup.is_some() && path != METADATA_LOG {
+        stage.cluster.exposure.on_restored();
+    }
     match backup {
         Some(backup) => node.disk.restore(backup, path),
         None => node.disk.empty(path),

@@ -109,7 +109,10 @@ impl Context {
         let lost = |since_ms| self.may_have_lost(partition, since_ms);
         enforce(
             partition,
-            self.history(partition, |history| check(history, &lost)),
+            self.history(partition, |history| {
+                history.on_restored(self.exposure.restored_ms());
+                check(history, &lost)
+            }),
         );
     }
 

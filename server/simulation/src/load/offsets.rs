@@ -167,9 +167,15 @@ async fn delete_records(client: &mut Client, partition: &Partition) {
         &outcome,
     );
     match outcome {
-        Ok(answer) => client
-            .context
-            .history(partition, |history| history.on_deleted(offset, answer)),
+        Ok(mut answer) => {
+            // The request names no epoch. The one that the broker has now is at least that of the deletion.
+            let (context, topic) = (&client.context, TopicId(partition.topic_id));
+            answer.leader_epoch =
+                context
+                    .exposure
+                    .leader_epoch(answer.broker, topic, partition.index);
+            context.history(partition, |history| history.on_deleted(offset, answer));
+        }
         // A new leader's high watermark may be behind.
         Err(Failure::Error(ResponseError::OffsetOutOfRange)) => {}
         Err(failure) => expect_retriable(&failure, format_args!("delete records of {partition}")),

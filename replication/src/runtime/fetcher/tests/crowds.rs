@@ -278,6 +278,9 @@ async fn a_log_start_that_moves_without_the_fetcher_is_told() {
     let partition = &crowd.partitions[1];
     let moved = partition.log().increment_log_start_offset(2);
     assert_eq!(moved.expect("below the high watermark"), 2);
+    // The parked fetch ends early once the offset is stored.
+    assert_eq!(crowd.answer([]).await, (vec![], vec![]));
+    soon(crowd.leader.hurried.notified()).await;
     assert_eq!(crowd.answer([]).await, (vec![1], vec![]));
 }
 

@@ -80,16 +80,22 @@ impl PartitionHistory {
         Ok(())
     }
 
-    /// DeleteRecords waits only for live replicas. All that can be elected have heard of it once the
-    /// same leader has committed another write. As in Kafka, a follower that crashes before its next
-    /// checkpoint forgets it; what a restart must keep is judged inside the nodes.
+    /// An older copy of some broker's logs was last restored at this time.
+    pub(crate) fn on_restored(&mut self, at_ms: Option<u64>) {
+        self.restored_ms = at_ms;
+    }
+
+    /// Only a leader that was deposed before the deletion, and has run since, may not know of it. A restored copy has
+    /// an older log start, and may win an unclean recovery with it.
     fn must_know_deletion(&self, answer: &Answer, deleted: &Answer) -> bool {
-        let next_write = self.freshness.writes_after(deleted).next();
-        let has_heard = (answer.broker == deleted.broker && answer.is_after(deleted))
-            || next_write.is_some_and(|write| {
-                write.broker == deleted.broker && self.freshness.must_know(answer, write)
-            });
-        has_heard && answer.started_ms < deleted.asked_ms
+        if self.restored_ms >= Some(deleted.asked_ms) {
+            let is_same_run =
+                answer.broker == deleted.broker && answer.started_ms < deleted.asked_ms;
+            return is_same_run && answer.is_after(deleted);
+        }
+        let has_restarted =
+            (deleted.answered_ms + 1..=answer.asked_ms).contains(&answer.started_ms);
+        has_restarted || self.freshness.must_know(answer, deleted)
     }
 
     /// The high watermark of a fetch, which may be behind that of the previous leader.

@@ -130,6 +130,7 @@ pub(crate) struct PartitionHistory {
     pub(super) deletion_sent: i64,
     /// The latest acknowledged DeleteRecords.
     pub(super) deleted: Option<(i64, Answer)>,
+    pub(super) restored_ms: Option<u64>,
     /// The removal of records below this offset has been judged.
     pub(super) judged_log_start: i64,
     /// The highest log start in each leader epoch.

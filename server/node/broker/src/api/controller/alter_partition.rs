@@ -1,4 +1,4 @@
-//! AlterPartition (KIP-497): a leader asks for another ISR.
+//! AlterPartition (KIP-497): a leader asks for another ISR, or to record deletions that a replica has missed.
 
 use highwater_controller::replication_defaults;
 use highwater_error_code::ErrorCode;
@@ -7,7 +7,11 @@ use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::alter_partition::{
     IsrProposal, IsrProposalResult, alter_partition,
 };
+use highwater_replication::cluster::deletions::{
+    DELETIONS_TAG, decode_deletions, record_deletions,
+};
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_request::PartitionData as Proposed;
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
@@ -33,9 +37,15 @@ pub(super) async fn handle(
         proposals.map(|partition| proposal(topic.topic_id, partition))
     }));
     let sound = Vec::from_iter(proposals.iter().flatten().cloned());
+    let field = request.unknown_tagged_fields.get(&DELETIONS_TAG);
+    let deletions = decode_deletions(field.map_or(&[][..], |bytes| bytes))
+        .map_err(|_| ResponseError::InvalidRequest)?;
     let defaults = replication_defaults(&part.config.current());
     let submitted = commit(&part.controller, move |image| {
-        alter_partition(image, &defaults, sender, sender_epoch, &sound)
+        let (changes, results) = alter_partition(image, &defaults, sender, sender_epoch, &sound)?;
+        let (mut records, accepted) = record_deletions(image, sender, &deletions);
+        records.extend(changes);
+        Ok((records, (results, accepted)))
     });
     let decided = submitted.await.map_err(|error| {
         let refusal = refuse(part, error, "in-sync replicas", sender);
@@ -48,7 +58,8 @@ pub(super) async fn handle(
         );
         refusal
     });
-    let mut decided = decided?.into_iter();
+    let (decided, accepted) = decided?;
+    let mut decided = decided.into_iter();
     let no_result = || Err(ClusterError::UnknownServerError("no result".to_owned()));
     let mut results = proposals
         .into_iter()
@@ -67,7 +78,14 @@ pub(super) async fn handle(
             .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
-    Ok(AlterPartitionResponse::default().with_topics(topics.collect()))
+    let mut response = AlterPartitionResponse::default().with_topics(topics.collect());
+    if field.is_some() {
+        let verdicts = accepted.into_iter().map(u8::from).collect();
+        response
+            .unknown_tagged_fields
+            .insert(DELETIONS_TAG, verdicts);
+    }
+    Ok(response)
 }
 
 refused_with!(error_code: AlterPartitionRequest);

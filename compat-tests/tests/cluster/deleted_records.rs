@@ -1,0 +1,63 @@
+//! Records whose DeleteRecords was acknowledged stay deleted, whichever replica is elected.
+
+use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
+use compat_tests::raw::{code, topic_name};
+use kafka_protocol::messages::DeleteRecordsRequest;
+use kafka_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
+};
+
+use crate::support::{fetch, offset_at, produce_all};
+
+const TOPIC: &str = "purged";
+const EARLIEST: i64 = -2;
+
+/// Kills broker `from`, starts the stopped broker `to`, and returns the log start with which that leads.
+fn fail_over(cluster: &mut Cluster, from: i32, to: i32) -> i64 {
+    cluster.kill(from).unwrap();
+    cluster.start_again(to).unwrap();
+    cluster.wait_for_leader_and_isr(TOPIC, 0, to, &[to]);
+    let mut connection = cluster.connect(to).unwrap();
+    assert_eq!(
+        fetch(&mut connection, TOPIC, 0).error_code,
+        code::OFFSET_OUT_OF_RANGE
+    );
+    offset_at(&mut connection, TOPIC, EARLIEST).1
+}
+
+#[test]
+fn an_unclean_election_brings_no_deleted_record_back_and_deletes_no_new_one() {
+    for_highwater_cluster(&ClusterOptions::new().with_controller_apart(), |cluster| {
+        let configs = [
+            ("min.insync.replicas", "1"),
+            ("unclean.leader.election.enable", "true"),
+        ];
+        cluster.create_topic(TOPIC, &[&[1, 2, 3]], &configs);
+        let mut leader = cluster.connect(1).unwrap();
+        for offset in 0..8 {
+            if offset == 3 {
+                cluster.kill(3).unwrap();
+                cluster.wait_for_leader_and_isr(TOPIC, 0, 1, &[1, 2]);
+            }
+            assert_eq!(produce_all(&mut leader, TOPIC, "old"), offset);
+        }
+        let topic = DeleteRecordsTopic::default()
+            .with_name(topic_name(TOPIC))
+            .with_partitions(vec![DeleteRecordsPartition::default().with_offset(6)]);
+        let request = DeleteRecordsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(60_000);
+        let reply = leader.call(2, &request).unwrap();
+        assert_eq!(reply.topics[0].partitions[0].error_code, code::NONE);
+
+        cluster.kill(2).unwrap();
+        assert_eq!(fail_over(cluster, 1, 2), 6);
+        // All three records of broker 3 are deleted, and the next one takes a deleted offset.
+        assert_eq!(fail_over(cluster, 2, 3), 3);
+        assert_eq!(
+            produce_all(&mut cluster.connect(3).unwrap(), TOPIC, "new"),
+            3
+        );
+        assert_eq!(fail_over(cluster, 3, 3), 3);
+    });
+}

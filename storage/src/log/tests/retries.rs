@@ -27,6 +27,7 @@ fn the_last_five_batches_are_recognised_after_compaction_and_a_restart() {
         }
         if restarts_first {
             log = restart(log);
+            log.set_high_watermark(log.log_end_offset());
         }
         assert!(pass(&log, NOW_MS));
         let log = restart(log);

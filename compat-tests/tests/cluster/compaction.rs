@@ -2,7 +2,7 @@
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
-use compat_tests::raw::{Batch, Connection, Record, code};
+use compat_tests::raw::{Batch, Connection, Record, TxnProducer, batch_ranges, code};
 use kafka_protocol::records::RecordBatchDecoder;
 
 use crate::support::{
@@ -75,5 +75,109 @@ fn a_leader_that_copied_a_compacted_log_makes_a_deposed_leader_truncate() {
         cluster.wait_for_partition(TOPIC, 0, "1 is in sync", |view| view.isr.contains(&1));
         epochs_of_batches(cluster, 1, TOPIC, end);
         assert_eq!(value_at(&mut cluster.connect(1).unwrap(), 1), None);
+    });
+}
+
+/// The keys of a broker's records and markers, and how many offsets `read_committed` cannot read.
+fn keys_and_lag(cluster: &Cluster, broker: i32) -> (Vec<Vec<u8>>, i64) {
+    let (mut connection, mut all, mut offset) = (cluster.connect(broker).unwrap(), Vec::new(), 0);
+    loop {
+        let fetched = fetch(&mut connection, TOPIC, offset);
+        assert_eq!(fetched.error_code, code::NONE);
+        let mut bytes = fetched.records.unwrap();
+        let Some(&(_, last_offset)) = batch_ranges(&bytes).last() else {
+            return (all, fetched.high_watermark - fetched.last_stable_offset);
+        };
+        offset = last_offset + 1;
+        for batch in RecordBatchDecoder::decode_all(&mut bytes).unwrap() {
+            all.extend(batch.records.into_iter().map(|it| it.key.unwrap().to_vec()));
+        }
+    }
+}
+
+#[test]
+fn a_replica_that_has_missed_a_tombstone_and_a_marker_leads_without_their_records() {
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("transaction.state.log.num.partitions", 1)
+        .set("log.cleaner.backoff.ms", 100);
+    // Apache Kafka brings the key back, and leaves the transaction open.
+    for_highwater_cluster(&options, |cluster| {
+        let settings = [
+            ("cleanup.policy", "compact"),
+            ("segment.ms", "1"),
+            ("delete.retention.ms", "0"),
+            ("min.cleanable.dirty.ratio", "0"),
+        ];
+        cluster.create_topic(TOPIC, &[&[1, 2, 3]], &settings);
+        let now_ms = || std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+        let mut leader = cluster.connect(1).unwrap();
+        let mut put = |record| {
+            let batch = Batch::of(vec![record]).at(now_ms(), &[]).encode();
+            assert_eq!(
+                produce(&mut leader, TOPIC, -1, LONG, batch).error_code,
+                code::NONE
+            );
+        };
+        put(Record::new("deleted", "value"));
+        let mut other = cluster.connect(1).unwrap();
+        let mut coordinator = TxnProducer::coordinator(&mut other, "aborts");
+        let producer = TxnProducer::start(&mut coordinator, "aborts");
+        let written = other
+            .call(12, &producer.produce(TOPIC, 0, 0, now_ms()))
+            .unwrap();
+        assert_eq!(
+            written.responses[0].partition_responses[0].error_code,
+            code::NONE
+        );
+        let own = cluster
+            .partition(1, "__transaction_state", 0)
+            .unwrap()
+            .leader;
+        let away = if own == 3 { 2 } else { 3 };
+
+        cluster.stop(away).unwrap();
+        assert_eq!(
+            coordinator
+                .call(5, &producer.end(false))
+                .unwrap()
+                .error_code,
+            code::NONE
+        );
+        put(Record {
+            value: None,
+            ..Record::new("deleted", "")
+        });
+        let has_only_ticks = |cluster: &Cluster, broker| {
+            let (keys, lag) = keys_and_lag(cluster, broker);
+            lag == 0 && !keys.is_empty() && keys.iter().all(|key| key == b"tick")
+        };
+        eventually(
+            Cluster::PATIENCE,
+            "tombstone and marker are removed",
+            || {
+                put(Record::new("tick", "value"));
+                has_only_ticks(cluster, 1).then_some(())
+            },
+        );
+        cluster.stop(1).unwrap();
+        cluster.start_again(1).unwrap();
+        let lead = |cluster: &Cluster, replicas: [i32; 3]| {
+            cluster.wait_for_partition(TOPIC, 0, "it is in sync", |view| {
+                view.isr.contains(&replicas[0])
+            });
+            reassign(cluster, TOPIC, &replicas);
+            elect_preferred(cluster, TOPIC);
+            cluster.wait_for_partition(TOPIC, 0, "it leads", |view| view.leader == replicas[0]);
+        };
+        lead(cluster, [1, 2, 3]);
+
+        cluster.start_again(away).unwrap();
+        lead(cluster, [away, 1, 5 - away]);
+        assert!(
+            has_only_ticks(cluster, away),
+            "{:?}",
+            keys_and_lag(cluster, away)
+        );
     });
 }

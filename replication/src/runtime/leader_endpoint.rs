@@ -2,6 +2,7 @@
 //!
 //! The server implements it over its network client; nothing here knows sockets or the wire.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use thiserror::Error;
 
 use super::BoxFuture;
 use crate::state::follower::{FetchPosition, LeaderError};
+use crate::state::removals::LeaderRemovals;
 use crate::state::truncation::EpochEnd;
 
 /// A partition with the id of its topic: names may be reused, ids are not.
@@ -102,6 +104,10 @@ pub struct FetchResponse {
     pub partitions: Vec<FetchedPartition>,
 }
 
+/// What a Fetch response says about removed tombstones and markers, by topic id and partition.
+#[doc(hidden)]
+pub type FetchedRemovals = BTreeMap<(TopicId, i32), LeaderRemovals>;
+
 /// Which end of a leader's log a follower asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaOffset {
@@ -123,6 +129,16 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
         &self,
         request: FetchRequest,
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>>;
+
+    /// As [`fetch`](Self::fetch), with what the leader says about its compacted logs. By default it says nothing.
+    #[doc(hidden)]
+    fn fetch_with_removals(
+        &self,
+        request: FetchRequest,
+    ) -> BoxFuture<'_, Result<(FetchResponse, FetchedRemovals), LeaderEndpointError>> {
+        let response = self.fetch(request);
+        Box::pin(async { Ok((response.await?, FetchedRemovals::new())) })
+    }
 
     /// Asks for the start or the end of the leader's log (ListOffsets, as a replica).
     ///

@@ -29,6 +29,8 @@ pub mod isr;
 pub mod leader;
 pub mod leadership;
 pub(crate) mod missing_log;
+#[doc(hidden)]
+pub mod removals;
 pub mod replica;
 pub mod replica_progress;
 pub mod replication_quota;

@@ -401,3 +401,25 @@ fn a_start_does_not_believe_the_page_cache_after_a_failed_fsync() {
         with_logs(disk, is_whole_or_without_it) == Some(true)
     }));
 }
+
+#[test]
+fn a_crash_at_any_step_of_a_new_copy_or_its_undoing_keeps_the_old_log() {
+    let work = |logs: &LogManager, _: &Disk| {
+        let log = logs.get(&name()).expect("online");
+        log.begin_new_copy(1, RECORDS).expect("begun");
+        log.restore_outdated_log(0).expect("restored");
+    };
+    let steps = crash_at_each_step(work, |disk| {
+        let checked = with_logs(disk, |logs, disk| {
+            assert!(move_to_b(logs, disk));
+            let log = logs.get(&name()).expect("online");
+            log.restore_outdated_log(0).expect("restored");
+            log.flush().expect("flushed");
+            log.set_high_watermark(RECORDS);
+            assert_eq!(log.first_hole(), None);
+            assert_whole(logs);
+        });
+        assert!(checked.is_some());
+    });
+    assert!(steps > 30, "{steps}");
+}

@@ -10,6 +10,8 @@
 //! - The active segment, and everything from the last stable offset on, stays as it is.
 //! - A record keeps its offset.
 //! - A record is removed only after the record that supersedes it is on disk.
+//! - A tombstone or marker expires only below the [removal limit](Log::removal_limit), and its removal is
+//!   [recorded](super::removals) before the swap.
 //! - Nothing is removed unless offsets and transaction indexes pass a [check](super::compaction_check).
 //! - A pass holds no lock while it reads and writes, so a truncation meanwhile makes it discard its work.
 //!
@@ -41,8 +43,8 @@ use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::record_batch::compaction::{
-    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, emptied,
-    index_records,
+    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_records, emptied,
+    has_expired, index_records,
 };
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, DecompressLimits, verify_crc};
 use crate::segment::list::SegmentList;
@@ -53,7 +55,8 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 
 impl Log {
     /// Whether `cleanup.policy` includes `compact`.
-    pub(crate) fn is_compacted(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_compacted(&self) -> bool {
         self.config.load().cleanup_policy.compact
     }
 
@@ -166,8 +169,10 @@ impl Log {
         let limits = DecompressLimits::OF_A_LOG;
         let segments = self.segments.load_full();
         let mut map = OffsetMap::new(map_bytes);
+        let removal_limit = self.removal_limit();
         let builder = OffsetMapBuilder {
             dirty,
+            removal_limit,
             log_start_offset: self.log_start_offset(),
             limits,
             throttle,
@@ -198,6 +203,8 @@ impl Log {
             log: self,
             truncations: dirty.truncations,
             first_uncleanable_offset: dirty.first_uncleanable_offset,
+            removal_limit,
+            removed_below: None,
             config: &config,
             rules,
             transactions: TransactionFilter::default(),
@@ -233,6 +240,7 @@ impl Log {
 /// once a truncated log has grown past the checkpoint.
 struct OffsetMapBuilder<'a> {
     dirty: &'a DirtyRange,
+    removal_limit: i64,
     log_start_offset: i64,
     limits: DecompressLimits,
     now_ms: i64,
@@ -283,9 +291,7 @@ impl OffsetMapBuilder<'_> {
                 transactions.add_aborted(aborted);
                 // Only the second half needs them.
                 transactions.take_retained();
-                let is_expired = header
-                    .delete_horizon_ms()
-                    .is_some_and(|horizon| horizon <= self.now_ms);
+                let is_expired = has_expired(header, self.now_ms, self.removal_limit);
                 if is_expired || header.last_offset() >= start {
                     verify_crc(bytes).map_err(|error| error.to_string())?;
                 }
@@ -320,6 +326,10 @@ struct Pass<'a> {
     truncations: u64,
     /// Lies within a segment when a transaction is open there.
     first_uncleanable_offset: i64,
+    /// The lowest [`Log::removal_limit`] since the pass began.
+    removal_limit: i64,
+    /// The offset after the last tombstone or marker that has expired in the present group.
+    removed_below: Option<i64>,
     config: &'a LogConfig,
     rules: CompactionRules,
     transactions: TransactionFilter,
@@ -338,10 +348,12 @@ impl Pass<'_> {
         let dir = &self.log.location().dir;
         let new =
             Segment::create_unreserved(dir, first.base_offset(), CLEANED_SUFFIX, self.config)?;
+        self.removal_limit = self.removal_limit.min(self.log.removal_limit());
         let result = self.fill(&new, group).and_then(|()| {
             // A record may only go once the one that replaces it is on disk.
             self.log.flush_below(self.map.latest_offset() + 1)?;
-            self.log.swap(&new, group, self.truncations)
+            self.log
+                .swap(&new, group, self.truncations, self.removed_below.take())
         });
         // A swap that failed halfway is finished or undone by the next start, which needs these files for it.
         if result.is_err() && self.log.failure().is_none() {
@@ -374,19 +386,33 @@ impl Pass<'_> {
                 output.pay_for(bytes)?;
                 // A rewritten batch gets a new checksum, which would hide the damage.
                 verify_crc(bytes).map_err(|error| error.to_string())?;
-                let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
-                    .and_then(|compacted| match compacted {
-                        CompactedBatch::Dropped if self.retriable.contains(header) => {
-                            emptied(header, true)
-                        }
-                        // The last batch of the pass stays as an empty one: if no batch follows, nothing else would
-                        // take followers and consumers to the end of the log.
-                        CompactedBatch::Dropped => {
-                            emptied(header, header.last_offset() >= map.latest_offset())
-                        }
-                        stays => Ok(stays),
-                    })
-                    .map_err(|error| error.to_string())?;
+                let is_expired = has_expired(header, rules.now_ms, self.removal_limit);
+                let compacted = compact_records(
+                    header,
+                    bytes,
+                    is_expired,
+                    rules,
+                    &mut self.transactions,
+                    map,
+                )
+                .and_then(|compacted| match compacted {
+                    CompactedBatch::Dropped if self.retriable.contains(header) => {
+                        emptied(header, true)
+                    }
+                    // The last batch of the pass stays as an empty one: if no batch follows, nothing else would
+                    // take followers and consumers to the end of the log.
+                    CompactedBatch::Dropped => {
+                        emptied(header, header.last_offset() >= map.latest_offset())
+                    }
+                    stays => Ok(stays),
+                })
+                .map_err(|error| error.to_string())?;
+                if is_expired
+                    && compacted != CompactedBatch::Kept
+                    && header.base_offset < self.first_uncleanable_offset
+                {
+                    self.removed_below = Some(header.next_offset());
+                }
                 match compacted {
                     _ if header.base_offset >= self.first_uncleanable_offset => output.push(bytes),
                     CompactedBatch::Dropped => Ok(()),

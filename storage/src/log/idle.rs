@@ -100,6 +100,7 @@ impl Log {
             && has_no_pace
             && !self.is_flush_owed()
             && !self.has_truncated_files()
+            && self.outdated.load().is_none()
             && !self.owes_epochs.load(Acquire)
             && self.recovery_point() >= self.offset_always_due()
             && segments.as_slice().iter().all(|it| it.needs_no_sweep())

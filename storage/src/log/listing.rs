@@ -22,6 +22,12 @@ pub(super) const GAPS: &str = "gaps";
 /// The name of the file that lists the known holes: one line for each, with its first offset and its end offset. It is
 /// needed because opening a log removes the other evidence.
 pub(super) const HOLES: &str = "holes";
+/// The name of the file that tells of [removed tombstones and markers](super::removals).
+pub(super) const REMOVALS: &str = "removals";
+/// The names of the files of an [outdated log](super::outdated).
+pub(super) const OUTDATED_LOG: &str = "outdated-log";
+pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
+pub(super) const OUTDATED_SUFFIX: &str = ".log.outdated";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
 /// The suffix of an empty file that marks an empty segment as the placeholder for lost ones. The mark is needed because
 /// a crash leaves empty segments too.
@@ -42,6 +48,9 @@ pub(super) struct Listing {
     pub(super) has_mark: bool,
     pub(super) has_holes: bool,
     pub(super) has_gaps: bool,
+    pub(super) has_removals: bool,
+    pub(super) has_begun_outdating: bool,
+    pub(super) outdated_logs: BTreeSet<i64>,
     pub(super) truncated: Vec<TruncatedFile>,
     /// The base offsets of segments whose batches were removed from outside, as their time indexes or a
     /// [`LOST_SUFFIX`] tell.
@@ -84,6 +93,12 @@ impl Listing {
                 listing.has_holes = true;
             } else if name == GAPS {
                 listing.has_gaps = true;
+            } else if name == REMOVALS {
+                listing.has_removals = true;
+            } else if name == OUTDATED_LOG_BEGUN {
+                listing.has_begun_outdating = true;
+            } else if let Some(base_offset) = base_offset_of(name, OUTDATED_SUFFIX) {
+                listing.outdated_logs.insert(base_offset);
             } else if let Some(mut truncated) = TruncatedFile::parse(name) {
                 truncated.bytes = file.metadata().map_err(failed)?.len();
                 listing.truncated.push(truncated);

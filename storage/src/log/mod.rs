@@ -52,6 +52,7 @@ mod listing;
 mod lookup;
 mod old_format;
 pub(crate) mod open;
+mod outdated;
 mod outside_changes;
 mod producer_recovery;
 mod producers;
@@ -59,6 +60,7 @@ mod read;
 mod recovery;
 mod recovery_mark;
 mod relocate;
+mod removals;
 mod retention;
 mod retriable_batches;
 mod roll;
@@ -78,7 +80,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 #[doc(hidden)]
 pub use checkpoints::ExpectedTruncation;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
@@ -86,9 +88,13 @@ pub(crate) use future::FutureLog;
 use highwater_host::aside;
 pub(crate) use holes::check_complete;
 pub(crate) use idle::LogsInUse;
+#[doc(hidden)]
+pub use outdated::OutdatedLog;
 use parking_lot::{Mutex, RwLock};
 use recovery_mark::LastBatch;
 pub(crate) use recovery_mark::RECOVERY_MARK;
+#[doc(hidden)]
+pub use removals::{CopySource, Removals};
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
@@ -196,6 +202,9 @@ pub struct Log {
     holes: RwLock<Vec<holes::Hole>>,
     /// The files in which truncations have kept the removed batches; see [`truncated`].
     truncated: Mutex<Vec<TruncatedFile>>,
+    removals: removals::RemovalState,
+    /// Changes under the rewriting lock; see [`outdated`].
+    outdated: ArcSwapOption<OutdatedLog>,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// The rewriting lock, held to replace or remove the files of segments. Ordinary appends do not need it.

@@ -24,6 +24,7 @@ use super::epoch_check::EpochCheck;
 use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
 use super::listing::{Listing, remove};
+use super::outdated::list_after_undoing_renames;
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
 use super::recovery::{Tail, Trust, recover_segment};
@@ -64,7 +65,7 @@ impl OpenLog {
     /// Opens the log and repairs what a crash has left in its directory. An empty directory gets its first segment.
     pub(crate) fn open(mut self) -> Result<Log, StorageError> {
         let dir: Arc<Path> = Arc::from(self.dir.as_path());
-        let mut listing = Listing::of(&dir)?;
+        let mut listing = list_after_undoing_renames(&dir)?;
         listing.refuse_old_formats(&dir)?;
         listing.finish_swaps(&dir)?;
         listing.remove_leftovers(&dir, self.recovery_point)?;
@@ -156,6 +157,10 @@ impl OpenLog {
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         let has_holes = !holes.is_empty();
         log.set_holes(holes);
+        if listing.has_removals {
+            log.load_removals()?;
+        }
+        log.load_outdated_log(&listing, now_ms)?;
         log.rewriting.lock().gaps = evidence.compaction_gaps(&extents);
         let flushed = if has_holes {
             // The recovery point must pass the holes, or the next crash would cost all records behind them.
@@ -447,6 +452,8 @@ impl OpenLog {
             has_unsynced_deletion: AtomicBool::new(false),
             holes: RwLock::default(),
             truncated: Mutex::new(listing.truncated.clone()),
+            removals: Default::default(),
+            outdated: Default::default(),
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),

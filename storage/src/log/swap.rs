@@ -33,12 +33,14 @@ impl Log {
 
     /// Puts `cleaned`, a compacted segment that is on disk, in the place of the segments `group` that it was made from.
     /// Appends and reads go on meanwhile. Fails as outdated if the log's count of truncations is no longer
-    /// `truncations`, or a segment of `group` has left the log.
+    /// `truncations`, or a segment of `group` has left the log. `removed_below` is the offset after the last tombstone
+    /// or marker that expires with the swap.
     pub(super) fn swap(
         &self,
         cleaned: &Segment,
         group: &[Arc<Segment>],
         truncations: u64,
+        removed_below: Option<i64>,
     ) -> Result<(), CompactionError> {
         debug_assert!(
             group.first().map(|first| first.base_offset()) == Some(cleaned.base_offset()),
@@ -62,6 +64,9 @@ impl Log {
         let gap = cleaned_end_offset..end_offset;
         rewrites.gaps.add(&self.location().dir, gap, &segments)?;
         check_spare_descriptors(&self.location().dir)?;
+        let removals = removed_below
+            .map(|offset| self.begin_removal(offset))
+            .transpose()?;
         let new = self
             .swap_files(base_offset, group)
             .inspect_err(|error| self.set_failed(error.clone()))?;
@@ -78,6 +83,9 @@ impl Log {
             );
             list.splice(at..at + group.len(), [Arc::new(new)]);
             self.segments.store(Arc::new(SegmentList::new(list)));
+        }
+        if let Some(removals) = removals {
+            self.publish_removals(removals);
         }
         if let [_, merged @ ..] = group
             && !merged.is_empty()

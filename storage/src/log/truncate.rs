@@ -16,7 +16,7 @@ use super::producers::Replay;
 use super::recovery::{Trust, recover_segment};
 use super::recovery_mark::RECOVERY_MARK;
 use super::roll_clock::RollClock;
-use super::{Log, Writer};
+use super::{Log, Rewrites, Writer};
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::{ReadError, StorageError};
 use crate::mapped_file::check_spare_descriptors;
@@ -257,7 +257,16 @@ impl Log {
     /// Replaces the whole log by an empty one that starts and ends at `offset`. With `kept_at_ms` the old batches are
     /// kept as `.truncated` files.
     fn begin_anew(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
-        let mut rewrites = self.rewriting.lock();
+        self.begin_anew_locked(&mut self.rewriting.lock(), offset, kept_at_ms)
+    }
+
+    /// As [`Log::begin_anew`], for a caller that holds the rewriting lock.
+    pub(super) fn begin_anew_locked(
+        &self,
+        rewrites: &mut Rewrites,
+        offset: i64,
+        kept_at_ms: Option<i64>,
+    ) -> Result<(), StorageError> {
         let mut writer = self.writer.lock();
         self.check_open()?;
         tracing::info!(
@@ -266,7 +275,7 @@ impl Log {
         );
         check_spare_descriptors(&self.location().dir)?;
         rewrites.truncations += 1;
-        self.forget_mark(&mut rewrites, &mut writer);
+        self.forget_mark(rewrites, &mut writer);
         let new = if offset == self.log_end_offset() && kept_at_ms.is_none() {
             self.discard_all_before_end(&mut writer)?
         } else {

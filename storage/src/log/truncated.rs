@@ -83,7 +83,7 @@ impl Log {
     }
 
     /// Chooses the name of a new `.truncated` file. If the name with `now_ms` is taken, it counts the time up.
-    fn unused_truncated_file(
+    pub(super) fn unused_truncated_file(
         &self,
         offset: i64,
         bytes: u32,
@@ -109,7 +109,7 @@ impl Log {
     }
 
     /// Logs that a `.truncated` file was written, and adds it to the log's list.
-    fn on_kept(&self, file: TruncatedFile) {
+    pub(super) fn on_kept(&self, file: TruncatedFile) {
         tracing::warn!(
             topic_partition = %self.topic_partition, first_offset = file.offset, bytes = file.bytes,
             kept_in = %self.location().dir.join(file.name()).display(),

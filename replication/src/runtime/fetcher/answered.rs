@@ -8,6 +8,7 @@ use highwater_storage::LeaderEpoch;
 
 use super::followed::Followed;
 use crate::runtime::leader_endpoint::FetchedRecords;
+use crate::runtime::partition::removals::Preparation;
 use crate::runtime::partition::{FollowError, FollowerAppend, Partition};
 use crate::state::epoch_gaps::EpochGap;
 use crate::state::follower::{FetchPosition, FollowerState};
@@ -28,6 +29,8 @@ pub(super) enum SlowStep {
     /// Ask where the epochs in the gaps of these records begin, and append the records. The log may
     /// have to start afresh for them.
     Append(FetchedRecords, Vec<EpochGap>),
+    /// Make the log fit for a leader that has removed tombstones or markers.
+    Prepare(Preparation),
     /// Truncate the log to this offset.
     Truncate(i64),
     /// Recover from OFFSET_OUT_OF_RANGE: ask where the leader's log begins and ends.

@@ -8,12 +8,13 @@ use highwater_storage::StorageError;
 use super::answered::{Answered, SlowStep, append};
 use super::session::FetchSession;
 use super::task::Fetcher;
-use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords};
+use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords, FetchedRemovals};
 use crate::runtime::partition::{FollowError, FollowerAppend};
 use crate::state::epoch_gaps::epoch_gaps;
 use crate::state::follower::{
     FetchAnswer, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
 };
+use crate::state::removals::LeaderRemovals;
 
 /// After appending this many bytes, the fetcher yields its thread to other tasks.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
@@ -31,6 +32,7 @@ impl Fetcher {
         self: &Arc<Self>,
         session: &FetchSession,
         answers: Vec<FetchedPartition>,
+        removals: &FetchedRemovals,
     ) {
         let (mut unyielded, mut flushing) = (0, Vec::new());
         let mut has_begun_slow_step = false;
@@ -60,7 +62,8 @@ impl Fetcher {
             };
             unyielded += bytes;
             let partition = &answered.followed.partition;
-            if let Some(slow_step) = self.on_answer(&answered, answer.answer) {
+            let removals = removals.get(&key).copied().unwrap_or(LeaderRemovals::NONE);
+            if let Some(slow_step) = self.on_answer(&answered, answer.answer, removals) {
                 self.begin_slow_step(answered, slow_step);
                 has_begun_slow_step = true;
             } else if partition.log().is_flush_owed() {
@@ -95,6 +98,7 @@ impl Fetcher {
         &self,
         answered: &Answered,
         answer: Result<FetchedRecords, LeaderError>,
+        removals: LeaderRemovals,
     ) -> Option<SlowStep> {
         let log = answered.followed.partition.followed_log();
         let told = match &answer {
@@ -114,10 +118,13 @@ impl Fetcher {
             FollowerStep::Drop => {}
             FollowerStep::Append { .. } => {
                 let fetched = answer.ok()?;
+                let (partition, sent) = (&answered.followed.partition, answered.sent);
+                if let Some(preparation) = partition.on_leader_removals(sent, &fetched, removals) {
+                    return Some(SlowStep::Prepare(preparation));
+                }
                 if log.hole.is_some() {
                     return Some(SlowStep::ResolveHole(fetched));
                 }
-                let (partition, sent) = (&answered.followed.partition, answered.sent);
                 let gaps = epoch_gaps(sent, &fetched.records);
                 if !gaps.is_empty() || partition.has_to_restart_for(sent.leader_epoch, &fetched) {
                     return Some(SlowStep::Append(fetched, gaps));
@@ -253,7 +260,7 @@ impl Fetcher {
     /// Applies `change` to the follower state of the partition that a fetch answer is for. Does
     /// nothing if the partition has since been removed from this fetcher or added again, which
     /// makes the answer stale.
-    fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
+    pub(super) fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
         self.followed.update(&answered.followed, change);
     }
 }

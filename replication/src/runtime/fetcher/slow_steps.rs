@@ -62,6 +62,17 @@ impl Fetcher {
                 });
                 self.on_appended(answered, &fetched, appended.await);
             }
+            SlowStep::Prepare(preparation) => {
+                let prepare = move |partition: &Partition| partition.prepare(sent, preparation);
+                match self.on_disk(answered, prepare).await {
+                    Ok(true) => {
+                        let log = answered.followed.partition.followed_log();
+                        self.update(answered, |state| state.on_log_changed(&log));
+                    }
+                    Ok(false) => self.back_off(answered),
+                    Err(error) => self.on_follow_error(answered, error),
+                }
+            }
             SlowStep::Truncate(offset) => self.truncate(answered, offset).await,
             SlowStep::FindOffset => self.find_offset(answered).await?,
         }

@@ -16,7 +16,7 @@ use crate::log_at;
 use crate::runtime::BoxFuture;
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::leader_endpoint::{
-    FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError,
+    FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
 };
 use crate::runtime::outage::Outage;
 use crate::runtime::partition::{FollowError, Partition};
@@ -106,10 +106,11 @@ impl Fetcher {
                 continue;
             };
             match self.fetch(request).await {
-                Ok(response) => {
+                Ok((response, removals)) => {
                     failures = Failures::default();
                     session.on_response(response.session_id);
-                    self.on_answers(&session, response.partitions).await;
+                    self.on_answers(&session, response.partitions, &removals)
+                        .await;
                 }
                 Err(error) => self.on_failure(&mut session, &mut failures, error).await,
             }
@@ -198,7 +199,10 @@ impl Fetcher {
 
     /// Sends `request` and waits for the response. If the leader has parked the fetch when another
     /// partition becomes ready, the leader is asked to answer at once.
-    async fn fetch(&self, request: FetchRequest) -> Result<FetchResponse, LeaderEndpointError> {
+    async fn fetch(
+        &self,
+        request: FetchRequest,
+    ) -> Result<(FetchResponse, FetchedRemovals), LeaderEndpointError> {
         let may_be_parked = request.max_wait_ms > 0;
         let hurry = async {
             self.until_one_is_joining().await;
@@ -207,7 +211,7 @@ impl Fetcher {
         };
         tokio::select! {
             biased;
-            answer = self.endpoint.fetch(request) => answer,
+            answer = self.endpoint.fetch_with_removals(request) => answer,
             never = hurry, if may_be_parked => never,
         }
     }

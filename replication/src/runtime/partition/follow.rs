@@ -335,7 +335,7 @@ impl Partition {
         };
         crate::log_at!(level, %topic_partition, %leader_epoch, offset, log_end_offset, high_watermark, "the leader's log diverges, truncating");
         self.context.metrics().truncations.add(1);
-        Ok(self.log.set_aside_from(offset, clock::now_ms())?)
+        Ok(self.truncate_diverged(offset)?)
     }
 
     /// Drops the whole log and starts afresh at `offset`, the leader's log start, because the
@@ -369,7 +369,10 @@ impl Partition {
 
     /// Takes the role lock, provided that this replica is a follower in `leader_epoch`; otherwise
     /// [`FollowError::Stale`].
-    fn follow_in(&self, leader_epoch: LeaderEpoch) -> Result<MutexGuard<'_, Role>, FollowError> {
+    pub(super) fn follow_in(
+        &self,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<MutexGuard<'_, Role>, FollowError> {
         let role = aside::lock(&self.role);
         if role.replica.follows_in(leader_epoch) {
             Ok(role)

@@ -159,6 +159,7 @@ impl Partition {
                     PartitionError::StaleBrokerEpoch(stale)
                 }
             })?;
+            self.limit_removals(leader);
             let low_watermark = (self.low_watermark_watch.waiting() > 0)
                 .then(|| self.low_watermark_of(leader, offsets.log_start_offset));
             self.log_proposal(leader, &effects);
@@ -184,6 +185,7 @@ impl Partition {
         self.maybe_append_behind_hole();
         self.lead(|leader, partition| {
             partition.count_idle_fetches(leader);
+            partition.limit_removals(leader);
             let offsets = partition.offsets();
             partition
                 .context

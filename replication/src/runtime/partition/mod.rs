@@ -25,6 +25,7 @@ mod idle_follower;
 mod lead;
 mod log_start;
 mod preferred_replica;
+pub(super) mod removals;
 pub(super) mod role;
 pub(super) mod view;
 

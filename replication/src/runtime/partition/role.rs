@@ -22,6 +22,7 @@ use crate::state::fencing::check_leader_epoch;
 use crate::state::isr::IsrProposal;
 use crate::state::leader::LeaderEffects;
 use crate::state::leadership::{Leadership, LogOffsets};
+use crate::state::removals::RemovalWait;
 use crate::state::replica::{ReplicaRole, ReplicaState, RoleChange};
 use crate::state::truncation::FollowerLog;
 
@@ -49,6 +50,8 @@ pub struct Partition {
     pub(super) role_waiters: tokio::sync::Mutex<()>,
     /// Locked only under the role lock.
     pub(super) turns: Mutex<Turns>,
+    /// Locked only under the role lock.
+    pub(super) removal_wait: Mutex<RemovalWait>,
     /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
@@ -136,6 +139,7 @@ impl Partition {
             idle_followers: Mutex::default(),
             role_waiters: tokio::sync::Mutex::default(),
             turns: Mutex::default(),
+            removal_wait: Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),
@@ -235,6 +239,14 @@ impl Partition {
     pub fn become_as(self: &Arc<Self>, next: Leadership) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
             let mut role = aside::lock(&self.role);
+            if next.leader == Some(self.context.local_broker())
+                && next.partition_epoch >= role.replica.partition_epoch()
+            {
+                self.end_unfinished_copy().inspect_err(|_| {
+                    role.replica.on_removed();
+                    self.publish(&role);
+                })?;
+            }
             let _call = self.log.begin_call();
             let changed = self.change_role(&mut role, next);
             drop(role);
@@ -451,6 +463,7 @@ impl Partition {
     /// Publishes `role` as the new [`PartitionView`], for the readers that take no lock. Called
     /// with the role lock held.
     pub(super) fn publish(&self, role: &Role) {
+        self.limit_removals_as(role);
         let mut leadership = role.leadership.clone();
         let view = match role.replica.role() {
             ReplicaRole::None => RoleView::None,

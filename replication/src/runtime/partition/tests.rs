@@ -17,6 +17,7 @@ mod flushing;
 mod following;
 mod holes;
 mod leading;
+mod removals;
 mod reserving;
 
 const ALL: &[BrokerId] = &[B1, B2, B3];

@@ -110,6 +110,13 @@ impl Leaderless {
 /// partition: its end offset, and its latest leader epochs with their start offsets. A log with a
 /// hole (offsets lost on disk) may report a lower end, so that a whole log wins.
 fn log_end(log: &Log) -> LogEnd {
+    // This is the log with which the replica would lead.
+    if let Some(old) = log.outdated_log() {
+        return LogEnd {
+            offset: old.end_offset,
+            epochs: old.epochs.iter().rev().take(MAX_EPOCHS).copied().collect(),
+        };
+    }
     let log_start = log.log_start_offset();
     let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
         // Restoring an older copy of the files also sets the high watermark back. If no record is

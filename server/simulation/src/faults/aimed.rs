@@ -16,7 +16,7 @@ use simulation_machine::now_ms;
 
 use super::disk::remove_files;
 use super::network::{both_ways, others, with_link_fault};
-use super::process::{power_cycle, stop_or_kill};
+use super::process::{crash, power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::admin::{change_metadata, with_controller};
 use crate::exposure::Loss;
@@ -35,6 +35,7 @@ const LOG_FILES: &[&str] = &[
     "leader-epoch",
     "-delete",
     "-future",
+    "removals",
 ];
 pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
@@ -110,6 +111,42 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     }
     node.start();
     ambush(stage, &node, rng, METADATA_SNAPSHOT);
+    Some(())
+}
+
+/// A broker is down or frozen until the others have removed tombstones and markers that it has not seen. While it copies
+/// their logs anew, it may crash, or another broker may.
+pub(super) fn missed_removals(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker)?;
+    let (id, process, away_ms) = (node.plan.id, node.process()?, rng.u64(12_000..22_000));
+    announce(
+        "missed removals",
+        format_args!("node {id} is away for {away_ms} ms"),
+    );
+    if rng.u8(..3) == 0 {
+        process.pause();
+        stage
+            .cluster
+            .exposure
+            .while_hindered(&[id], || wait(away_ms));
+        process.resume();
+    } else {
+        stop_or_kill(&node, rng);
+        wait(away_ms);
+        node.start();
+    }
+    match rng.u8(..3) {
+        0 => {
+            let file = one_of(rng, &["outdated-log", ".log.outdated", "removals"]);
+            ambush(stage, &node, rng, file);
+        }
+        1 => {
+            drop(node);
+            wait(rng.u64(..1000));
+            crash(stage, rng);
+        }
+        _ => {}
+    }
     Some(())
 }
 

@@ -21,6 +21,7 @@ use simulation_machine::now_ms;
 use self::stage::{Stage, wait};
 use crate::cluster::Cluster;
 use crate::plan::{Weights, one_of};
+use crate::settings::runs_defaults;
 
 /// Returns `None`, without having done anything, if it is not possible at present.
 type Fault = fn(&Stage<'_>, &mut Rng) -> Option<()>;
@@ -111,6 +112,14 @@ impl<'a> Faults<'a> {
             minority::stays_broken(stage, rng);
         }
         thread::scope(|scope| {
+            // With the default settings, compaction runs too seldom for this.
+            if !runs_defaults(stage.cluster.plan.seed) && rng.bool() {
+                let mut rng = rng.fork();
+                scope.spawn(move || {
+                    wait(rng.u64(2000..8000));
+                    stage.run(|| aimed::missed_removals(stage, &mut rng));
+                });
+            }
             // One such marker in many meets a transaction that it can harm, so a seed has many or none.
             if stage.cluster.plan.has_transactions() && rng.u8(..4) == 0 {
                 let mut rng = rng.fork();

@@ -275,6 +275,9 @@ impl Cluster {
             // What was appended while the nodes stopped need not have reached all of them.
             stopped::check_equal(&copies, end, end, partition.is_compacted())
                 .map_err(|violation| violation.at(name))?;
+            if let Some(tables) = partition.tables() {
+                (tables.check_stopped(&copies, end)).map_err(|violation| violation.at(name))?;
+            }
         }
         Ok(())
     }

@@ -204,7 +204,7 @@ impl Copies {
         copy.has_hidden_harm |= is_after_fault
             && !copy.log.is_empty()
             && dirs.iter().any(|dir| files::topic_id(dir).is_none());
-        let logs = dirs.iter().map(|dir| files::read_all(dir));
+        let logs = dirs.iter().map(|dir| files::read_electable(dir));
         let found = logs.max_by_key(|log| log.end_offset).unwrap_or_default();
         // The copy is in a log directory that is away, even if an election has just begun another.
         if found.is_empty() && !is_after_fault && !files::are_present(&copy.log_dirs) {

@@ -75,6 +75,33 @@ pub(super) fn read_all(dir: &Path) -> Contents {
     }
 }
 
+/// The batches with which a replica would lead: those of its outdated log, while its new copy has not replaced that.
+pub(super) fn read_electable(dir: &Path) -> Contents {
+    let log = read_all(dir);
+    let outdated = || {
+        let text = fs::read_to_string(dir.join("outdated-log")).ok()?;
+        let numbers = |line: usize| -> Option<Vec<i64>> {
+            text.lines()
+                .nth(line)?
+                .split(' ')
+                .map(|it| it.parse().ok())
+                .collect()
+        };
+        let [needed_below, start_offset, end_offset, _] = numbers(0)?.try_into().ok()?;
+        let mut batches = Vec::new();
+        for base_offset in numbers(2)? {
+            let bytes = fs::read(dir.join(format!("{base_offset:020}.log.outdated"))).ok()?;
+            batches.extend(Batch::parse_all(&bytes.into()).0);
+        }
+        (log.end_offset < needed_below && log.start_offset < end_offset).then(|| Contents {
+            start_offset,
+            end_offset,
+            batches: Arc::new(batches),
+        })
+    };
+    outdated().unwrap_or(log)
+}
+
 /// A log that was closed cleanly.
 pub(super) fn read_closed(dir: &Path, checkpoints: Checkpoints) -> Verdict<Contents> {
     let base_offsets = base_offsets(dir);

@@ -19,6 +19,7 @@ use super::judges::metadata::MetadataHistory;
 use super::judges::removals::{Look, Removals};
 use super::judges::replica::{self, Kept, Step};
 use super::judges::rules::Rules;
+use super::judges::tables::Tables;
 use super::sample::{Contents, ReplicaSample};
 use crate::exposure::Exposure;
 use crate::load::{SHARE_STATE_TOPIC, TUNED_TOPIC};
@@ -61,6 +62,7 @@ pub(super) struct PartitionHistory {
     leaderships: LeadershipHistory,
     committed: Committed,
     removals: Removals,
+    tables: Tables,
     exposure: Exposure,
     sampled_ms: u64,
     replicas: BTreeMap<i32, Replica>,
@@ -87,6 +89,7 @@ impl PartitionHistory {
             leaderships: LeadershipHistory::default(),
             committed: Committed::new(now_ms()),
             removals: Removals::default(),
+            tables: Tables::default(),
             exposure,
             sampled_ms: now_ms(),
             replicas: BTreeMap::new(),
@@ -106,6 +109,11 @@ impl PartitionHistory {
 
     pub(super) fn is_compacted(&self) -> bool {
         self.committed.is_compacted
+    }
+
+    /// The judge of the replicas' tables, unless the log was never compacted or an election has given up records.
+    pub(super) fn tables(&self) -> Option<&Tables> {
+        (self.is_compacted() && !self.committed.has_branches).then_some(&self.tables)
     }
 
     /// The end of what is committed, once the current leader has been sampled.
@@ -245,6 +253,15 @@ impl PartitionHistory {
             }
         }
         self.check_removals(node, before.as_ref(), &sample, metadata)?;
+        if sample.view.is_leader() {
+            let (log, committed) = (&sample.contents, sample.status.high_watermark);
+            self.tables.on_committed(log, committed);
+            let is_new =
+                sample.is_rewritten || before.is_none_or(|it| it.led_since() != sample.led_since());
+            if let Some(tables) = self.tables().filter(|_| is_new) {
+                tables.check(log, committed)?;
+            }
+        }
         let replica = self.replicas.entry(node).or_default();
         (replica.sample, replica.tail) = (Some(sample), None);
         if was_cut {

@@ -86,20 +86,11 @@ pub(super) fn draw(rng: &mut Rng, has_transactions: bool) -> Vec<Arc<Topic>> {
     if !has_transactions {
         return topics.into();
     }
-    // As in Kafka, a follower that is away for longer than `delete.retention.ms` may miss a marker.
-    let keeps_markers = Cleanup {
-        delete_retention_ms: Some(RETENTION_MS),
-        ..plain
-    };
     let ledger = one_of(rng, &[plain, plain, plain, by_size]);
     vec![
         Arc::clone(&topics[rng.usize(..3)]),
         Arc::new(Topic::draw_transactional(rng, LEDGER_TOPIC, ledger)),
-        Arc::new(Topic::draw_transactional(
-            rng,
-            FLAPPING_TOPIC,
-            keeps_markers,
-        )),
+        Arc::new(Topic::draw_transactional(rng, FLAPPING_TOPIC, compacted)),
     ]
 }
 

@@ -145,9 +145,24 @@ pub fn compact_batch(
     transactions: &mut TransactionFilter,
     map: &OffsetMap,
 ) -> Result<CompactedBatch, BatchError> {
-    let is_past_horizon = header
-        .delete_horizon_ms()
-        .is_some_and(|horizon| horizon <= rules.now_ms);
+    let is_past_horizon = has_expired(header, rules.now_ms, i64::MAX);
+    compact_records(header, batch, is_past_horizon, rules, transactions, map)
+}
+
+/// Whether the tombstones or the marker of a batch may go: its delete horizon has passed, and it lies below `limit`.
+pub(crate) fn has_expired(header: &BatchHeader, now_ms: i64, limit: i64) -> bool {
+    header.last_offset() < limit && header.delete_horizon_ms().is_some_and(|at| at <= now_ms)
+}
+
+/// As [`compact_batch`], for a caller that decides whether the batch [has expired](has_expired).
+pub(crate) fn compact_records(
+    header: &BatchHeader,
+    batch: &[u8],
+    is_past_horizon: bool,
+    rules: &CompactionRules,
+    transactions: &mut TransactionFilter,
+    map: &OffsetMap,
+) -> Result<CompactedBatch, BatchError> {
     // A marker whose transaction has no records left.
     let mut is_spent_marker = false;
     let are_records_dropped = if header.is_control() {

@@ -14,8 +14,8 @@ use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::leader_endpoint::{
-    FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError, LeaderEndpointFactory,
-    ReplicaOffset, TopicIdPartition,
+    FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
+    LeaderEndpointFactory, ReplicaOffset, TopicIdPartition,
 };
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::truncation::EpochEnd;
@@ -168,6 +168,13 @@ impl LeaderEndpoint for PeerEndpoint {
         &self,
         request: FetchRequest,
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>> {
+        Box::pin(async { Ok(self.fetch_with_removals(request).await?.0) })
+    }
+
+    fn fetch_with_removals(
+        &self,
+        request: FetchRequest,
+    ) -> BoxFuture<'_, Result<(FetchResponse, FetchedRemovals), LeaderEndpointError>> {
         Box::pin(async move {
             let client = self.link.client()?;
             let fetched = client
@@ -177,7 +184,8 @@ impl LeaderEndpoint for PeerEndpoint {
             if response::is_unauthorized(&fetched) {
                 highwater_client::log_missing_right(client.address(), "a follower's Fetch");
             }
-            response::fetch(fetched)
+            let removals = response::removals(&fetched)?;
+            Ok((response::fetch(fetched)?, removals))
         })
     }
 

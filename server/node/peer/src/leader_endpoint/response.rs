@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use highwater_replication::runtime::leader_endpoint::{
-    FetchResponse, FetchedPartition, FetchedRecords, LeaderEndpointError, ReplicaOffset,
-    TopicIdPartition,
+    FetchResponse, FetchedPartition, FetchedRecords, FetchedRemovals, LeaderEndpointError,
+    ReplicaOffset, TopicIdPartition,
 };
 use highwater_replication::state::follower::LeaderError;
+use highwater_replication::state::removals::{LeaderRemovals, REMOVALS_TAG};
 use highwater_replication::state::truncation::EpochEnd;
 use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
@@ -53,6 +54,24 @@ pub(super) fn is_unauthorized(response: &messages::FetchResponse) -> bool {
     let mut partitions = response.responses.iter().flat_map(|it| &it.partitions);
     response.error_code == ResponseError::ClusterAuthorizationFailed.code()
         || partitions.any(|it| it.error_code == ResponseError::TopicAuthorizationFailed.code())
+}
+
+/// What the leader says about the tombstones and markers that it has removed. Its records are of no use if that cannot
+/// be read.
+pub(super) fn removals(
+    response: &messages::FetchResponse,
+) -> Result<FetchedRemovals, LeaderEndpointError> {
+    let mut all = FetchedRemovals::new();
+    for topic in &response.responses {
+        for partition in &topic.partitions {
+            if let Some(value) = partition.unknown_tagged_fields.get(&REMOVALS_TAG) {
+                let corrupt = LeaderEndpointError::Refused(ResponseError::CorruptMessage.code());
+                let key = (TopicId(topic.topic_id), partition.partition_index);
+                all.insert(key, LeaderRemovals::decode(value).ok_or(corrupt)?);
+            }
+        }
+    }
+    Ok(all)
 }
 
 pub(super) fn fetch(

@@ -71,7 +71,11 @@ impl PartitionHistory {
     }
 
     /// The records that may have overwritten the key of `entry`.
-    fn successors(&self, entry: &Committed, lost: MayHaveLost<'_>) -> impl Iterator<Item = &Sent> {
+    pub(super) fn successors(
+        &self,
+        entry: &Committed,
+        lost: MayHaveLost<'_>,
+    ) -> impl Iterator<Item = &Sent> {
         let newest_first = self.sent.values().rev();
         newest_first.filter(move |sent| {
             sent.record.key == entry.record.key && sent.may_be_after(entry.offset, lost)

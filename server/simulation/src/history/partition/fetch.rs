@@ -151,9 +151,7 @@ impl PartitionHistory {
                 continue;
             };
             entry.skipped.get_or_insert(answer);
-            // As in Kafka, a replica that is away for longer than delete.retention.ms may never get
-            // the tombstone. Only one that had it must have removed the key.
-            if entry.holders.contains_key(&answer.broker) {
+            if entry.record.is_tombstone {
                 self.dropped_tombstones
                     .insert((answer.broker, entry.record.key), (offset, answer));
             }
@@ -161,7 +159,7 @@ impl PartitionHistory {
         Ok(())
     }
 
-    /// The broker may have lost tombstones that the others drop before it has caught up.
+    /// The broker may be back at a time before it dropped its tombstones, or copy them again with their values.
     pub(crate) fn on_data_loss(&mut self, broker: i32) {
         if !self.cleanup.is_compacted() {
             return;
@@ -185,8 +183,11 @@ impl PartitionHistory {
             return Ok(());
         };
         let tombstone = &self.committed[tombstone];
-        let is_binding =
-            |held| !lost(tombstone.sent_ms) || self.freshness.has_led_since(&answer, held);
+        let is_binding = match tombstone.holders.get(&answer.broker) {
+            Some(held) => !lost(tombstone.sent_ms) || self.freshness.has_led_since(&answer, held),
+            // A replica need not copy a tombstone whose key has a later record.
+            None => !lost(tombstone.sent_ms) && self.successors(tombstone, lost).next().is_none(),
+        };
         let is_same_fetch =
             (dropped.asked_ms, dropped.answered_ms) == (answer.asked_ms, answer.answered_ms);
         ensure!(
@@ -195,10 +196,7 @@ impl PartitionHistory {
                 || !(is_same_fetch || answer.is_after(dropped))
                 || tombstone.record.key != record.key
                 || tombstone.skipped.is_none()
-                || !tombstone
-                    .holders
-                    .get(&answer.broker)
-                    .is_some_and(is_binding),
+                || !is_binding,
             "no deleted key comes back",
             "{answer} has {} at offset {offset}, although {dropped} had dropped {tombstone}",
             record.id

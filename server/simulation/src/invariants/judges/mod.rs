@@ -11,3 +11,4 @@ pub(super) mod removals;
 pub(super) mod replica;
 pub(super) mod rules;
 pub(super) mod stopped;
+pub(super) mod tables;

@@ -8,6 +8,7 @@ use highwater_host::clock;
 use highwater_host::system::MIN_SENDFILE_BYTES;
 use highwater_replication::runtime::partition::{FollowerRead, Partition};
 use highwater_replication::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
+use highwater_replication::state::removals::LeaderRemovals;
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use kafka_protocol::ResponseError;
@@ -73,6 +74,8 @@ pub(super) struct Entry {
     /// The partition, if this broker hosts it and the reader may see it.
     pub partition: Option<Arc<Partition>>,
     pub outcome: Result<PartitionRead, ReadFailure>,
+    /// For a follower of a compacted log.
+    pub removals: Option<LeaderRemovals>,
     /// Whether the partition has more to read, but earlier ones had left less room than its own limit. It then keeps
     /// its place in the session, or it could get only such remainders for ever.
     is_cut_short: bool,
@@ -288,10 +291,14 @@ pub(super) fn evaluate(
         let end_offset = (found.as_ref().ok())
             .filter(|_| limits.min_bytes > 1 || max_bytes < own_limit)
             .map(|partition| partition.upper_bound(reader.isolation));
-        let (partition, outcome) = match found {
-            Err(failure) => (None, Err(failure)),
+        let (partition, (outcome, removals)) = match found {
+            Err(failure) => (None, (Err(failure), None)),
             Ok(partition) => {
-                let outcome = read(part, &partition, reader, target, request, pass);
+                let read = || read(part, &partition, reader, target, request, pass);
+                let outcome = match reader.follower {
+                    Some(_) => partition.with_removals(read),
+                    None => (read(), None),
+                };
                 (Some(partition), outcome)
             }
         };
@@ -302,6 +309,7 @@ pub(super) fn evaluate(
             key: target.key.clone(),
             partition,
             outcome,
+            removals,
             is_cut_short,
         });
         if let Some(end_offset) = end_offset {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::PartitionRead;
+use highwater_replication::state::removals::REMOVALS_TAG;
 use highwater_wire::ResponseBody;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::{
@@ -14,7 +15,7 @@ use kafka_protocol::messages::{FetchResponse, ProducerId, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use super::evaluate::{Entry, Evaluation};
-use super::splice::encode_spliced;
+use super::splice::{FLEXIBLE_FROM, encode_spliced};
 use crate::api::current_leader::{CurrentLeaders, means_another_leader};
 use crate::fetch_session::TopicRef;
 use crate::fetch_session::context::SessionAnswer;
@@ -118,7 +119,14 @@ fn topic_of<'a>(
 fn partition_data(ctx: &RequestContext, entry: Entry) -> PartitionData {
     let data = PartitionData::default().with_partition_index(entry.key.partition);
     match entry.outcome {
-        Ok(read) => filled(ctx, data, read),
+        Ok(read) => {
+            let mut data = filled(ctx, data, read);
+            if let Some(removals) = entry.removals.filter(|_| ctx.api_version >= FLEXIBLE_FROM) {
+                data.unknown_tagged_fields
+                    .insert(REMOVALS_TAG, removals.encode().into());
+            }
+            data
+        }
         Err(failure) => {
             let error = match failure.error {
                 ResponseError::KafkaStorageError if ctx.api_version < STORAGE_ERROR_FROM => {

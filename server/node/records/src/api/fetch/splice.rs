@@ -13,7 +13,7 @@ use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, Partition
 use kafka_protocol::protocol::Encodable;
 
 /// First version with flexible encoding.
-const FLEXIBLE_FROM: i16 = 12;
+pub(super) const FLEXIBLE_FROM: i16 = 12;
 /// Enough for the fields of a topic or a partition, so that encoding them allocates once.
 const USUAL_FRAME_BYTES: usize = 96;
 

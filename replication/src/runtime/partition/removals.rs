@@ -1,0 +1,195 @@
+//! Carries out the [rules for removed tombstones and markers](crate::state::removals), as leader and as follower.
+
+use highwater_host::clock;
+use highwater_storage::StorageError;
+use highwater_storage::log::Removals;
+
+use super::follow::FollowError;
+use super::role::{Partition, Role};
+use crate::runtime::leader_endpoint::FetchedRecords;
+use crate::state::follower::FetchPosition;
+use crate::state::leader::LeaderState;
+use crate::state::removals::{
+    LeaderRemovals, Outsider, OwnLog, RemovalStep, RemovalWait, WaitInput, removal_step,
+};
+
+/// What a follower has to do to its log before it can use an answer of its leader.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::runtime) struct Preparation {
+    step: Option<RemovalStep>,
+    /// The leader may end before the offset up to which the outdated log is needed, as after an unclean election. This
+    /// replica could then join the ISR with it, and must not restore it when it is elected.
+    ends_outdated_log: bool,
+    leader: LeaderRemovals,
+    leader_start_offset: i64,
+}
+
+impl Partition {
+    /// Calls `read`, which reads records for a follower. Also returns what that follower has to be told with them,
+    /// unless the log is not compacted and lacks nothing.
+    #[doc(hidden)]
+    pub fn with_removals<T>(&self, read: impl FnOnce() -> T) -> (T, Option<LeaderRemovals>) {
+        let (log, before) = (&self.log, self.log.removals());
+        let clean_below = (log.is_compacted() || before.below > 0).then(|| log.clean_below());
+        let result = read();
+        let after = log.removals();
+        let told = (clean_below.is_some() || after.below > 0).then(|| LeaderRemovals {
+            below: after.below,
+            version: if before == after {
+                after.version
+            } else {
+                Removals::NO_VERSION
+            },
+            clean_below: clean_below.unwrap_or(0),
+            limit: log.removal_limit(),
+        });
+        (result, told)
+    }
+
+    /// Tells the log how far its removals may go, after a change of the role, the ISR or the settings.
+    pub(super) fn limit_removals_as(&self, role: &Role) {
+        if let Some(leader) = role.replica.as_leader() {
+            self.limit_removals(leader);
+        } else if role.leadership.leader_epoch != self.leader_epoch() {
+            *self.removal_wait.lock() = RemovalWait::default();
+            // Until the new leader says more.
+            self.log.set_removal_limit(0);
+        }
+    }
+
+    /// Tells a leader's log how far its removals may go. Needs the role lock.
+    pub(super) fn limit_removals(&self, leader: &LeaderState) {
+        if !self.log.is_compacted() {
+            return;
+        }
+        let image = self.context.image();
+        let outsiders = (leader.followers().iter())
+            .filter(|(broker, _)| !leader.isr().committed().contains(broker))
+            .map(|(broker, progress)| Outsider {
+                broker: *broker,
+                end_offset: progress.log_end_offset,
+                is_fenced: image.broker(*broker).is_none_or(|it| it.fenced),
+            });
+        let input = WaitInput {
+            now_ms: self.context.now_ms(),
+            replica_lag_time_max_ms: self.context.settings().replica_lag_time_max_ms,
+            delete_retention_ms: self.log.config().delete_retention_ms,
+            log_end_offset: self.log.log_end_offset(),
+            removed_below: self.log.removals().below,
+        };
+        let limit = self.removal_wait.lock().limit(outsiders, input);
+        self.log.set_removal_limit(limit);
+    }
+
+    /// Ends a copy that an unclean election has cut short, before this replica leads. Needs the role lock.
+    pub(super) fn end_unfinished_copy(&self) -> Result<(), StorageError> {
+        self.log.restore_outdated_log(clock::now_ms())?;
+        let (Removals { below, source, .. }, end) =
+            (self.log.removals(), self.log.log_end_offset());
+        // Other records will get the offsets from the end on.
+        if below > end || source.is_some_and(|it| it.clean_below > end) {
+            self.log.set_removals(below.min(end), None)?;
+        }
+        Ok(())
+    }
+
+    /// Takes note of what the `leader` says with its `answer` to the fetch at `sent`. Returns `None` if the answer can be
+    /// used, and otherwise the argument for [`prepare`](Self::prepare).
+    pub(in crate::runtime) fn on_leader_removals(
+        &self,
+        sent: FetchPosition,
+        answer: &FetchedRecords,
+        leader: LeaderRemovals,
+    ) -> Option<Preparation> {
+        let log = &self.log;
+        if log.removal_limit() != leader.limit {
+            let _role = self.follow_in(sent.leader_epoch).ok()?;
+            log.set_removal_limit(leader.limit);
+        }
+        let is_in_compacted_part = sent.fetch_offset < leader.compacted_below();
+        let own = OwnLog {
+            start_offset: log.log_start_offset(),
+            end_offset: sent.fetch_offset,
+            first_undecided_offset: is_in_compacted_part
+                .then(|| log.first_undecided_offset())
+                .flatten(),
+            removals: log.removals(),
+        };
+        let step = match log.first_hole() {
+            // What the leader lacks in the hole may be a tombstone that this log needs.
+            Some(hole) => (hole.start < leader.below).then_some(RemovalStep::CopyAnew),
+            None => removal_step(own, leader),
+        };
+        let committed = answer.high_watermark.max(leader.compacted_below());
+        let ends_outdated_log = log
+            .outdated_log()
+            .is_some_and(|old| committed < old.needed_below);
+        (step.is_some() || ends_outdated_log).then_some(Preparation {
+            step,
+            ends_outdated_log,
+            leader,
+            leader_start_offset: answer.log_start_offset,
+        })
+    }
+
+    /// Carries out `preparation`. Returns false if the follower has to wait before it fetches again. May wait for the
+    /// disk.
+    pub(in crate::runtime) fn prepare(
+        &self,
+        sent: FetchPosition,
+        preparation: Preparation,
+    ) -> Result<bool, FollowError> {
+        let role = self.follow_in(sent.leader_epoch)?;
+        if preparation.ends_outdated_log {
+            self.log.set_aside_outdated_log(clock::now_ms())?;
+        }
+        match preparation.step {
+            None => {}
+            Some(RemovalStep::Note { below, source }) => self.log.set_removals(below, source)?,
+            Some(RemovalStep::Wait) => return Ok(false),
+            // A replica that can be elected cleanly keeps its records. This one lacks committed ones, so it will leave.
+            Some(_) if role.leadership.isr.contains(&self.context.local_broker()) => {
+                return Ok(false);
+            }
+            Some(RemovalStep::StepBack(offset)) => self.log.truncate_to(offset)?,
+            Some(RemovalStep::CopyAnew) => {
+                let leader = preparation.leader;
+                tracing::warn!(
+                    topic_partition = %self.topic_partition, log_end_offset = sent.fetch_offset, removed_below = leader.below,
+                    "the leader has removed tombstones or transaction markers that this replica has not seen; copying \
+                     the log anew, and keeping the outdated log until then"
+                );
+                // An outdated log has no hole, so that it can be ranked and restored.
+                if let Some(hole) = self.log.first_hole() {
+                    self.log.set_aside_from(hole.start, clock::now_ms())?;
+                }
+                let start_offset = preparation
+                    .leader_start_offset
+                    .max(self.log.log_start_offset());
+                self.log
+                    .begin_new_copy(start_offset, leader.compacted_below())?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Truncates the log where it diverges from the leader's. If an unclean election takes records away that have
+    /// displaced earlier ones here, the leader may still have those, so the log is copied anew. Needs the role lock.
+    pub(super) fn truncate_diverged(&self, offset: i64) -> Result<(), StorageError> {
+        let log = &self.log;
+        let compacted_below = log.clean_below().max(log.removals().below);
+        let cuts_compacted = offset < compacted_below.min(log.log_end_offset());
+        log.set_aside_from(offset, clock::now_ms())?;
+        let (start_offset, end_offset) = (log.log_start_offset(), log.log_end_offset());
+        if cuts_compacted && start_offset < end_offset && log.first_hole().is_none() {
+            tracing::warn!(
+                topic_partition = %self.topic_partition, offset, compacted_below,
+                "the truncation reaches into the compacted part; copying the log anew, and keeping the outdated log until then"
+            );
+            // An earlier outdated log may reach beyond the divergence.
+            log.set_aside_outdated_log(clock::now_ms())?;
+            log.begin_new_copy(start_offset, end_offset)?;
+        }
+        Ok(())
+    }
+}

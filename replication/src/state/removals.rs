@@ -1,0 +1,219 @@
+//! The rules that keep replicas equal although compaction removes tombstones and transaction markers. The README of
+//! this crate explains them.
+//!
+//! # Example
+//!
+//! A follower's log ends at 10 and has a value of the key `a`. Its leader had a tombstone for `a` at offset 15, has
+//! removed it, and says "removed below 16". The follower empties its log and copies from the start. When it passes 10
+//! again, the leader's version is still the one with which it began, so it goes on.
+
+use highwater_storage::BrokerId;
+use highwater_storage::log::{CopySource, Removals};
+
+/// The tagged field of a partition in a Fetch response that carries [`LeaderRemovals`].
+pub const REMOVALS_TAG: i32 = 0x4859;
+
+/// A follower that makes no progress is waited for about so many times `replica.lag.time.max.ms`.
+const LAGS_OF_PATIENCE: i64 = 10;
+
+/// What a leader says about the log from which it has read a follower's records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LeaderRemovals {
+    /// See [`Removals::below`].
+    pub(crate) below: i64,
+    /// See [`Removals::version`].
+    pub(crate) version: u64,
+    /// The records below this offset have displaced all earlier ones of their keys.
+    pub(crate) clean_below: i64,
+    /// No replica is to remove a tombstone or marker from this offset on.
+    pub(crate) limit: i64,
+}
+
+impl LeaderRemovals {
+    /// What holds for a leader that says nothing: its log is not compacted, or it does not know the field.
+    pub(crate) const NONE: Self = Self {
+        below: 0,
+        version: Removals::NO_VERSION,
+        clean_below: 0,
+        limit: i64::MAX,
+    };
+
+    /// The value of [`REMOVALS_TAG`].
+    pub fn encode(&self) -> Vec<u8> {
+        let fields = [
+            self.below,
+            self.version as i64,
+            self.clean_below,
+            self.limit,
+        ];
+        fields.map(i64::to_be_bytes).concat()
+    }
+
+    /// Reads the value of [`REMOVALS_TAG`], to which a later release may append. `None` if it is too short.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let field =
+            |index: usize| Some(i64::from_be_bytes(*bytes.get(8 * index..)?.first_chunk()?));
+        Some(Self {
+            below: field(0)?,
+            version: field(1)? as u64,
+            clean_below: field(2)?,
+            limit: field(3)?,
+        })
+    }
+
+    /// The end of the log's compacted part. A copy that ends earlier lacks keys whose last records are still to come.
+    pub(crate) fn compacted_below(&self) -> i64 {
+        self.below.max(self.clean_below)
+    }
+}
+
+/// A follower's log, as the rules need it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OwnLog {
+    pub(crate) start_offset: i64,
+    pub(crate) end_offset: i64,
+    /// Where the first transaction begins whose marker the log lacks.
+    pub(crate) first_undecided_offset: Option<i64>,
+    pub(crate) removals: Removals,
+}
+
+/// What a follower has to do before it takes records from its leader. It fetches them again afterwards.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RemovalStep {
+    /// Nothing but wait: the leader is in the middle of a removal.
+    Wait,
+    /// Store that the log is about to lack what the leader lacks.
+    Note {
+        below: i64,
+        source: Option<CopySource>,
+    },
+    /// Truncate to this offset, where a transaction begins whose marker may be gone.
+    StepBack(i64),
+    /// The log may have records whose tombstones or markers are gone.
+    CopyAnew,
+}
+
+/// Decides whether the `leader`'s records continue a follower's log; `None` if they can be appended at once.
+pub(crate) fn removal_step(own: OwnLog, leader: LeaderRemovals) -> Option<RemovalStep> {
+    let is_behind = own.end_offset < leader.below;
+    if is_behind && leader.version == Removals::NO_VERSION {
+        return Some(RemovalStep::Wait);
+    }
+    let is_empty = own.start_offset >= own.end_offset && own.first_undecided_offset.is_none();
+    let earlier = own.removals.source;
+    let same =
+        earlier.filter(|it| it.version == leader.version && it.from_offset <= own.end_offset);
+    let own_clean_below = match earlier {
+        _ if is_empty => i64::MAX,
+        Some(source) => source.clean_below,
+        None => 0,
+    };
+    if is_behind && same.is_none() {
+        match own.first_undecided_offset {
+            _ if own_clean_below < leader.below => return Some(RemovalStep::CopyAnew),
+            Some(offset) if offset > own.start_offset => {
+                return Some(RemovalStep::StepBack(offset));
+            }
+            Some(_) => return Some(RemovalStep::CopyAnew),
+            None => {}
+        }
+    }
+    let source = CopySource {
+        version: leader.version,
+        from_offset: same.map_or(own.end_offset, |it| it.from_offset),
+        clean_below: (same.map_or(own_clean_below, |it| it.clean_below)).min(leader.clean_below),
+    };
+    // A source outlasts its copy, since a power cut can take the log back.
+    let is_useful = same.is_some() || is_behind || own.end_offset < source.clean_below;
+    let source = is_useful.then_some(source);
+    let below = if is_behind {
+        leader.below
+    } else {
+        own.removals.below.min(own.end_offset)
+    };
+    ((below, source) != (own.removals.below, earlier))
+        .then_some(RemovalStep::Note { below, source })
+}
+
+/// A follower outside the ISR, as its leader sees it. Members need no wait: they have all that is committed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Outsider {
+    pub(crate) broker: BrokerId,
+    /// -1 before its first fetch.
+    pub(crate) end_offset: i64,
+    pub(crate) is_fenced: bool,
+}
+
+/// What a leader's wait for its followers depends on.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WaitInput {
+    pub(crate) now_ms: i64,
+    pub(crate) replica_lag_time_max_ms: i64,
+    pub(crate) delete_retention_ms: i64,
+    pub(crate) log_end_offset: i64,
+    pub(crate) removed_below: i64,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Progress {
+    broker: BrokerId,
+    end_offset: i64,
+    since_ms: i64,
+    /// Whether this leader has seen it copy anything.
+    has_moved: bool,
+}
+
+/// When a leader's followers outside the ISR last made progress. Removals wait for those that do.
+#[derive(Debug, Default)]
+pub(crate) struct RemovalWait(Vec<Progress>);
+
+impl RemovalWait {
+    /// Notes how far the `outsiders` are, and returns the offset from which nothing is to be removed.
+    pub(crate) fn limit(
+        &mut self,
+        outsiders: impl Iterator<Item = Outsider>,
+        input: WaitInput,
+    ) -> i64 {
+        let known = std::mem::take(&mut self.0);
+        let usual_ms = input
+            .replica_lag_time_max_ms
+            .saturating_mul(LAGS_OF_PATIENCE);
+        let mut limit = i64::MAX;
+        for Outsider {
+            broker,
+            end_offset,
+            is_fenced,
+        } in outsiders
+        {
+            let has_all = end_offset >= input.log_end_offset && !is_fenced;
+            let progress = match known.iter().find(|it| it.broker == broker) {
+                Some(before) if before.end_offset == end_offset && !has_all => *before,
+                before => Progress {
+                    broker,
+                    end_offset,
+                    since_ms: input.now_ms,
+                    has_moved: before.is_some_and(|it| it.end_offset >= 0),
+                },
+            };
+            // Each new leader starts over, so only progress earns the long wait that a tight throttle needs.
+            let patience_ms = match (is_fenced, progress.has_moved) {
+                (true, _) => usual_ms.min(input.delete_retention_ms),
+                (false, false) => usual_ms,
+                (false, true) => usual_ms.max(input.delete_retention_ms),
+            };
+            if input.now_ms - progress.since_ms < patience_ms {
+                limit = limit.min(end_offset);
+            }
+            self.0.push(progress);
+        }
+        // Any removal changes the version, on which a follower relies until it has passed the earlier removals.
+        if limit < input.removed_below {
+            0
+        } else {
+            limit
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

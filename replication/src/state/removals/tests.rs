@@ -1,0 +1,138 @@
+use super::*;
+
+const LEADER: LeaderRemovals = LeaderRemovals {
+    below: 16,
+    version: 7,
+    clean_below: 30,
+    limit: 0,
+};
+
+fn own(end_offset: i64, source: Option<CopySource>) -> OwnLog {
+    let below = source.map_or(0, |_| LEADER.below);
+    OwnLog {
+        start_offset: 0,
+        end_offset,
+        first_undecided_offset: None,
+        removals: Removals {
+            below,
+            version: 1,
+            source,
+        },
+    }
+}
+
+fn source(version: u64, from_offset: i64, clean_below: i64) -> Option<CopySource> {
+    Some(CopySource {
+        version,
+        from_offset,
+        clean_below,
+    })
+}
+
+#[test]
+fn a_log_that_ends_before_a_removal_goes_on_only_if_it_cannot_have_needed_it() {
+    let note = |source| Some(RemovalStep::Note { below: 16, source });
+    let anew = Some(RemovalStep::CopyAnew);
+    let open = |offset, own| OwnLog {
+        first_undecided_offset: Some(offset),
+        ..own
+    };
+    for (own, step) in [
+        (own(16, None), None),
+        (own(15, None), anew),
+        (own(0, None), note(source(7, 0, 30))),
+        (open(5, own(10, source(7, 0, 0))), None),
+        (own(10, source(6, 0, 15)), anew),
+        (own(10, source(6, 0, 16)), note(source(7, 10, 16))),
+        (
+            open(5, own(10, source(6, 0, 16))),
+            Some(RemovalStep::StepBack(5)),
+        ),
+        // A power cut has taken the log back to what it had from another version.
+        (
+            open(5, own(9, source(7, 10, 16))),
+            Some(RemovalStep::StepBack(5)),
+        ),
+        (
+            OwnLog {
+                start_offset: 10,
+                ..open(5, own(10, None))
+            },
+            anew,
+        ),
+        (own(40, source(6, 0, 30)), note(None)),
+    ] {
+        assert_eq!(removal_step(own, LEADER), step, "{own:?}");
+    }
+    let removing = LeaderRemovals {
+        version: Removals::NO_VERSION,
+        ..LEADER
+    };
+    assert_eq!(
+        removal_step(own(0, None), removing),
+        Some(RemovalStep::Wait)
+    );
+    assert_eq!(removal_step(own(16, None), removing), None);
+    assert_eq!(removal_step(own(0, None), LeaderRemovals::NONE), None);
+}
+
+#[test]
+fn the_field_may_grow_but_not_shrink() {
+    let bytes = [LEADER.encode(), vec![1]].concat();
+    assert_eq!(LeaderRemovals::decode(&bytes), Some(LEADER));
+    assert_eq!(LeaderRemovals::decode(&bytes[..31]), None);
+}
+
+#[test]
+fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
+    const NONE: i64 = i64::MAX;
+    // Each step has a time, the follower's log end, and the limit.
+    let play = |is_fenced, delete_retention_ms, steps: &[(i64, i64, i64)]| {
+        let mut wait = RemovalWait::default();
+        for &(now_ms, end_offset, limit) in steps {
+            let outsider = Outsider {
+                broker: BrokerId(2),
+                end_offset,
+                is_fenced,
+            };
+            let input = WaitInput {
+                now_ms,
+                replica_lag_time_max_ms: 10,
+                delete_retention_ms,
+                log_end_offset: 50,
+                removed_below: 16,
+            };
+            assert_eq!(
+                wait.limit([outsider].into_iter(), input),
+                limit,
+                "at {now_ms} of {steps:?}"
+            );
+        }
+    };
+    play(
+        false,
+        0,
+        &[
+            (0, -1, 0),
+            (99, 15, 0),
+            (198, 16, 16),
+            (297, 16, 16),
+            (298, 16, NONE),
+            (299, 17, 17),
+        ],
+    );
+    play(
+        false,
+        1000,
+        &[
+            (0, 20, 20),
+            (100, 20, NONE),
+            (101, 21, 21),
+            (1100, 21, 21),
+            (1101, 21, NONE),
+        ],
+    );
+    play(false, 0, &[(0, 50, 50), (9000, 50, 50)]);
+    play(true, 1000, &[(0, 50, 50), (99, 50, 50), (100, 50, NONE)]);
+    play(true, 0, &[(0, -1, NONE)]);
+}

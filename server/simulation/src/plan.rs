@@ -145,6 +145,11 @@ impl Plan {
         has_tight_fetches(self.seed)
     }
 
+    /// Half of the seeds with short times. With the default settings, compaction runs too seldom.
+    pub(crate) fn has_missed_removals(&self) -> bool {
+        self.seed % 14 < 3
+    }
+
     pub(crate) fn has_large_offsets(&self) -> bool {
         self.seed % 11 < 2
     }

@@ -182,11 +182,15 @@ impl Log {
             .fill_map(&segments, &mut map)
             .inspect_err(|_| self.fail_if_unreadable());
         let rewriting = self.lock_unless_truncated(dirty.truncations)?;
-        filled?;
+        let has_room = filled?;
         self.epochs.write().has_starts_in_gaps = true;
         LeaderEpochCache::flush_shared(&self.epochs)?;
         drop(rewriting);
-        let end_offset = map.latest_offset() + 1;
+        let mut end_offset = map.latest_offset() + 1;
+        if has_room && end_offset <= dirty.first_dirty_offset {
+            // The dirty part is only a gap, which a follower has copied before a transaction that is still open.
+            end_offset = dirty.first_uncleanable_offset;
+        }
         if end_offset <= dirty.first_dirty_offset && map.is_empty() {
             return Err(CompactionError::Damaged(
                 "the keys of a single batch do not fit into the log cleaner's offset map"
@@ -249,8 +253,12 @@ struct OffsetMapBuilder<'a> {
 
 impl OffsetMapBuilder<'_> {
     /// Adds keys to `map` until it is full or the first uncleanable offset is reached. Then reads on as far as the
-    /// [`CompactionCheck`] needs.
-    fn fill_map(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
+    /// [`CompactionCheck`] needs. Returns whether all keys have fitted.
+    fn fill_map(
+        &self,
+        segments: &SegmentList,
+        map: &mut OffsetMap,
+    ) -> Result<bool, CompactionError> {
         let start = self.dirty.first_dirty_offset;
         let first_uncleanable_offset = self.dirty.first_uncleanable_offset;
         let mut transactions = TransactionFilter::default();
@@ -316,7 +324,7 @@ impl OffsetMapBuilder<'_> {
                 return Err(damaged(segment, end.position, &damage));
             }
         }
-        Ok(())
+        Ok(has_room)
     }
 }
 

@@ -118,6 +118,8 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 /// their logs anew, it may crash, or another broker may.
 pub(super) fn missed_removals(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let node = stage.claim(rng, |node| node.is_broker)?;
+    // Its logs have to get records first.
+    wait(rng.u64(2000..6000));
     let (id, process, away_ms) = (node.plan.id, node.process()?, rng.u64(12_000..22_000));
     announce(
         "missed removals",

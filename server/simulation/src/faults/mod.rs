@@ -21,7 +21,6 @@ use simulation_machine::now_ms;
 use self::stage::{Stage, wait};
 use crate::cluster::Cluster;
 use crate::plan::{Weights, one_of};
-use crate::settings::runs_defaults;
 
 /// Returns `None`, without having done anything, if it is not possible at present.
 type Fault = fn(&Stage<'_>, &mut Rng) -> Option<()>;
@@ -112,11 +111,9 @@ impl<'a> Faults<'a> {
             minority::stays_broken(stage, rng);
         }
         thread::scope(|scope| {
-            // With the default settings, compaction runs too seldom for this.
-            if !runs_defaults(stage.cluster.plan.seed) && rng.bool() {
+            if stage.cluster.plan.has_missed_removals() {
                 let mut rng = rng.fork();
                 scope.spawn(move || {
-                    wait(rng.u64(2000..8000));
                     stage.run(|| aimed::missed_removals(stage, &mut rng));
                 });
             }

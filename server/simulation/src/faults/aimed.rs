@@ -39,6 +39,9 @@ const LOG_FILES: &[&str] = &[
 ];
 pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
+/// The times of [`missed_removals`].
+pub(super) const BEFORE_ABSENCE_MS: u64 = 3000;
+pub(super) const ABSENCE_MS: u64 = 13_000;
 pub(super) const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
 /// The clients do not reassign it, so they expect no order of its replicas.
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -117,24 +120,24 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 /// A broker is down or frozen until the others have removed tombstones and markers that it has not seen. While it copies
 /// their logs anew, it may crash, or another broker may.
 pub(super) fn missed_removals(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
-    let node = stage.claim(rng, |node| node.is_broker)?;
+    let has_spare_voter = stage.cluster.plan.controllers().count() > 2;
+    let node = stage.claim(rng, |node| {
+        node.is_broker && (has_spare_voter || !node.is_controller)
+    })?;
     // Its logs have to get records first.
-    wait(rng.u64(2000..6000));
-    let (id, process, away_ms) = (node.plan.id, node.process()?, rng.u64(12_000..22_000));
-    announce(
-        "missed removals",
-        format_args!("node {id} is away for {away_ms} ms"),
-    );
+    wait(BEFORE_ABSENCE_MS);
+    let (id, process) = (node.plan.id, node.process()?);
+    announce("missed removals", format_args!("node {id} is away"));
     if rng.u8(..3) == 0 {
         process.pause();
         stage
             .cluster
             .exposure
-            .while_hindered(&[id], || wait(away_ms));
+            .while_hindered(&[id], || wait(ABSENCE_MS));
         process.resume();
     } else {
         stop_or_kill(&node, rng);
-        wait(away_ms);
+        wait(ABSENCE_MS);
         node.start();
     }
     match rng.u8(..3) {

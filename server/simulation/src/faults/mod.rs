@@ -106,7 +106,7 @@ impl<'a> Faults<'a> {
 
     /// Starts faults for so long, and returns when the last has ended.
     pub(crate) fn inject_for(self, duration_ms: u64, rng: &mut Rng) {
-        let (stage, end_ms) = (&self.stage, now_ms() + duration_ms);
+        let (stage, mut end_ms) = (&self.stage, now_ms() + duration_ms);
         if rng.u8(..8) == 0 {
             minority::stays_broken(stage, rng);
         }
@@ -116,6 +116,10 @@ impl<'a> Faults<'a> {
                 scope.spawn(move || {
                     stage.run(|| aimed::missed_removals(stage, &mut rng));
                 });
+                // Compaction needs writes, so the other faults begin only as the broker returns.
+                let calm_ms = aimed::BEFORE_ABSENCE_MS + aimed::ABSENCE_MS - 1000;
+                wait(calm_ms);
+                end_ms += calm_ms;
             }
             // One such marker in many meets a transaction that it can harm, so a seed has many or none.
             if stage.cluster.plan.has_transactions() && rng.u8(..4) == 0 {

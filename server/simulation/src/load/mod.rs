@@ -58,11 +58,7 @@ impl Load {
         on_topics: impl FnOnce(),
     ) -> Load {
         let mut rng = simulation_machine::rng();
-        let context = Arc::new(Context::new(
-            plan,
-            topics::draw(&mut rng, plan.has_transactions()),
-            exposure,
-        ));
+        let context = Arc::new(Context::new(plan, topics::draw(&mut rng, plan), exposure));
         let mut admin = Admin::new(&context);
         admin.create_first_topics().await;
         on_topics();

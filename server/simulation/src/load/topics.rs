@@ -9,7 +9,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use crate::history::Cleanup;
-use crate::plan::one_of;
+use crate::plan::{Plan, one_of};
 
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub(super) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
@@ -50,10 +50,23 @@ pub(super) struct Topic {
     tuning: Vec<(&'static str, &'static str)>,
 }
 
-pub(super) fn draw(rng: &mut Rng, has_transactions: bool) -> Vec<Arc<Topic>> {
+pub(super) fn draw(rng: &mut Rng, plan: &Plan) -> Vec<Arc<Topic>> {
+    let is_eager = plan.has_missed_removals();
+    let retentions: &[_] = if is_eager {
+        &[1, 1000]
+    } else {
+        &[1, 1000, 3000, 86_400_000]
+    };
+    let tuned = |topic: Topic| {
+        Arc::new(if is_eager {
+            topic.compacted_eagerly()
+        } else {
+            topic
+        })
+    };
     let plain = Cleanup::default();
     let compacted = Cleanup {
-        delete_retention_ms: Some(one_of(rng, &[1, 1000, 3000, 86_400_000])),
+        delete_retention_ms: Some(one_of(rng, retentions)),
         ..plain
     };
     let retention_ms = Some(RETENTION_MS);
@@ -81,16 +94,16 @@ pub(super) fn draw(rng: &mut Rng, has_transactions: bool) -> Vec<Arc<Topic>> {
     ];
     let topics = kinds.map(|(name, is_transient, cleanups)| {
         let cleanup = one_of(rng, cleanups);
-        Arc::new(Topic::draw(rng, name, is_transient, cleanup))
+        tuned(Topic::draw(rng, name, is_transient, cleanup))
     });
-    if !has_transactions {
+    if !plan.has_transactions() {
         return topics.into();
     }
     let ledger = one_of(rng, &[plain, plain, plain, by_size]);
     vec![
         Arc::clone(&topics[rng.usize(..3)]),
         Arc::new(Topic::draw_transactional(rng, LEDGER_TOPIC, ledger)),
-        Arc::new(Topic::draw_transactional(rng, FLAPPING_TOPIC, compacted)),
+        tuned(Topic::draw_transactional(rng, FLAPPING_TOPIC, compacted)),
     ]
 }
 
@@ -135,6 +148,22 @@ impl Topic {
             allows_unclean_election: false,
             ..Topic::draw(rng, name, false, cleanup)
         }
+    }
+
+    /// If it is compacted, every run of the cleaner finds work.
+    fn compacted_eagerly(mut self) -> Self {
+        for (key, value) in self
+            .tuning
+            .iter_mut()
+            .filter(|_| self.cleanup.is_compacted())
+        {
+            match *key {
+                "internal.segment.bytes" => *value = "500",
+                "min.cleanable.dirty.ratio" => *value = "0.01",
+                _ => {}
+            }
+        }
+        self
     }
 
     pub(super) fn wire_name(&self) -> TopicName {

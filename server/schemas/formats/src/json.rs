@@ -8,7 +8,7 @@ use std::fmt::{self, Display, Formatter, Write as _};
 use indexmap::IndexMap;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use crate::Result;
+use crate::{Limit, Result};
 
 /// How deeply arrays and objects may be nested.
 pub(crate) const MAX_DEPTH: usize = 400;
@@ -21,7 +21,7 @@ pub(crate) type Object = IndexMap<String, Json>;
 pub(crate) enum Json {
     Null,
     Bool(bool),
-    /// As it was written.
+    /// As it was written. Its value is a [`Number`](crate::Number).
     Number(String),
     String(String),
     Array(Vec<Json>),
@@ -31,17 +31,12 @@ pub(crate) enum Json {
 impl Json {
     /// Also accepts comments, as Avro's parser does.
     pub(crate) fn parse(text: &str) -> Result<Self> {
-        let mut parser = Parser { rest: text };
-        let parsed = parser.value(0).and_then(|value| match parser.peek() {
+        let mut parser = Parser { text, rest: text };
+        let value = parser.value(0)?;
+        match parser.peek() {
             None => Ok(value),
-            Some(_) => Err("there is more text after the value".to_owned()),
-        });
-        parsed.map_err(|cause| {
-            let before = &text[..text.len() - parser.rest.len()];
-            let line = 1 + before.matches('\n').count();
-            let column = 1 + before.chars().rev().take_while(|it| *it != '\n').count();
-            format!("invalid JSON at line {line}, column {column}: {cause}")
-        })
+            Some(_) => Err(parser.error(Expected::End).into()),
+        }
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<&Json> {
@@ -141,19 +136,49 @@ pub(crate) fn float(text: &str) -> String {
 
 pub(crate) fn check_depth(depth: usize) -> Result<()> {
     let fits = (depth <= MAX_DEPTH).then_some(());
-    fits.ok_or_else(|| format!("it is nested more than {MAX_DEPTH} levels deep"))
+    fits.ok_or_else(|| Limit::Depth(MAX_DEPTH).into())
 }
 
-pub(crate) fn check_length(json: &str, max_bytes: usize) -> Result<()> {
+pub(crate) fn check_length(json: &str, max_bytes: usize) -> Result<(), String> {
     let fits = (json.len() <= max_bytes).then_some(());
     fits.ok_or_else(|| format!("the JSON is longer than {max_bytes} bytes"))
 }
 
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("invalid JSON at line {line}, column {column}: {expected}")]
+pub(crate) struct SyntaxError {
+    line: usize,
+    column: usize,
+    expected: Expected,
+}
+
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+enum Expected {
+    #[error("`{0}` is expected")]
+    Token(&'static str),
+    #[error("a valid string is expected")]
+    String,
+    #[error("a value is expected")]
+    Value,
+    #[error("there is more text after the value")]
+    End,
+}
+
 struct Parser<'a> {
+    text: &'a str,
     rest: &'a str,
 }
 
 impl Parser<'_> {
+    fn error(&self, expected: Expected) -> SyntaxError {
+        let before = &self.text[..self.text.len() - self.rest.len()];
+        SyntaxError {
+            line: 1 + before.matches('\n').count(),
+            column: 1 + before.chars().rev().take_while(|it| *it != '\n').count(),
+            expected,
+        }
+    }
+
     /// Skips white space and comments, and returns the next byte.
     fn peek(&mut self) -> Option<u8> {
         loop {
@@ -176,23 +201,23 @@ impl Parser<'_> {
         rest.is_some()
     }
 
-    fn expect(&mut self, token: &str) -> Result<()> {
+    fn expect(&mut self, token: &'static str) -> Result<()> {
         let found = self.skip(token).then_some(());
-        found.ok_or_else(|| format!("`{token}` is expected"))
+        found.ok_or_else(|| self.error(Expected::Token(token)).into())
     }
 
     /// Reads a string or a number from the next `length` bytes.
-    fn scalar<T: DeserializeOwned>(&mut self, length: usize, what: &str) -> Result<T> {
+    fn scalar<T: DeserializeOwned>(&mut self, length: usize, what: Expected) -> Result<T> {
         let mut values = serde_json::Deserializer::from_str(&self.rest[..length]).into_iter();
         let value = values.next().and_then(|value| value.ok());
-        let value = value.ok_or_else(|| format!("{what} is expected"))?;
+        let value = value.ok_or_else(|| self.error(what))?;
         self.rest = &self.rest[values.byte_offset()..];
         Ok(value)
     }
 
     fn string(&mut self) -> Result<String> {
         self.peek();
-        self.scalar(self.rest.len(), "a valid string")
+        self.scalar(self.rest.len(), Expected::String)
     }
 
     fn value(&mut self, depth: usize) -> Result<Json> {
@@ -226,7 +251,7 @@ impl Parser<'_> {
                 let is_numeric = |it: &u8| b"+-.0123456789eE".contains(it);
                 let length = self.rest.bytes().take_while(is_numeric).count();
                 let digits = self.rest[..length].to_owned();
-                self.scalar(length, "a value")
+                self.scalar(length, Expected::Value)
                     .map(|IgnoredAny| Json::Number(digits))
             }
         }

@@ -6,15 +6,51 @@
 //! recursion has a depth limit, and everything that can take more than linear time spends from a [`Work`] budget.
 
 mod avro;
+mod error;
 mod json;
 mod json_schema;
+mod number;
+mod output;
 mod protobuf;
 mod work;
 
+use error::{Cause, Excerpt};
+pub use error::{Error, Limit, Result};
+use number::Number;
+use output::Output;
 pub use work::Work;
 
-/// An error is a sentence for the client that names the cause.
-pub type Result<T> = std::result::Result<T, String>;
+/// A `schemaType`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Format {
+    Avro,
+    Json,
+    Protobuf,
+}
+
+impl std::str::FromStr for Format {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self> {
+        match name {
+            "AVRO" => Ok(Self::Avro),
+            "JSON" => Ok(Self::Json),
+            "PROTOBUF" => Ok(Self::Protobuf),
+            _ => Err(Cause::UnknownFormat(name.into()).into()),
+        }
+    }
+}
+
+/// A `compatibilityPolicy`. It matters only to JSON Schema.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Policy {
+    #[default]
+    Strict,
+    /// Assumes that producers write only the properties that their schema lists.
+    Lenient,
+}
 
 /// A referenced schema: the reference's name, and the stored text of its target.
 pub type Import<'a> = (&'a str, &'a str);
@@ -40,18 +76,23 @@ enum Parsed {
 }
 
 impl Schema {
-    /// `kind` is the `schemaType`.
     /// `imports` has the direct and indirect references, each once, and each after those that it references itself.
     ///
     /// # Errors
     /// Why the schema is invalid.
-    pub fn parse(kind: &str, text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
+    pub fn parse(
+        format: Format,
+        text: &str,
+        imports: &[Import<'_>],
+        origin: Origin,
+    ) -> Result<Self> {
         let text = text.trim_start_matches('\u{feff}');
-        Ok(Self(match kind {
-            "AVRO" => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
-            "JSON" => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
-            "PROTOBUF" => Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into()),
-            _ => return Err(format!("the type {kind} is not AVRO, JSON or PROTOBUF")),
+        Ok(Self(match format {
+            Format::Avro => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
+            Format::Json => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
+            Format::Protobuf => {
+                Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into())
+            }
         }))
     }
 
@@ -64,28 +105,40 @@ impl Schema {
     }
 
     /// The text that is stored for this schema. Spellings that print alike are the same schema.
-    pub fn text(&self, normalize: bool) -> String {
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn text(&self, normalize: bool, max_bytes: usize) -> Result<String> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.text(normalize),
-            Parsed::Json(schema) => schema.text(normalize),
-            Parsed::Protobuf(schema) => schema.text(normalize),
+            Parsed::Avro(schema) => Output::print(schema.text(normalize), max_bytes),
+            Parsed::Json(schema) => Output::print(schema.text(normalize), max_bytes),
+            Parsed::Protobuf(schema) => schema.text(normalize, max_bytes),
         }
     }
 
     /// The text of an Avro schema with the referenced types written out. `None` for other formats, or if that text
     /// would be nested too deeply.
-    pub fn resolved_text(&self, normalize: bool) -> Option<String> {
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn resolved_text(&self, normalize: bool, max_bytes: usize) -> Result<Option<String>> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.resolved_text(normalize),
-            _ => None,
+            Parsed::Avro(schema) => schema
+                .resolved_text(normalize)
+                .map(|it| Output::print(it, max_bytes))
+                .transpose(),
+            _ => Ok(None),
         }
     }
 
     /// The `FileDescriptorProto` of a Protobuf schema, in Base64. `None` for other formats.
-    pub fn serialized(&self) -> Option<String> {
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn serialized(&self, max_bytes: usize) -> Result<Option<String>> {
         match &self.0 {
-            Parsed::Protobuf(schema) => Some(schema.serialized()),
-            _ => None,
+            Parsed::Protobuf(schema) => schema.serialized(max_bytes).map(Some),
+            _ => Ok(None),
         }
     }
 
@@ -93,12 +146,21 @@ impl Schema {
     ///
     /// # Errors
     /// When the comparison exceeds `work` or a depth limit, so that the answer is unknown.
-    pub fn incompatibilities(&self, writer: &Self, work: &mut Work) -> Result<Vec<String>> {
+    pub fn incompatibilities(
+        &self,
+        writer: &Self,
+        _policy: Policy,
+        work: &mut Work,
+    ) -> Result<Vec<String>> {
         match (&self.0, &writer.0) {
-            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.incompatibilities(writer, work),
-            (Parsed::Json(reader), Parsed::Json(writer)) => reader.incompatibilities(writer, work),
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => {
+                Ok(reader.incompatibilities(writer, work)?)
+            }
+            (Parsed::Json(reader), Parsed::Json(writer)) => {
+                Ok(reader.incompatibilities(writer, work)?)
+            }
             (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
-                reader.incompatibilities(writer, work)
+                Ok(reader.incompatibilities(writer, work)?)
             }
             _ => Ok(vec!["the schemas differ in their schemaType".to_owned()]),
         }
@@ -111,9 +173,9 @@ impl Schema {
     /// When the data does not fit the schema, or the JSON would be longer than `max_bytes`.
     pub fn decode(&self, data: &[u8], max_bytes: usize) -> Result<String> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.decode(data, max_bytes),
-            Parsed::Json(_) => json_schema::decode(data, max_bytes),
-            Parsed::Protobuf(schema) => schema.decode(data, max_bytes),
+            Parsed::Avro(schema) => Ok(schema.decode(data, max_bytes)?),
+            Parsed::Json(_) => Ok(json_schema::decode(data, max_bytes)?),
+            Parsed::Protobuf(schema) => Ok(schema.decode(data, max_bytes)?),
         }
     }
 
@@ -123,10 +185,10 @@ impl Schema {
     /// When `json` does not fit the schema, or there is no such message.
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
         match (&self.0, message) {
-            (Parsed::Protobuf(schema), _) => schema.encode(json, message),
-            (_, Some(_)) => Err("only a Protobuf schema has messages to choose from".to_owned()),
-            (Parsed::Avro(schema), None) => schema.encode(json),
-            (Parsed::Json(schema), None) => schema.encode(json),
+            (Parsed::Protobuf(schema), _) => Ok(schema.encode(json, message)?),
+            (_, Some(_)) => Err(Cause::NoMessages.into()),
+            (Parsed::Avro(schema), None) => Ok(schema.encode(json)?),
+            (Parsed::Json(schema), None) => Ok(schema.encode(json)?),
         }
     }
 }

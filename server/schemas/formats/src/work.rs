@@ -1,6 +1,6 @@
 //! A limit on the work of one request.
 
-use crate::Result;
+use crate::{Limit, Result};
 
 /// The steps that are left. A step is about one comparison of two fields, or the parsing of a few bytes.
 #[derive(Debug)]
@@ -28,7 +28,6 @@ impl Work {
     pub fn spend(&mut self, steps: usize) -> Result<()> {
         let left = self.0.checked_sub(steps);
         self.0 = left.unwrap_or(0);
-        let cause = "the schemas are too complex to be checked within the limit on work";
-        left.map(drop).ok_or_else(|| cause.to_owned())
+        left.map(drop).ok_or_else(|| Limit::Work.into())
     }
 }

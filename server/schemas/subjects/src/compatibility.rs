@@ -1,6 +1,6 @@
 //! The compatibility levels: which versions a new schema is compared with, and in which direction.
 
-use highwater_schema_formats::Origin;
+use highwater_schema_formats::{Origin, Policy};
 use serde_json::json;
 
 use crate::call::Request;
@@ -75,8 +75,8 @@ impl Request<'_> {
             let (old, _) = self.parser.stored(version)?;
             for direction in directions {
                 let causes = match direction {
-                    Backward => new.incompatibilities(&old, &mut self.parser.work),
-                    Forward => old.incompatibilities(&new, &mut self.parser.work),
+                    Backward => new.incompatibilities(&old, Policy::Strict, &mut self.parser.work),
+                    Forward => old.incompatibilities(&new, Policy::Strict, &mut self.parser.work),
                 };
                 let message =
                     |cause| format!("{direction:?} check of {}: {cause}", version.label());

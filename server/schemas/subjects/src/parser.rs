@@ -46,7 +46,8 @@ impl<'a> Parser<'a> {
         self.work.spend(length / BYTES_PER_STEP).map_err(invalid)?;
         let bytes = texts.map(parsed_bytes).sum();
         self.check_memory(bytes)?;
-        let schema = Schema::parse(&content.schema_type, &content.schema, &imports, origin);
+        let format = content.schema_type.parse().map_err(invalid)?;
+        let schema = Schema::parse(format, &content.schema, &imports, origin);
         let schema = schema.map_err(invalid)?;
         // Reading each byte once is paid for already.
         let excess = schema.steps().saturating_sub(length);
@@ -81,10 +82,10 @@ impl<'a> Parser<'a> {
     /// Avro with its references written out, and Protobuf with map entries turned into `map<>`.
     fn spellings(&mut self, version: &Version) -> Result<Vec<String>> {
         let (schema, _) = self.stored(version)?;
-        let mut texts = vec![schema.text(false)];
+        let mut texts = vec![schema.text(false, usize::MAX).map_err(invalid)?];
         if !version.content.references.is_empty() {
-            texts.extend(schema.resolved_text(false));
-            texts.extend(schema.resolved_text(true));
+            texts.extend(schema.resolved_text(false, usize::MAX).map_err(invalid)?);
+            texts.extend(schema.resolved_text(true, usize::MAX).map_err(invalid)?);
         }
         drop(schema);
         texts.extend(self.folded(&version.content)?);
@@ -94,11 +95,20 @@ impl<'a> Parser<'a> {
     /// If a Protobuf text has its map entries written out, the text of its descriptor.
     pub(crate) fn folded(&mut self, content: &Content) -> Result<Option<String>> {
         if content.schema.contains("map_entry")
-            && let Some(descriptor) = self.parse(content, Origin::Stored)?.0.serialized()
+            && let Some(descriptor) = self
+                .parse(content, Origin::Stored)?
+                .0
+                .serialized(usize::MAX)
+                .map_err(invalid)?
         {
             let mut content = content.clone();
             content.schema = descriptor;
-            return Ok(Some(self.parse(&content, Origin::Stored)?.0.text(false)));
+            return Ok(Some(
+                self.parse(&content, Origin::Stored)?
+                    .0
+                    .text(false, usize::MAX)
+                    .map_err(invalid)?,
+            ));
         }
         Ok(None)
     }
@@ -114,7 +124,7 @@ fn parsed_bytes(text: &str) -> usize {
     usize::max(values.sum(), text.len() * EXPANSION)
 }
 
-pub(crate) fn invalid(cause: String) -> ApiError {
+pub(crate) fn invalid(cause: impl std::fmt::Display) -> ApiError {
     ApiError::new(BAD_SCHEMA, format_args!("Invalid schema: {cause}"))
 }
 

@@ -91,9 +91,19 @@ impl<'a> Request<'a> {
     fn formatted<'v>(&mut self, version: &'v Version) -> Result<Cow<'v, Content>> {
         let mut content = Cow::Borrowed(&*version.content);
         let text = match (content.schema_type.as_str(), self.call.get("format")) {
-            ("PROTOBUF", Some("serialized")) => self.parser.stored(version)?.0.serialized(),
+            ("PROTOBUF", Some("serialized")) => self
+                .parser
+                .stored(version)?
+                .0
+                .serialized(usize::MAX)
+                .map_err(crate::parser::invalid)?,
             ("PROTOBUF", Some("ignore_extensions")) => None,
-            ("AVRO", Some("resolved")) => self.parser.stored(version)?.0.resolved_text(false),
+            ("AVRO", Some("resolved")) => self
+                .parser
+                .stored(version)?
+                .0
+                .resolved_text(false, usize::MAX)
+                .map_err(crate::parser::invalid)?,
             _ => return Ok(content),
         };
         let schema = text.ok_or_else(|| ApiError::new(BAD_SCHEMA, "Unsupported 'format'"))?;

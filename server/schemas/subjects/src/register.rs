@@ -120,7 +120,9 @@ impl Request<'_> {
             references.sort_by_key(|it| (it.subject.clone(), it.version));
         }
         let (schema, _) = self.parser.parse(&content, Origin::Stored)?;
-        content.schema = schema.text(normalize);
+        content.schema = schema
+            .text(normalize, usize::MAX)
+            .map_err(crate::parser::invalid)?;
         Ok(content)
     }
 

@@ -138,7 +138,8 @@ impl Encoder {
 
     /// Byte 0, the id and the payload, or why `json` does not fit the schema.
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, String> {
-        let payload = self.schema.encode(json, self.message.as_deref())?;
+        let payload = self.schema.encode(json, self.message.as_deref());
+        let payload = payload.map_err(|error| error.to_string())?;
         Ok([&[0][..], &self.id.to_be_bytes(), &payload].concat())
     }
 }

@@ -6,7 +6,8 @@
 use indexmap::{IndexMap, IndexSet};
 
 use super::{Fields, Id, Kind, Node, Schema, within};
-use crate::{Result, Work, json::Json};
+use crate::{Work, json::Json};
+type Result<T> = crate::Result<T, String>;
 
 /// Bounds the memory of a comparison. A schema of 1 MB needs about 100,000.
 const MAX_PARTS: usize = 300_000;

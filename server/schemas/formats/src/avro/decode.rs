@@ -3,7 +3,8 @@
 use prost_reflect::{bytes::Buf, prost::encoding::decode_varint};
 
 use super::{Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
-use crate::{Result, json::check_length, json::float, json::quoted};
+use crate::{json::check_length, json::float, json::quoted};
+type Result<T> = crate::Result<T, String>;
 
 /// A null takes no bytes, so a tiny record can hold billions. Its JSON is limited by its own size.
 const BASE_JSON_BYTES: usize = 2 << 20;

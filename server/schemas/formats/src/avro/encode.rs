@@ -4,7 +4,8 @@ use indexmap::IndexMap;
 use prost_reflect::prost::encoding::encode_varint;
 
 use super::{Fields, Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
-use crate::{Result, Work, json::Json, json::Object};
+use crate::{Work, json::Json, json::Object};
+type Result<T> = crate::Result<T, String>;
 
 impl Schema {
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>> {

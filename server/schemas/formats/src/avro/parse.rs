@@ -5,7 +5,8 @@ use std::{iter::zip, sync::Arc};
 use indexmap::{IndexMap, IndexSet};
 
 use super::{Field, Id, Kind, Name, Node, PRIMITIVES, Schema, is_double, within};
-use crate::{Import, Origin, Result, json::Json, json::Object};
+use crate::{Import, Origin, json::Json, json::Object};
+type Result<T> = crate::Result<T, String>;
 
 /// A namespace is written once, but hashed for each name in it.
 const MAX_NAME_BYTES: usize = 1000;
@@ -20,7 +21,9 @@ impl Schema {
             parser.add(keyword, Kind::Primitive, &Json::Null);
         }
         for (name, text) in imports {
-            let root = Json::parse(text).and_then(|it| parser.document(&it));
+            let root = Json::parse(text)
+                .map_err(String::from)
+                .and_then(|it| parser.document(&it));
             referenced.push(root.map_err(|it| format!("in the reference `{name:.100}`: {it}"))?);
         }
         parser.is_new = origin == Origin::New;

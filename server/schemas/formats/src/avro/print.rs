@@ -3,7 +3,8 @@
 use indexmap::IndexSet;
 
 use super::{Field, Id, Kind, Name, PRIMITIVES, Schema, check_depth, is_double};
-use crate::{Result, json::Json, json::Object};
+use crate::{json::Json, json::Object};
+type Result<T> = crate::Result<T, String>;
 
 impl Schema {
     pub(crate) fn text(&self, normalize: bool) -> String {

@@ -16,7 +16,10 @@ fn only_escapes_are_upper_case() {
 fn nesting_is_limited() {
     let nested = |depth| Json::parse(&format!("{}1{}", "[".repeat(depth), "]".repeat(depth)));
     assert!(nested(MAX_DEPTH).is_ok());
-    assert!(nested(1_000_000).unwrap_err().contains("levels deep"));
+    assert_eq!(
+        nested(1_000_000).unwrap_err().limit(),
+        Some(Limit::Depth(MAX_DEPTH))
+    );
 }
 
 proptest::proptest! {

@@ -8,7 +8,8 @@ use std::collections::{HashMap, HashSet};
 
 use super::graph::{Kind, Node, Outcome, Part, Reason, Stop, failure, require};
 use super::{pairing::unpaired_row, patterns::Patterns, values};
-use crate::{Result, Work};
+use crate::Work;
+type Result<T> = crate::Result<T, String>;
 
 const MAX_DEPTH: usize = 100;
 const MAX_PAIRS: usize = 100_000;

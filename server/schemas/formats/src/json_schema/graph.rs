@@ -103,3 +103,9 @@ pub(super) fn failure(outcome: Outcome<'_>) -> Result<Option<Reason<'_>>, String
         Err(Stop::Undecided(cause)) => Err(cause),
     }
 }
+
+impl From<crate::Error> for Stop<'_> {
+    fn from(cause: crate::Error) -> Self {
+        Self::Undecided(cause.into())
+    }
+}

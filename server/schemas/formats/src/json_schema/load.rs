@@ -4,7 +4,8 @@
 use super::graph::{Keyword, Kind, Node};
 use super::references::{Index, Source, draft_named, pointer_step, with_draft};
 use super::{patterns::check_syntax, values};
-use crate::{Import, Origin, Result, Work, json::Json};
+use crate::{Import, Origin, Work, json::Json};
+type Result<T> = crate::Result<T, String>;
 
 const MAX_SUBSCHEMAS: usize = 100_000;
 /// Each subschema has its own copy of its path, so only the end of a long one is kept.

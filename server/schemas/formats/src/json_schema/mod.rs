@@ -14,7 +14,8 @@ mod values;
 
 use std::sync::Mutex;
 
-use crate::{Import, Origin, Result, Work, json::Json, json::check_length};
+use crate::{Import, Origin, Work, json::Json, json::check_length};
+type Result<T> = crate::Result<T, String>;
 use graph::{Node, Part};
 
 pub(crate) struct Schema {

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::Result;
+type Result<T> = crate::Result<T, String>;
 
 type Fits<'a> = &'a mut dyn FnMut(usize, usize) -> Result<bool>;
 

@@ -1,6 +1,7 @@
 //! A short regular expression can compile to megabytes, so each is compiled only when needed, and charged by its size.
 
-use crate::{Result, Work};
+use crate::Work;
+type Result<T> = crate::Result<T, String>;
 
 /// The compiler recurses, on top of the stack that a deep schema has used.
 const MAX_NESTING: u32 = 50;

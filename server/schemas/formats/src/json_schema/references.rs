@@ -2,7 +2,8 @@
 
 use std::{collections::HashMap, ptr::from_ref, rc::Rc};
 
-use crate::{Result, Work, json::Json};
+use crate::{Work, json::Json};
+type Result<T> = crate::Result<T, String>;
 
 /// A schema and its draft: 4, 6, 7, 2019 or 2020.
 pub(super) type Source<'a> = (&'a Json, u16);

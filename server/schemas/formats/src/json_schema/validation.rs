@@ -5,7 +5,8 @@ use std::collections::HashSet;
 use super::graph::{Keyword, Outcome, Part, failure, require};
 use super::values::{canonical, has_type, is_multiple, is_within};
 use super::{patterns::Patterns, references::pointer_step};
-use crate::{Result, Work, json::Json};
+use crate::{Work, json::Json};
+type Result<T> = crate::Result<T, String>;
 
 /// How many subschemas may apply inside each other. Each takes about 5 KiB of stack in an unoptimised build.
 const MAX_DEPTH: usize = 200;

@@ -2,7 +2,8 @@
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use crate::{Result, Work, json::Json};
+use crate::{Work, json::Json};
+type Result<T> = crate::Result<T, String>;
 
 pub(super) type Digests = std::collections::HashMap<*const Json, u64>;
 
@@ -30,7 +31,8 @@ pub(super) fn canonical(value: &Json, work: &mut Work) -> Result<String> {
     value.sort_keys();
     value.respell(|it| Some(Decimal::trimmed(it).text()));
     let text = value.to_string();
-    work.spend(text.len()).map(|()| text)
+    work.spend(text.len())?;
+    Ok(text)
 }
 
 /// Whether `number` keeps the `bound` that a keyword such as `minItems` or `exclusiveMaximum` sets, or equals it.

@@ -25,7 +25,8 @@ use types::{DescriptorProto as Message, FieldDescriptorProto as Field};
 use types::{FileDescriptorProto as File, UninterpretedOption as WrittenOption};
 
 use crate::json::{self, Json, Object, check_length, quoted};
-use crate::{Import, Origin, Result, Work};
+use crate::{Import, Origin, Work};
+type Result<T> = crate::Result<T, String>;
 use text::{next_token, quote, unquote};
 use {binary::Notation, binary::Reader, link::BUILT_IN, print::Style};
 
@@ -38,6 +39,9 @@ const MAX_MEMORY: usize = 80 << 20;
 fn allowance(length: usize) -> usize {
     MAX_MEMORY.min((24 << 20) + 60 * length)
 }
+
+#[derive(Debug, Clone, thiserror::Error)]
+pub(crate) enum Error {}
 
 pub(crate) struct Schema {
     text: String,
@@ -70,16 +74,19 @@ impl Schema {
         }
     }
 
-    pub(crate) fn text(&self, normalize: bool) -> String {
+    pub(crate) fn text(&self, normalize: bool, max_bytes: usize) -> crate::Result<String> {
         if !normalize {
-            return self.text.clone();
+            return crate::Output::print(&self.text, max_bytes);
         }
-        print::file(&self.files[0], Style::Normalized).expect("`parse` printed the same options")
+        crate::Output::print(print::file(&self.files[0], Style::Normalized)?, max_bytes)
     }
 
-    pub(crate) fn serialized(&self) -> String {
+    pub(crate) fn serialized(&self, max_bytes: usize) -> crate::Result<String> {
         let pool = option_declarations(&self.files);
-        BASE64_STANDARD.encode(descriptor::to_binary(&self.files[0], &pool))
+        crate::Output::print(
+            BASE64_STANDARD.encode(descriptor::to_binary(&self.files[0], &pool)),
+            max_bytes,
+        )
     }
 
     pub(crate) fn incompatibilities(&self, writer: &Self, work: &mut Work) -> Result<Vec<String>> {

@@ -16,7 +16,12 @@ fn refusal(text: &str) -> String {
 }
 
 fn descriptor(schema: &Schema) -> File {
-    File::decode(&BASE64_STANDARD.decode(schema.serialized()).unwrap()[..]).unwrap()
+    File::decode(
+        &BASE64_STANDARD
+            .decode(schema.serialized(usize::MAX).unwrap())
+            .unwrap()[..],
+    )
+    .unwrap()
 }
 
 fn base64(file: &File) -> String {
@@ -115,10 +120,15 @@ service S {
 
 #[test]
 fn stored_text_prints_as_itself() {
-    assert_eq!(parse(EVERYTHING).text(false), EVERYTHING);
+    assert_eq!(
+        parse(EVERYTHING).text(false, usize::MAX).unwrap(),
+        EVERYTHING
+    );
     for line_end in ["\r\n", " /* a/*.b */ ", " // ä \"\n"] {
         assert_eq!(
-            parse(&EVERYTHING.replace('\n', line_end)).text(false),
+            parse(&EVERYTHING.replace('\n', line_end))
+                .text(false, usize::MAX)
+                .unwrap(),
             EVERYTHING
         );
     }
@@ -133,7 +143,7 @@ fn normalising_sorts_and_qualifies() {
     let expected = "syntax = \"proto3\"; package p; import \"a\"; import \"b\"; message M { \
         reserved 8; reserved 9; map<bool, .p.M> a = 1; .p.E b = 2 [ (y) = 1, (z) = { a: 2, b: 1 } \
         ]; } enum E { N = -1; Z = 0; }";
-    let text = schema.text(true);
+    let text = schema.text(true, usize::MAX).unwrap();
     assert_eq!(Vec::from_iter(text.split_whitespace()).join(" "), expected);
     assert_eq!(decode(&parse(&text), &[]).unwrap(), r#"{"a":{},"b":"Z"}"#);
 }
@@ -141,7 +151,12 @@ fn normalising_sorts_and_qualifies() {
 #[test]
 fn a_descriptor_loses_nothing() {
     let schema = parse(&EVERYTHING.replace("  A = 1", "  A = 2"));
-    assert_eq!(parse(&schema.serialized()).text(true), schema.text(true));
+    assert_eq!(
+        parse(&schema.serialized(usize::MAX).unwrap())
+            .text(true, usize::MAX)
+            .unwrap(),
+        schema.text(true, usize::MAX).unwrap()
+    );
     let options = descriptor(&schema).message_type[0].field[0].options.clone();
     assert_eq!(options.unwrap().uninterpreted_option, []);
 }
@@ -152,9 +167,16 @@ fn confluents_options_are_binary_in_a_descriptor() {
     let schema = proto3(&format!(
         "message M {{ int32 a = 1 [(confluent.field_meta) = {meta}]; }}"
     ));
-    let data = BASE64_STANDARD.decode(schema.serialized()).unwrap();
+    let data = BASE64_STANDARD
+        .decode(schema.serialized(usize::MAX).unwrap())
+        .unwrap();
     assert!(data.windows(5).any(|it| it == delimited(3, b"PII")));
-    assert_eq!(parse(&schema.serialized()).text(false), schema.text(false));
+    assert_eq!(
+        parse(&schema.serialized(usize::MAX).unwrap())
+            .text(false, usize::MAX)
+            .unwrap(),
+        schema.text(false, usize::MAX).unwrap()
+    );
 }
 
 #[test]
@@ -164,14 +186,22 @@ fn an_undeclared_binary_option_is_kept() {
         delimited(8, &delimited(50_000, b"x")),
     ];
     let sent = BASE64_STANDARD.encode(data.concat());
-    assert_eq!(parse(&parse(&sent).text(false)).serialized(), sent);
+    assert_eq!(
+        parse(&parse(&sent).text(false, usize::MAX).unwrap())
+            .serialized(usize::MAX)
+            .unwrap(),
+        sent
+    );
 }
 
 #[test]
 fn maps_do_not_change_the_path_of_a_message() {
     let schema = proto3("message M { map<bool, bool> m = 1; message In { optional bool b = 1; } }");
     let mut file = descriptor(&schema);
-    assert_eq!(parse(&base64(&file)).text(false), schema.text(false));
+    assert_eq!(
+        parse(&base64(&file)).text(false, usize::MAX).unwrap(),
+        schema.text(false, usize::MAX).unwrap()
+    );
     assert_eq!(schema.encode("{}", Some("M.In")).unwrap(), [4, 0, 0]);
     for index in [0, 2] {
         assert_eq!(
@@ -182,7 +212,10 @@ fn maps_do_not_change_the_path_of_a_message() {
     file.message_type[0].nested_type.reverse();
     let entry_first = parse(&base64(&file));
     assert_eq!(entry_first.encode("{}", Some("M.In")).unwrap(), [4, 0, 2]);
-    assert_eq!(entry_first.text(true), schema.text(true));
+    assert_eq!(
+        entry_first.text(true, usize::MAX).unwrap(),
+        schema.text(true, usize::MAX).unwrap()
+    );
 }
 
 #[test]
@@ -238,14 +271,19 @@ fn large_schemas_are_accepted() {
         "syntax = \"proto3\";\n\nmessage M {{\n{}}}\n",
         String::from_iter(fields)
     );
-    assert!(text.len() > 1_000_000 && parse(&text).text(false) == text);
+    assert!(text.len() > 1_000_000 && parse(&text).text(false, usize::MAX).unwrap() == text);
 
     let (word, spaces) = ("ä".repeat(20_000) + &"a".repeat(50_000), " ".repeat(50_000));
     let nested = "message M {".repeat(31) + &"}".repeat(31);
     let schema = proto3(&format!(
         "option (a) = '{word}';{spaces}// {word}\n{nested}"
     ));
-    assert!(parse(&schema.serialized()).text(false).contains(&word));
+    assert!(
+        parse(&schema.serialized(usize::MAX).unwrap())
+            .text(false, usize::MAX)
+            .unwrap()
+            .contains(&word)
+    );
 }
 
 #[test]
@@ -292,7 +330,11 @@ fn the_nested_messages_of_a_used_reference_are_compared() {
 
 #[test]
 fn built_in_files_can_be_references() {
-    let texts = Vec::from_iter(BUILT_IN.iter().map(|it| parse(&base64(it)).text(false)));
+    let texts = Vec::from_iter(
+        BUILT_IN
+            .iter()
+            .map(|it| parse(&base64(it)).text(false, usize::MAX).unwrap()),
+    );
     let imports = Vec::from_iter(texts.iter().map(|it| ("any name", it.as_str())));
     let text = "message M { optional google.type.Interval a = 1; }";
     let schema = Schema::parse(text, &imports, Origin::New).unwrap();
@@ -435,8 +477,18 @@ fn a_list_can_be_the_value_of_an_option() {
     };
     let list = schema("(confluent.field_meta).tags = ['A', 'B']");
     let braces = schema("(confluent.field_meta) = {tags: ['A', 'B']}");
-    assert_eq!(parse(&list.text(false)).text(false), list.text(false));
-    assert_eq!(parse(&list.serialized()).text(false), braces.text(false));
+    assert_eq!(
+        parse(&list.text(false, usize::MAX).unwrap())
+            .text(false, usize::MAX)
+            .unwrap(),
+        list.text(false, usize::MAX).unwrap()
+    );
+    assert_eq!(
+        parse(&list.serialized(usize::MAX).unwrap())
+            .text(false, usize::MAX)
+            .unwrap(),
+        braces.text(false, usize::MAX).unwrap()
+    );
 }
 
 #[test]
@@ -508,7 +560,7 @@ proptest! {
 
     #[test]
     fn a_damaged_schema_is_refused_or_prints_stably(at: prop::sample::Index, byte in 0..128_u8) {
-        static DESCRIPTOR: LazyLock<String> = LazyLock::new(|| parse(EVERYTHING).serialized());
+        static DESCRIPTOR: LazyLock<String> = LazyLock::new(|| parse(EVERYTHING).serialized(usize::MAX).unwrap());
         let damage = |mut data: Vec<u8>| {
             *at.get_mut(&mut data) = byte;
             data
@@ -517,8 +569,8 @@ proptest! {
         let binary = BASE64_STANDARD.encode(damage(BASE64_STANDARD.decode(&*DESCRIPTOR).unwrap()));
         for schema in [text, binary].iter().flat_map(|it| Schema::parse(it, &[], Origin::New)) {
             for normalize in [false, true] {
-                let stored = parse(&schema.text(normalize));
-                prop_assert_eq!(stored.text(normalize), schema.text(normalize));
+                let stored = parse(&schema.text(normalize, usize::MAX).unwrap());
+                prop_assert_eq!(stored.text(normalize, usize::MAX).unwrap(), schema.text(normalize, usize::MAX).unwrap());
             }
         }
     }

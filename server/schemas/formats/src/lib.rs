@@ -131,6 +131,40 @@ impl Schema {
         }
     }
 
+    /// The texts besides `text(false)` by which a look-up finds this stored Protobuf schema.
+    ///
+    /// # Errors
+    /// When together they would be longer than `max_bytes`.
+    pub fn found_by(&self, max_bytes: usize) -> Result<Vec<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.found_by(max_bytes),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// The texts besides `text(normalize)` that Confluent's registry or an earlier release may have stored for this
+    /// Protobuf schema, the best match first. It must have been parsed from what the client sent.
+    ///
+    /// # Errors
+    /// When together with that text they would be longer than `max_bytes`.
+    pub fn stored_as(&self, normalize: bool, max_bytes: usize) -> Result<Vec<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.stored_as(normalize, max_bytes),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// The text of a Protobuf schema without its extensions and custom options. `None` for other formats.
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn text_without_extensions(&self, max_bytes: usize) -> Result<Option<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.text_without_extensions(max_bytes).map(Some),
+            _ => Ok(None),
+        }
+    }
+
     /// The `FileDescriptorProto` of a Protobuf schema, in Base64. `None` for other formats.
     ///
     /// # Errors

@@ -1,112 +1,249 @@
-//! Converts from and to a `FileDescriptorProto`, whose options are binary. A written option that
-//! fits no declaration stays an `uninterpreted_option`.
+//! Reads a binary `FileDescriptorProto`. It is printed and parsed again, so that the rules for texts apply to it.
+//!
+//! As in Confluent's registry, a file of an edition becomes a text without `syntax`, whose features are options.
 
-use super::*;
+use prost_reflect::prost_types::uninterpreted_option::NamePart;
+use prost_reflect::{DescriptorPool, DynamicMessage, Kind, ReflectMessage as _, Value as Binary};
 
+use super::layout::Layout;
+use super::memory::{self, Memory};
+use super::model::{self, File, Type};
+use super::options::{Fields, Name, UNDECLARED, Value, WrittenOption};
+use super::print::{self, Style};
+use super::{Error, OWN_FILE, link, pool, text};
+use crate::Result;
+
+pub(super) const EDITIONS: &str = "editions";
+/// The number of `uninterpreted_option` in all kinds of options.
 const UNINTERPRETED: u32 = 999;
+/// The memory for an option, and for a name and a scalar within it, besides their texts.
+const OPTION_BYTES: usize = 2000;
+const NAME_BYTES: usize = 100;
+const SCALAR_BYTES: usize = 40;
+const INDENTATION_BYTES: usize = 12;
+/// The standard options that Confluent does not read from a descriptor.
+const UNKNOWN_TO_CONFLUENT: [&str; 6] = [
+    "deprecated_legacy_json_field_conflicts",
+    "lazy",
+    "message_set_wire_format",
+    "php_generic_services",
+    "unverified_lazy",
+    "weak",
+];
 
-pub(super) fn to_text(data: &[u8], pool: &DescriptorPool) -> Result<String> {
-    let kind = pool.get_message_by_name("google.protobuf.FileDescriptorProto");
-    let mut reader = Reader::new(allowance(data.len() / 3 * 4), Notation::Options);
-    let file = reader.read(&kind.expect("it is built in"), data, 0);
-    let mut file = file.map_err(|it| format!("neither Protobuf text nor a descriptor: {it}"))?;
-    for options in all_options(&mut file) {
-        let (written, binary) = (take_written(options), reader.fields(options, 0)?);
-        options.clear();
-        for (name, values) in binary {
-            let mut option = WrittenOption::default();
-            option.name.push(Default::default());
-            option.name[0].name_part = name.replace('[', "(").replace(']', ")");
-            for value in options::items(&values) {
-                reader.spend(2000 + 4 * name.len())?;
-                option.identifier_value = Some(options::text(value, false));
-                add_written(options, &option);
-            }
-        }
-        written.iter().for_each(|it| add_written(options, it));
+/// A descriptor with custom options is read twice, since it may declare them itself.
+pub(super) fn parse(name: &str, data: &[u8], imports: &[File]) -> Result<File> {
+    let read = |pool| -> Result<(File, bool)> {
+        let mut reader = Reader::new(data, Reading::Complete);
+        let text = print::in_proportion(&reader.file(data, &pool)?, Style::Descriptor, data.len())?;
+        Ok((text::parse(name, &text)?, reader.met_undeclared))
+    };
+    let (mut file, has_custom_options) = read(DescriptorPool::global())?;
+    if !has_custom_options {
+        return Ok(file);
     }
-    file.clear_field_by_name("source_code_info");
-    let file = file.transcode_to().map_err(|it| it.to_string())?;
-    print::file(&file, Style::Descriptor)
+    file.source_code_info = None;
+    let mut files = vec![file];
+    files.extend_from_slice(imports);
+    link::resolve(&mut files)?;
+    read(pool::for_options(&files)).map(|(file, _)| file)
 }
 
-pub(super) fn to_binary(file: &File, pool: &DescriptorPool) -> Vec<u8> {
-    let mut reader = Reader::new(MAX_MEMORY, Notation::Options);
-    let (mut binary, scope) = (file.transcode_to_dynamic(), package(file));
-    for options in all_options(&mut binary) {
-        let kind = pool.get_message_by_name(options.descriptor().full_name());
-        for option in take_written(options) {
-            let data = as_field(&option).and_then(|it| encode(kind.as_ref()?, &scope, &it));
-            let data = data.filter(|it| reader.read(&options.descriptor(), it, 0).is_ok());
-            if data.is_none_or(|data| options.merge(&data[..]).is_err()) {
-                add_written(options, &option);
+/// The file that Confluent's registry stores for a descriptor. Groups and the entries of maps are plain messages.
+pub(super) fn parse_as_confluent(data: &[u8]) -> Result<File> {
+    let mut file = Reader::new(data, Reading::Confluent).file(data, &pool::BUILT_IN_OPTIONS)?;
+    model::change_scopes(&mut file, |_, scope| {
+        scope.extension = Vec::from_iter(model::by_extendee(&scope.extension).into_iter().cloned());
+        for field in scope.field.iter_mut().chain(&mut scope.extension) {
+            if field.r#type() == Type::Group {
+                field.set_type(Type::Message);
             }
         }
+    });
+    let text = print::in_proportion(&file, Style::Written, data.len())?;
+    text::parse(OWN_FILE, &text)
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Reading {
+    /// All options, in the order of their numbers.
+    Complete,
+    /// No custom options, and the others in the order of their declarations.
+    Confluent,
+}
+
+struct Reader {
+    reading: Reading,
+    memory: Memory,
+    met_undeclared: bool,
+}
+
+impl Reader {
+    fn new(data: &[u8], reading: Reading) -> Self {
+        let length_in_base64 = data.len() / 3 * 4;
+        Self {
+            reading,
+            memory: Memory(memory::for_file(length_in_base64)),
+            met_undeclared: false,
+        }
     }
-    binary.encode_to_vec()
+
+    /// The file with written options in place of binary ones. It is fit only for printing.
+    fn file(&mut self, data: &[u8], pool: &DescriptorPool) -> Result<File> {
+        let kind = pool.get_message_by_name("google.protobuf.FileDescriptorProto");
+        let decoded = self.memory.decode(&kind.expect("it is built in"), data, 0);
+        let mut decoded = decoded.map_err(Error::NotADescriptor)?;
+        for options in all_options(&mut decoded) {
+            self.write_out(options)?;
+        }
+        decoded.clear_field_by_name("source_code_info");
+        let mut file: File = decoded.transcode_to().map_err(Error::Malformed)?;
+        file.syntax.take_if(|syntax| syntax == EDITIONS);
+        // The printer builds full names, so they are limited first.
+        link::messages([&file])?;
+        Ok(file)
+    }
+
+    fn write_out(&mut self, options: &mut DynamicMessage) -> Result<()> {
+        let written = take_written(options);
+        let binary = self.fields(options, 0)?;
+        *options = DynamicMessage::new(options.descriptor());
+        for (name, values) in binary {
+            for value in values.into_items() {
+                self.memory.spend(OPTION_BYTES + 4 * name.as_str().len())?;
+                add_written(options, &as_written(&name, &value)?);
+            }
+        }
+        if self.reading == Reading::Complete {
+            written.iter().for_each(|it| add_written(options, it));
+        }
+        Ok(())
+    }
+
+    fn fields(&mut self, message: &DynamicMessage, depth: usize) -> Result<Fields> {
+        let mut present = Vec::from_iter(message.fields());
+        if self.reading == Reading::Confluent {
+            present.sort_by_key(|(field, _)| field.path().last().copied());
+        }
+        let mut fields = Fields::new();
+        for (field, value) in present {
+            let value = self.value(&field.kind(), value, depth)?;
+            fields.insert(Name::Field(field.name().to_owned()), value);
+        }
+        for (extension, value) in message.extensions() {
+            let value = self.value(&extension.kind(), value, depth)?;
+            fields.insert(Name::Extension(extension.full_name().to_owned()), value);
+        }
+        let unknown = memory::unknown_fields(message);
+        if !unknown.is_empty() {
+            self.met_undeclared = true;
+            let value = self.value(&Kind::Bytes, &Binary::Bytes(unknown.into()), depth)?;
+            fields.insert(Name::Extension(UNDECLARED.to_owned()), value);
+        }
+        for name in fields.keys() {
+            self.memory.spend(NAME_BYTES + 2 * name.as_str().len())?;
+        }
+        if self.reading == Reading::Confluent {
+            reduce_as_confluent(message, &mut fields);
+        }
+        Ok(fields)
+    }
+
+    fn value(&mut self, kind: &Kind, value: &Binary, depth: usize) -> Result<Value> {
+        self.memory
+            .spend(SCALAR_BYTES + INDENTATION_BYTES * depth)?;
+        let literal = match value {
+            Binary::Message(inner) => {
+                return Ok(Value::Message(self.fields(inner, depth + 1)?.into()));
+            }
+            Binary::List(items) => {
+                let items = items.iter().map(|item| self.value(kind, item, depth));
+                return items.collect::<Result<_>>().map(Value::List);
+            }
+            // No standard option is a map, and `pool::for_options` declares maps as lists.
+            Binary::Map(_) => return Err(Error::InvalidOption(format!("{kind:?}").into()).into()),
+            Binary::String(text) => return self.string(text.as_bytes()),
+            Binary::Bytes(bytes) => return self.string(bytes),
+            Binary::EnumNumber(number) => match kind.as_enum().and_then(|it| it.get_value(*number))
+            {
+                Some(symbol) => symbol.name().to_owned(),
+                None => number.to_string(),
+            },
+            Binary::Bool(value) => value.to_string(),
+            Binary::I32(number) => number.to_string(),
+            Binary::I64(number) => number.to_string(),
+            Binary::U32(number) => number.to_string(),
+            Binary::U64(number) => number.to_string(),
+            Binary::F32(number) => format!("{number:?}").to_lowercase(),
+            Binary::F64(number) => format!("{number:?}").to_lowercase(),
+        };
+        self.memory.spend(2 * literal.len())?;
+        Ok(Value::Literal(literal))
+    }
+
+    fn string(&mut self, bytes: &[u8]) -> Result<Value> {
+        self.memory.spend(2 * bytes.escape_ascii().count())?;
+        Ok(Value::String(bytes.to_vec()))
+    }
+}
+
+fn reduce_as_confluent(message: &DynamicMessage, fields: &mut Fields) {
+    fields.retain(|name, value| match (name, value) {
+        (Name::Field(name), _) => !UNKNOWN_TO_CONFLUENT.contains(&name.as_str()),
+        (Name::Extension(_), Value::Message(meta)) => !name.is_custom() && !meta.is_empty(),
+        (Name::Extension(_), _) => false,
+    });
+    if message.descriptor().full_name() == "confluent.Meta.ParamsEntry" {
+        // An empty key or value is written too, and the parameters of a decimal have their value first.
+        for part in ["key", "value"] {
+            let entry = fields.entry(Name::Field(part.to_owned()));
+            entry.or_insert(Value::String(Vec::new()));
+        }
+        fields.sort_by_cached_key(|name, _| name.as_key());
+        if matches!(&fields[0], Value::String(key) if key == b"precision" || key == b"scale") {
+            fields.reverse();
+        }
+    }
+}
+
+/// The printer copies an identifier as it is, so that can carry the text of any value.
+fn as_written(name: &Name, value: &Value) -> Result<WrittenOption> {
+    let mut text = Layout::new(memory::MAX_FILE_BYTES);
+    value.print(&mut text)?;
+    Ok(WrittenOption {
+        name: vec![NamePart {
+            name_part: name.as_str().to_owned(),
+            is_extension: matches!(name, Name::Extension(_)),
+        }],
+        identifier_value: Some(text.finish()),
+        ..WrittenOption::default()
+    })
 }
 
 /// The options of a declaration and of all that it contains.
-fn all_options(declaration: &mut Dynamic) -> Vec<&mut Dynamic> {
-    let nested = |it| Value::as_message_mut(it).map_or_else(Vec::new, all_options);
-    let all = declaration.fields_mut().map(|(field, value)| match value {
-        Value::Message(it) if field.name() == "options" => vec![it],
-        Value::List(items) => items.iter_mut().flat_map(nested).collect(),
-        _ => Vec::new(),
-    });
-    all.flatten().collect()
-}
-
-fn take_written(options: &mut Dynamic) -> Vec<WrittenOption> {
-    let list = options.take_field_by_number(UNINTERPRETED);
-    let list = list.iter().filter_map(Value::as_list).flatten();
-    Vec::from_iter(list.filter_map(|it| it.as_message()?.transcode_to().ok()))
-}
-
-fn add_written(options: &mut Dynamic, option: &WrittenOption) {
-    if let Some(Value::List(list)) = options.get_field_by_number_mut(UNINTERPRETED) {
-        list.push(Value::Message(option.transcode_to_dynamic()));
-    }
-}
-
-/// Turns `(a).b = 1` into `{[a]: {b: 1}}`.
-fn as_field(option: &WrittenOption) -> Option<Json> {
-    let keys = options::parts(option).map(|it| it.replace('(', "[").replace(')', "]"));
-    let wrap = |value, key| Json::Object(Object::from([(key, value)]).into());
-    Some(keys.rfold(options::value(option)?, wrap))
-}
-
-/// The binary form of `fields`, or `None` if they do not fit `message`.
-fn encode(message: &MessageType, scope: &str, fields: &Json) -> Option<Vec<u8>> {
-    let mut data = Vec::new();
-    for (name, values) in fields.as_object()? {
-        if name == UNDECLARED {
-            data.extend(unquote(&values.to_string())?);
-            continue;
-        }
-        let (tag, kind) = match message.get_field_by_name(name) {
-            Some(it) => (!it.is_group()).then(|| (it.number(), it.kind()))?,
-            None => link::candidates(scope, name.strip_prefix('[')?.strip_suffix(']')?)
-                .find_map(|it| message.parent_pool().get_extension_by_name(&it))
-                .filter(|it| it.containing_message() == *message && !it.is_group())
-                .map(|it| (it.number(), it.kind()))?,
-        };
-        for value in options::items(values) {
-            let (text, out) = (value.to_string(), &mut data);
-            let symbol = || Some(kind.as_enum()?.get_value_by_name(&text)?.number().into());
-            let int: Option<i128> = text.parse().ok().or_else(symbol);
-            match &kind {
-                Kind::Message(it) => wire::bytes::encode(tag, &encode(it, scope, value)?, out),
-                Kind::String | Kind::Bytes => wire::bytes::encode(tag, &unquote(&text)?, out),
-                Kind::Bool => wire::bool::encode(tag, &text.parse().ok()?, out),
-                Kind::Float => wire::float::encode(tag, &text.parse().ok()?, out),
-                Kind::Double => wire::double::encode(tag, &text.parse().ok()?, out),
-                Kind::Sint32 | Kind::Sint64 => wire::sint64::encode(tag, &(int? as i64), out),
-                Kind::Fixed32 | Kind::Sfixed32 => wire::fixed32::encode(tag, &(int? as u32), out),
-                Kind::Fixed64 | Kind::Sfixed64 => wire::sfixed64::encode(tag, &(int? as i64), out),
-                _ => wire::int64::encode(tag, &(int? as i64), out),
+pub(super) fn all_options(declaration: &mut DynamicMessage) -> Vec<&mut DynamicMessage> {
+    let mut found = Vec::new();
+    for (field, value) in declaration.fields_mut() {
+        match value {
+            Binary::Message(options) if field.name() == "options" => found.push(options),
+            Binary::List(items) => {
+                let nested = items.iter_mut().filter_map(Binary::as_message_mut);
+                found.extend(nested.flat_map(all_options));
             }
+            _ => {}
         }
     }
-    Some(data)
+    found
+}
+
+pub(super) fn take_written(options: &mut DynamicMessage) -> Vec<WrittenOption> {
+    let list = options.take_field_by_number(UNINTERPRETED);
+    let items = list.iter().filter_map(Binary::as_list).flatten();
+    Vec::from_iter(items.filter_map(|item| item.as_message()?.transcode_to().ok()))
+}
+
+pub(super) fn add_written(options: &mut DynamicMessage, option: &WrittenOption) {
+    if let Some(Binary::List(list)) = options.get_field_by_number_mut(UNINTERPRETED) {
+        list.push(Binary::Message(option.transcode_to_dynamic()));
+    }
 }

@@ -1,103 +1,259 @@
-//! Options as they are written, which need no declaration. A value has the shape of [`Json`], with
-//! the Protobuf text of each scalar in a `Json::Number`.
+//! Options as they are written, such as `(shop.limits).each = {least: 1}`. They need no declaration.
 
-use super::*;
+use indexmap::IndexMap;
+pub(super) use prost_reflect::prost_types::UninterpretedOption as WrittenOption;
+
+use super::Error;
+use super::layout::Layout;
+use super::tokens::{next_token, quote, unquote};
+use crate::Result;
 
 const MAX_DEPTH: usize = 32;
+/// How many options [`flag`] searches, since a message is asked once for each field that uses it.
+const MAX_SEARCHED: usize = 50;
+/// The made-up extension that holds the bytes of a descriptor's undeclared options.
+pub(super) const UNDECLARED: &str = "unknown_fields";
 
-/// Only the first options are searched, since a message is asked once for each field that uses it.
-pub(super) fn flag(options: &[WrittenOption], called: &str) -> Option<bool> {
-    let option = options.iter().take(50).find(|it| parts(it).eq([called]))?;
+/// The written options of any kind of declaration.
+macro_rules! options_of {
+    ($declaration:expr) => {
+        match &$declaration.options {
+            Some(options) => &options.uninterpreted_option[..],
+            None => &[],
+        }
+    };
+}
+pub(super) use options_of;
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Name {
+    Field(String),
+    Extension(String),
+}
+
+impl Name {
+    pub(super) fn as_str(&self) -> &str {
+        let (Self::Field(name) | Self::Extension(name)) = self;
+        name
+    }
+
+    /// Whether it is an extension, and not one of `confluent/meta.proto`.
+    pub(super) fn is_custom(&self) -> bool {
+        matches!(self, Self::Extension(name) if !name.starts_with("confluent."))
+    }
+
+    /// Its spelling before `=`.
+    fn as_path_part(&self) -> String {
+        match self {
+            Self::Field(name) => name.clone(),
+            Self::Extension(name) => format!("({name})"),
+        }
+    }
+
+    /// Its spelling before `:`.
+    pub(super) fn as_key(&self) -> String {
+        match self {
+            Self::Field(name) => name.clone(),
+            Self::Extension(name) => format!("[{name}]"),
+        }
+    }
+}
+
+pub(super) type Fields = IndexMap<Name, Value>;
+
+#[derive(Clone)]
+pub(super) enum Value {
+    /// A number, a boolean or an enum's symbol.
+    Literal(String),
+    String(Vec<u8>),
+    List(Vec<Value>),
+    Message(Box<Fields>),
+}
+
+impl Value {
+    /// A single value counts as a list of one.
+    pub(super) fn into_items(self) -> Vec<Self> {
+        match self {
+            Self::List(items) => items,
+            single => vec![single],
+        }
+    }
+
+    /// Turns `1` at the path `a.b` into `{a: {b: 1}}`.
+    pub(super) fn nested_in(self, path: Vec<Name>) -> Self {
+        let wrap = |value, name| Self::Message(Fields::from([(name, value)]).into());
+        path.into_iter().rfold(self, wrap)
+    }
+
+    pub(super) fn print(&self, out: &mut Layout) -> Result<()> {
+        match self {
+            Self::Literal(text) => out.push(text),
+            Self::String(bytes) => out.push(&quote(bytes)),
+            Self::List(items) => out.list(["[", "]"], items, Self::print),
+            Self::Message(fields) => out.list(["{", "}"], fields.iter(), |(name, value), out| {
+                write!(out, "{}: ", name.as_key())?;
+                value.print(out)
+            }),
+        }
+    }
+}
+
+pub(super) struct Assignment {
+    /// The option, and then any fields within it. It is never empty.
+    pub(super) path: Vec<Name>,
+    pub(super) value: Value,
+}
+
+impl Assignment {
+    pub(super) fn standard(name: &str, value: Value) -> Self {
+        let path = vec![Name::Field(name.to_owned())];
+        Self { path, value }
+    }
+
+    pub(super) fn read(option: &WrittenOption) -> Result<Self> {
+        let path = Vec::from_iter(option.name.iter().map(|part| {
+            if part.is_extension {
+                Name::Extension(part.name_part.clone())
+            } else {
+                Name::Field(part.name_part.clone())
+            }
+        }));
+        match written_value(option) {
+            Some(value) if (1..=MAX_DEPTH).contains(&path.len()) => Ok(Self { path, value }),
+            _ => Err(Error::InvalidOption(spell(&path).into()).into()),
+        }
+    }
+
+    pub(super) fn print(&self, out: &mut Layout) -> Result<()> {
+        write!(out, "{} = ", spell(&self.path))?;
+        self.value.print(out)
+    }
+}
+
+fn spell(path: &[Name]) -> String {
+    Vec::from_iter(path.iter().map(Name::as_path_part)).join(".")
+}
+
+/// Whether `option` assigns to the standard option `name` as a whole.
+pub(super) fn is_standard(option: &WrittenOption, name: &str) -> bool {
+    matches!(&option.name[..], [part] if !part.is_extension && part.name_part == name)
+}
+
+/// The value of a standard option that is true or false.
+pub(super) fn flag(options: &[WrittenOption], name: &str) -> Option<bool> {
+    let mut searched = options.iter().take(MAX_SEARCHED);
+    let option = searched.find(|option| is_standard(option, name))?;
     option.identifier_value().parse().ok()
 }
 
-pub(super) fn parts(option: &WrittenOption) -> impl DoubleEndedIterator<Item = String> {
-    option.name.iter().map(|part| match &part.name_part {
-        name if part.is_extension => format!("({name})"),
-        name => name.clone(),
-    })
+/// The symbol that `features = {…}` gives to one feature of an edition.
+pub(super) fn feature(options: &[WrittenOption], name: &str) -> Option<String> {
+    let option = options.iter().find(|it| is_standard(it, "features"))?;
+    let Value::Message(mut features) = written_value(option)? else {
+        return None;
+    };
+    match features.swap_remove(&Name::Field(name.to_owned()))? {
+        Value::Literal(symbol) => Some(symbol),
+        _ => None,
+    }
 }
 
-pub(super) fn value(option: &WrittenOption) -> Option<Json> {
-    let forms = [
+fn written_value(option: &WrittenOption) -> Option<Value> {
+    let literals = [
         option.identifier_value.clone(),
-        option.positive_int_value.map(|it| it.to_string()),
-        option.negative_int_value.map(|it| it.to_string()),
-        option.double_value.map(|it| format!("{it:?}")),
-        option.string_value.as_deref().map(quote),
+        option.positive_int_value.map(|number| number.to_string()),
+        option.negative_int_value.map(|number| number.to_string()),
+        option.double_value.map(|number| format!("{number:?}")),
     ];
-    let scalar = forms.into_iter().flatten().next().map(Json::Number);
-    let value = scalar.or_else(|| match option.aggregate_value().strip_prefix('=') {
-        Some(mut list) => parse(&mut list, 0),
-        None => parse(&mut &*format!("{{{} }}", option.aggregate_value()), 0),
-    });
-    value.filter(|_| option.name.len() <= MAX_DEPTH)
-}
-
-fn skip(text: &mut &str, any_of: &[char]) -> bool {
-    *text = text.trim_start();
-    text.starts_with(any_of) && next_token(text).is_some()
-}
-
-/// Takes a value in Protobuf's text format from `text`, which has spaces between its tokens.
-fn parse(text: &mut &str, depth: usize) -> Option<Json> {
-    if depth > MAX_DEPTH {
-        None
-    } else if skip(text, &['{', '<']) {
-        let mut fields = Object::new();
-        while !skip(text, &['}', '>']) {
-            let end = text.find(if text.starts_with('[') { ']' } else { ' ' })?;
-            let key = Some(text[..=end].replace(' ', "")).filter(|it| it != ".")?;
-            *text = &text[end + 1..];
-            skip(text, &[':']);
-            let value = parse(text, depth + 1)?;
-            match fields.get_mut(&key) {
-                Some(Json::Array(earlier)) => earlier.extend_from_slice(items(&value)),
-                Some(earlier) => *earlier = Json::Array([items(earlier), items(&value)].concat()),
-                None => _ = fields.insert(key, value),
-            }
-            skip(text, &[',', ';']);
-        }
-        Some(Json::Object(fields.into()))
-    } else if skip(text, &['[']) {
-        let mut list = Vec::new();
-        while !skip(text, &[']']) {
-            list.push(parse(text, depth + 1)?);
-            skip(text, &[',']);
-        }
-        Some(Json::Array(list))
-    } else if text.starts_with('"') {
-        let mut bytes = Vec::new();
-        while text.starts_with('"') {
-            bytes.extend(unquote(next_token(text)?)?);
-            *text = text.trim_start();
-        }
-        Some(Json::Number(quote(&bytes)))
+    if let Some(text) = literals.into_iter().flatten().next() {
+        Some(Value::Literal(text))
+    } else if let Some(bytes) = &option.string_value {
+        Some(Value::String(bytes.clone()))
+    } else if let Some(rewritten_list) = option.aggregate_value().strip_prefix('=') {
+        Parser(rewritten_list).value(0)
     } else {
-        let sign = if skip(text, &['-']) { "-" } else { "" };
-        let (word, rest) = text.trim_start().split_once(' ')?;
-        *text = rest;
-        let is_word = word.starts_with(|it: char| it.is_alphanumeric() || it == '_');
-        is_word.then(|| Json::Number(format!("{sign}{word}")))
+        Parser(&format!("{{{} }}", option.aggregate_value())).value(0)
     }
 }
 
-pub(super) fn text(value: &Json, normalize: bool) -> String {
-    let lines = |items: Vec<String>| print::indented(&items.join(",\n"));
-    let text = |it| text(it, normalize);
-    match value {
-        Json::Array(items) if normalize && items.len() == 1 => text(&items[0]),
-        Json::Array(items) => format!("[{}]", lines(items.iter().map(text).collect())),
-        Json::Object(fields) => {
-            let mut fields = Vec::from_iter(&**fields);
-            fields.sort_by_key(|it| normalize.then_some(it.0));
-            let fields = fields.iter().map(|it| format!("{}: {}", it.0, text(it.1)));
-            format!("{{{}}}", lines(fields.collect()))
+/// The rest of a value in Protobuf's text format. protox-parse has put a space between all tokens.
+struct Parser<'a>(&'a str);
+
+impl Parser<'_> {
+    fn skip(&mut self, any_of: &[char]) -> bool {
+        self.0 = self.0.trim_start();
+        self.0.starts_with(any_of) && next_token(&mut self.0).is_some()
+    }
+
+    fn value(&mut self, depth: usize) -> Option<Value> {
+        if depth > MAX_DEPTH {
+            None
+        } else if self.skip(&['{', '<']) {
+            self.message(depth)
+        } else if self.skip(&['[']) {
+            self.list(depth)
+        } else if self.0.starts_with('"') {
+            self.string()
+        } else {
+            self.literal()
         }
-        scalar => scalar.to_string(),
     }
-}
 
-pub(super) fn items(value: &Json) -> &[Json] {
-    value.as_array().unwrap_or(std::slice::from_ref(value))
+    /// The values of a repeated name become a list.
+    fn message(&mut self, depth: usize) -> Option<Value> {
+        let mut fields = Fields::new();
+        while !self.skip(&['}', '>']) {
+            let name = self.name()?;
+            self.skip(&[':']);
+            let mut value = self.value(depth + 1)?;
+            if let Some(earlier) = fields.get_mut(&name) {
+                let mut items = std::mem::replace(earlier, Value::List(Vec::new())).into_items();
+                items.extend(value.into_items());
+                value = Value::List(items);
+            }
+            fields.insert(name, value);
+            self.skip(&[',', ';']);
+        }
+        Some(Value::Message(fields.into()))
+    }
+
+    fn name(&mut self) -> Option<Name> {
+        if self.skip(&['[']) {
+            return Some(Name::Extension(self.until(']')?.replace(' ', "")));
+        }
+        let word = self.until(' ').filter(|word| *word != ".")?;
+        Some(Name::Field(word.to_owned()))
+    }
+
+    fn list(&mut self, depth: usize) -> Option<Value> {
+        let mut items = Vec::new();
+        while !self.skip(&[']']) {
+            items.push(self.value(depth + 1)?);
+            self.skip(&[',']);
+        }
+        Some(Value::List(items))
+    }
+
+    /// Adjacent literals are one string.
+    fn string(&mut self) -> Option<Value> {
+        let mut bytes = Vec::new();
+        while self.0.starts_with('"') {
+            bytes.extend(unquote(next_token(&mut self.0)?)?);
+            self.0 = self.0.trim_start();
+        }
+        Some(Value::String(bytes))
+    }
+
+    fn literal(&mut self) -> Option<Value> {
+        let sign = if self.skip(&['-']) { "-" } else { "" };
+        let word = self.until(' ')?;
+        let is_word = word.starts_with(|it: char| it.is_alphanumeric() || it == '_');
+        is_word.then(|| Value::Literal(format!("{sign}{word}")))
+    }
+
+    fn until(&mut self, end: char) -> Option<&str> {
+        let (taken, rest) = self.0.trim_start().split_once(end)?;
+        self.0 = rest;
+        Some(taken)
+    }
 }

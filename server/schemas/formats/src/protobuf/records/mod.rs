@@ -1,0 +1,61 @@
+//! Converts a record, which is the path of its message and the payload, to and from JSON.
+//!
+//! Whatever `decode` prints, `encode` turns back into the same value. prost-reflect's own JSON does not do that: it
+//! loses unknown fields and the sign of zero, rounds numbers twice, and fails on values that [`well_known`] covers.
+
+mod decode;
+mod encode;
+mod path;
+mod scalars;
+mod well_known;
+
+use prost_reflect::MessageDescriptor;
+
+use super::{Error, Schema, link, model, pool};
+use crate::Result;
+use crate::json::Json;
+
+/// The key for the bytes of the fields that a message's type lacks.
+const UNKNOWN_FIELDS: &str = "[unknown_fields]";
+
+impl Schema {
+    /// If the path can mean several messages, the likeliest one is shown unless only another has all the fields.
+    pub(crate) fn decode(&self, data: &[u8], max_bytes: usize) -> Result<String> {
+        let (names, payload) = path::read(&self.files[0], data).ok_or(Error::UnknownPath)?;
+        let decode_as = |name| decode::record(&self.message(name)?, payload, max_bytes);
+        let likeliest = decode_as(&names[0]);
+        let is_doubtful = match &likeliest {
+            Ok(record) => record.has_unknown_fields,
+            Err(error) => decode::is_misfit(error),
+        };
+        if is_doubtful {
+            for name in &names[1..] {
+                match decode_as(name) {
+                    Ok(record) if !record.has_unknown_fields => return Ok(record.json),
+                    Err(error) if !decode::is_misfit(&error) => return Err(error),
+                    _ => {}
+                }
+            }
+        }
+        Ok(likeliest?.json)
+    }
+
+    pub(crate) fn encode(&self, json: &str, name: Option<&str>) -> Result<Vec<u8>> {
+        let file = &self.files[0];
+        let first = file.message_type.first().map(|message| message.name());
+        let kind = self.message(name.or(first).ok_or(Error::NoMessages)?)?;
+        let path = path::write(file, kind.full_name());
+        let mut data = path.ok_or_else(|| Error::ImportedMessage(kind.full_name().into()))?;
+        data.extend(encode::message(&kind, &Json::parse(json)?, 0)?);
+        Ok(data)
+    }
+
+    /// A message by its name with or without the package.
+    fn message(&self, name: &str) -> Result<MessageDescriptor> {
+        let pool = self.pool.get_or_init(|| pool::for_records(&self.files));
+        let pool = pool.as_ref().map_err(Clone::clone)?;
+        link::candidates(&model::package(&self.files[0]), name)
+            .find_map(|full_name| pool.get_message_by_name(&full_name))
+            .ok_or_else(|| Error::UnknownMessage(name.into()).into())
+    }
+}

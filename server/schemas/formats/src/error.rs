@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use crate::{json, number, protobuf};
+use crate::{avro, json, json_schema, number, protobuf};
 
 /// How many characters of a client's text a message repeats.
 const EXCERPT_CHARS: usize = 100;
@@ -19,8 +19,7 @@ pub struct Error(Box<Placed>);
 struct Placed {
     cause: Cause,
     reference: Option<Excerpt>,
-    /// From the innermost to the outermost.
-    fields: Vec<Excerpt>,
+    fields: FieldPath,
 }
 
 #[derive(Debug, Clone, thiserror::Error)]
@@ -35,6 +34,10 @@ pub(crate) enum Cause {
     Syntax(#[from] json::SyntaxError),
     #[error(transparent)]
     Number(#[from] number::Error),
+    #[error(transparent)]
+    Avro(#[from] avro::Error),
+    #[error(transparent)]
+    JsonSchema(#[from] json_schema::Error),
     #[error(transparent)]
     Protobuf(#[from] protobuf::Error),
     #[error("{0}")]
@@ -66,12 +69,15 @@ impl Error {
         &self.0.cause
     }
 
+    /// Another cause at the same place.
+    pub(crate) fn map_cause(mut self, change: impl FnOnce(Cause) -> Cause) -> Self {
+        self.0.cause = change(self.0.cause);
+        self
+    }
+
     /// Adds the field that encloses the place so far.
     pub(crate) fn in_field(mut self, name: &str) -> Self {
-        let fields = &mut self.0.fields;
-        if fields.iter().map(|it| it.0.len() + 1).sum::<usize>() <= MAX_PATH_BYTES {
-            fields.push(name.into());
-        }
+        self.0.fields.enclose(name);
         self
     }
 
@@ -86,7 +92,7 @@ impl<T: Into<Cause>> From<T> for Error {
         Self(Box::new(Placed {
             cause: cause.into(),
             reference: None,
-            fields: Vec::new(),
+            fields: FieldPath::default(),
         }))
     }
 }
@@ -96,15 +102,38 @@ impl Display for Error {
         if let Some(name) = &self.0.reference {
             write!(f, "in the reference `{name}`: ")?;
         }
-        if !self.0.fields.is_empty() {
-            let path: Vec<_> = self.0.fields.iter().rev().map(|it| &*it.0).collect();
-            write!(f, "field `{}`: ", path.join("."))?;
-        }
-        self.0.cause.fmt(f)
+        write!(f, "{}{}", self.0.fields, self.0.cause)
     }
 }
 
 impl std::error::Error for Error {}
+
+/// Names of fields, from the innermost to the outermost. It prints as the beginning of a message.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct FieldPath {
+    names: Vec<Excerpt>,
+    bytes: usize,
+}
+
+impl FieldPath {
+    pub(crate) fn enclose(&mut self, name: &str) {
+        if self.bytes <= MAX_PATH_BYTES {
+            let name = Excerpt::from(name);
+            self.bytes += name.0.len() + 1;
+            self.names.push(name);
+        }
+    }
+}
+
+impl Display for FieldPath {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if self.names.is_empty() {
+            return Ok(());
+        }
+        let names: Vec<_> = self.names.iter().rev().map(|it| &*it.0).collect();
+        write!(f, "field `{}`: ", names.join("."))
+    }
+}
 
 /// The beginning of a client's text, so that a message stays short whatever was sent.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,14 +1,19 @@
 //! JSON that keeps the order of its keys and the digits of its numbers, since both are part of a schema's identity.
 //!
 //! serde_json does that only with cargo features that would change it for every crate of a program that embeds the
-//! broker. It still reads and writes the strings and checks the numbers here.
+//! broker. It still reads the strings and checks the numbers here.
+
+mod writer;
 
 use std::fmt::{self, Display, Formatter, Write as _};
+use std::str::FromStr;
 
 use indexmap::IndexMap;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use crate::{Limit, Result};
+use writer::Quoted;
+pub(crate) use writer::Writer;
 
 /// How deeply arrays and objects may be nested.
 pub(crate) const MAX_DEPTH: usize = 400;
@@ -28,10 +33,33 @@ pub(crate) enum Json {
     Object(Box<Object>),
 }
 
+/// The variant of a [`Json`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shape {
+    Null,
+    Boolean,
+    Number,
+    String,
+    Array,
+    Object,
+}
+
+impl Shape {
+    pub(crate) const COUNT: usize = Self::Object as usize + 1;
+}
+
 impl Json {
     /// Also accepts comments, as Avro's parser does.
     pub(crate) fn parse(text: &str) -> Result<Self> {
-        let mut parser = Parser { text, rest: text };
+        Self::parse_nested(text, MAX_DEPTH)
+    }
+
+    pub(crate) fn parse_nested(text: &str, max_depth: usize) -> Result<Self> {
+        let mut parser = Parser {
+            text,
+            rest: text,
+            max_depth,
+        };
         let value = parser.value(0)?;
         match parser.peek() {
             None => Ok(value),
@@ -61,6 +89,47 @@ impl Json {
         match self {
             Self::String(text) => Some(text),
             _ => None,
+        }
+    }
+
+    pub(crate) fn as_strings(&self) -> Option<Vec<&str>> {
+        self.as_array()?.iter().map(Self::as_str).collect()
+    }
+
+    /// A number, if `T` takes its spelling. So `1.0` is no `i32` here.
+    pub(crate) fn parse_number<T: FromStr>(&self) -> Option<T> {
+        match self {
+            Self::Number(digits) => digits.parse().ok(),
+            _ => None,
+        }
+    }
+
+    /// The content of a string, or the digits of a number.
+    pub(crate) fn text(&self) -> Option<&str> {
+        match self {
+            Self::String(text) | Self::Number(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn text_length(&self) -> usize {
+        self.text().map_or(0, str::len)
+    }
+
+    /// The items of an array, or the values of an object.
+    pub(crate) fn children(&self) -> impl Iterator<Item = &Self> {
+        let values = self.as_object().into_iter().flat_map(Object::values);
+        values.chain(self.as_array().unwrap_or_default())
+    }
+
+    pub(crate) fn shape(&self) -> Shape {
+        match self {
+            Self::Null => Shape::Null,
+            Self::Bool(_) => Shape::Boolean,
+            Self::Number(_) => Shape::Number,
+            Self::String(_) => Shape::String,
+            Self::Array(_) => Shape::Array,
+            Self::Object(_) => Shape::Object,
         }
     }
 
@@ -94,7 +163,7 @@ impl Display for Json {
             Self::Null => f.write_str("null"),
             Self::Bool(value) => value.fmt(f),
             Self::Number(digits) => f.write_str(digits),
-            Self::String(text) => f.write_str(&quoted(text)),
+            Self::String(text) => Quoted(text).fmt(f),
             Self::Array(items) => {
                 f.write_char('[')?;
                 for (index, item) in items.iter().enumerate() {
@@ -105,7 +174,7 @@ impl Display for Json {
             Self::Object(object) => {
                 f.write_char('{')?;
                 for (index, (key, value)) in object.iter().enumerate() {
-                    write!(f, "{}{}:{value}", comma(index), quoted(key))?;
+                    write!(f, "{}{}:{value}", comma(index), Quoted(key))?;
                 }
                 f.write_char('}')
             }
@@ -113,17 +182,9 @@ impl Display for Json {
     }
 }
 
-/// `text` as a JSON string. Confluent writes hexadecimal escapes in upper case, and the guid depends on that.
+/// `text` as a JSON string.
 pub(crate) fn quoted(text: &str) -> String {
-    let mut json = serde_json::to_string(text).expect("every string can be written as JSON");
-    let mut at = 0;
-    while let Some(offset) = json[at..].find('\\') {
-        at += offset + 2;
-        if json[..at].ends_with('u') {
-            json[at..at + 4].make_ascii_uppercase();
-        }
-    }
-    json
+    Quoted(text).to_string()
 }
 
 /// A printed float as JSON, which has no numbers for NaN and the infinities.
@@ -167,6 +228,7 @@ enum Expected {
 struct Parser<'a> {
     text: &'a str,
     rest: &'a str,
+    max_depth: usize,
 }
 
 impl Parser<'_> {
@@ -221,7 +283,9 @@ impl Parser<'_> {
     }
 
     fn value(&mut self, depth: usize) -> Result<Json> {
-        check_depth(depth)?;
+        if depth > self.max_depth {
+            return Err(Limit::Depth(self.max_depth).into());
+        }
         match self.peek() {
             Some(b'"') => self.string().map(Json::String),
             _ if self.skip("[") => {

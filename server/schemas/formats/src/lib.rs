@@ -48,7 +48,7 @@ impl std::str::FromStr for Format {
 pub enum Policy {
     #[default]
     Strict,
-    /// Assumes that producers write only the properties that their schema lists.
+    /// An object may also gain optional properties while open, lose properties while closed, and become closed.
     Lenient,
 }
 
@@ -110,8 +110,8 @@ impl Schema {
     /// When it would be longer than `max_bytes`.
     pub fn text(&self, normalize: bool, max_bytes: usize) -> Result<String> {
         match &self.0 {
-            Parsed::Avro(schema) => Output::print(schema.text(normalize), max_bytes),
-            Parsed::Json(schema) => Output::print(schema.text(normalize), max_bytes),
+            Parsed::Avro(schema) => schema.text(normalize, max_bytes),
+            Parsed::Json(schema) => schema.text(normalize, max_bytes),
             Parsed::Protobuf(schema) => schema.text(normalize, max_bytes),
         }
     }
@@ -123,10 +123,7 @@ impl Schema {
     /// When it would be longer than `max_bytes`.
     pub fn resolved_text(&self, normalize: bool, max_bytes: usize) -> Result<Option<String>> {
         match &self.0 {
-            Parsed::Avro(schema) => schema
-                .resolved_text(normalize)
-                .map(|it| Output::print(it, max_bytes))
-                .transpose(),
+            Parsed::Avro(schema) => schema.resolved_text(normalize, max_bytes),
             _ => Ok(None),
         }
     }
@@ -149,15 +146,13 @@ impl Schema {
     pub fn incompatibilities(
         &self,
         writer: &Self,
-        _policy: Policy,
+        policy: Policy,
         work: &mut Work,
     ) -> Result<Vec<String>> {
         match (&self.0, &writer.0) {
-            (Parsed::Avro(reader), Parsed::Avro(writer)) => {
-                Ok(reader.incompatibilities(writer, work)?)
-            }
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.incompatibilities(writer, work),
             (Parsed::Json(reader), Parsed::Json(writer)) => {
-                Ok(reader.incompatibilities(writer, work)?)
+                reader.incompatibilities(writer, policy, work)
             }
             (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
                 Ok(reader.incompatibilities(writer, work)?)
@@ -173,8 +168,8 @@ impl Schema {
     /// When the data does not fit the schema, or the JSON would be longer than `max_bytes`.
     pub fn decode(&self, data: &[u8], max_bytes: usize) -> Result<String> {
         match &self.0 {
-            Parsed::Avro(schema) => Ok(schema.decode(data, max_bytes)?),
-            Parsed::Json(_) => Ok(json_schema::decode(data, max_bytes)?),
+            Parsed::Avro(schema) => schema.decode(data, max_bytes),
+            Parsed::Json(_) => json_schema::decode(data, max_bytes),
             Parsed::Protobuf(schema) => Ok(schema.decode(data, max_bytes)?),
         }
     }
@@ -187,8 +182,8 @@ impl Schema {
         match (&self.0, message) {
             (Parsed::Protobuf(schema), _) => Ok(schema.encode(json, message)?),
             (_, Some(_)) => Err(Cause::NoMessages.into()),
-            (Parsed::Avro(schema), None) => Ok(schema.encode(json)?),
-            (Parsed::Json(schema), None) => Ok(schema.encode(json)?),
+            (Parsed::Avro(schema), None) => schema.encode(json),
+            (Parsed::Json(schema), None) => schema.encode(json),
         }
     }
 }

@@ -1,10 +1,10 @@
-//! Converts Avro's binary encoding to JSON. Only ambiguous unions get a wrapper.
+//! Converts Avro's binary encoding to JSON.
 
-use prost_reflect::{bytes::Buf, prost::encoding::decode_varint};
-
-use super::{Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
-use crate::{json::check_length, json::float, json::quoted};
-type Result<T> = crate::Result<T, String>;
+use super::binary::Reader;
+use super::unions::{Wrapping, wrapping};
+use super::{Error, Fields, Id, Kind, Node, Primitive, Schema, logical};
+use crate::Result;
+use crate::json::{Writer, check_depth, float};
 
 /// A null takes no bytes, so a tiny record can hold billions. Its JSON is limited by its own size.
 const BASE_JSON_BYTES: usize = 2 << 20;
@@ -13,108 +13,116 @@ const JSON_BYTES_PER_BYTE: usize = 1000;
 impl Schema {
     pub(crate) fn decode(&self, data: &[u8], max_bytes: usize) -> Result<String> {
         let max_bytes = max_bytes.min(BASE_JSON_BYTES + JSON_BYTES_PER_BYTE * data.len());
-        let (mut decoder, mut json) = (Decoder { data, max_bytes }, String::new());
-        decoder.any(self, self.root, 0, &mut json)?;
-        match decoder.data.len() {
-            0 => Ok(json),
-            left => Err(format!("{left} bytes are left after the value")),
+        let mut json = Writer::new(max_bytes);
+        if self.is_bare_bytes() {
+            logical::write_json(&self.nodes[self.root], data, &mut json)?;
+            return Ok(json.finish());
         }
+        let mut decoder = Decoder {
+            nodes: &self.nodes,
+            data: Reader(data),
+            json,
+        };
+        decoder.any(self.root, 0)?;
+        decoder.data.finish()?;
+        Ok(decoder.json.finish())
     }
 }
 
 struct Decoder<'a> {
-    data: &'a [u8],
-    /// Also bounds the time, since every value adds to the JSON, even one that has no bytes.
-    max_bytes: usize,
+    nodes: &'a [Node],
+    data: Reader<'a>,
+    /// Its limit also bounds the time, since every value adds to the JSON, even one that has no bytes.
+    json: Writer,
 }
 
-impl<'a> Decoder<'a> {
-    fn any(&mut self, schema: &Schema, id: Id, depth: usize, json: &mut String) -> Result<()> {
+impl Decoder<'_> {
+    /// `depth` counts the enclosing records, arrays and maps.
+    fn any(&mut self, id: Id, depth: usize) -> Result<()> {
         check_depth(depth)?;
-        match &schema.nodes[id].kind {
-            Kind::Union(ids) => {
-                let id = ids[self.below(ids.len(), "the union's branch")?];
-                let branch = &schema.nodes[id];
-                let is_wrapped = branch.keyword != "null" && is_ambiguous(&schema.nodes, ids);
-                json.extend(is_wrapped.then(|| format!("{{{}:", quoted(&branch.label()))));
-                self.any(schema, id, depth, json)?;
-                json.extend(is_wrapped.then_some('}'));
+        let node = &self.nodes[id];
+        match &node.kind {
+            Kind::Primitive(primitive) => self.primitive(node, *primitive),
+            Kind::Fixed(size) => logical::write_json(node, self.data.fixed(*size)?, &mut self.json),
+            Kind::Enum(symbols) => {
+                let index = self.data.below(symbols.len(), Error::UnknownSymbol)?;
+                self.json.string(&symbols[index])
             }
-            Kind::Record => {
-                json.push('{');
-                for (name, field) in &schema.nodes[id].fields {
-                    start_item(json, Some(name));
-                    let value = self.any(schema, field.id, depth + 1, json);
-                    value.map_err(|it| within(it, name))?;
-                }
-                json.push('}');
-            }
-            Kind::ArrayOrMap(item) => {
-                let is_map = schema.nodes[id].keyword == "map";
-                json.push(if is_map { '{' } else { '[' });
-                while let count @ 1.. = self.block()? {
-                    for _ in 0..count {
-                        start_item(json, is_map.then(|| self.string()).transpose()?);
-                        self.any(schema, *item, depth + 1, json)?;
-                    }
-                }
-                json.push(if is_map { '}' } else { ']' });
-            }
-            _ => *json += &self.scalar(&schema.nodes[id])?,
+            Kind::Union(branches) => self.union(branches, depth),
+            Kind::Record { fields, .. } => self.record(fields, depth + 1),
+            Kind::Array(item) => self.array(*item, depth + 1),
+            Kind::Map(value) => self.map(*value, depth + 1),
+            Kind::Undefined => Err(Error::Undefined(node.to_string()).into()),
         }
-        check_length(json, self.max_bytes)
     }
 
-    fn scalar(&mut self, node: &Node) -> Result<String> {
-        let int = |long| i32::try_from(long).or(Err("an int has more than 32 bits"));
-        Ok(match (&node.kind, node.keyword.as_str()) {
-            (Kind::Enum(symbols), _) => quoted(&symbols[self.below(symbols.len(), "the symbol")?]),
-            (Kind::Fixed(size), _) => node.json_of_bytes(self.take(*size)?),
-            (_, "bytes") => node.json_of_bytes(self.bytes()?),
-            (_, "string") => quoted(self.string()?),
-            (_, "boolean") if self.data.first() > Some(&1) => Err("a boolean is neither 0 nor 1")?,
-            (_, "boolean") => (self.take(1)? == [1]).to_string(),
-            (_, "int") => int(self.long()?)?.to_string(),
-            (_, "long") => self.long()?.to_string(),
-            (_, "float") => float(&format!("{:?}", self.take(4)?.get_f32_le())),
-            (_, "double") => float(&format!("{:?}", self.take(8)?.get_f64_le())),
-            _ => "null".to_owned(),
+    fn primitive(&mut self, node: &Node, primitive: Primitive) -> Result<()> {
+        let Self { data, json, .. } = self;
+        match primitive {
+            Primitive::Null => json.literal("null"),
+            Primitive::Boolean => json.literal(data.boolean()?),
+            Primitive::Int => json.literal(data.int()?),
+            Primitive::Long => json.literal(data.long()?),
+            Primitive::Float => json.literal(float(&format!("{:?}", data.float()?))),
+            Primitive::Double => json.literal(float(&format!("{:?}", data.double()?))),
+            Primitive::Bytes => logical::write_json(node, data.bytes()?, json),
+            Primitive::String => json.string(data.string()?),
+        }
+    }
+
+    fn union(&mut self, branches: &[Id], depth: usize) -> Result<()> {
+        let id = branches[self.data.below(branches.len(), Error::UnknownBranch)?];
+        let branch = &self.nodes[id];
+        let is_wrapped = match wrapping(self.nodes, branches) {
+            Wrapping::None => false,
+            Wrapping::NonFinite => self.is_next_non_finite(branch)?,
+            Wrapping::AllButNull => !branch.is(Primitive::Null),
+        };
+        if !is_wrapped {
+            return self.any(id, depth);
+        }
+        self.json.open('{')?;
+        self.json.key(branch)?;
+        self.any(id, depth)?;
+        self.json.close('}')
+    }
+
+    fn is_next_non_finite(&self, node: &Node) -> Result<bool> {
+        let mut ahead = self.data.clone();
+        Ok(match node.kind {
+            Kind::Primitive(Primitive::Float) => !ahead.float()?.is_finite(),
+            Kind::Primitive(Primitive::Double) => !ahead.double()?.is_finite(),
+            _ => false,
         })
     }
 
-    /// The number of items in the next block. A negative count is followed by the block's size.
-    fn block(&mut self) -> Result<u64> {
-        let count = self.long()?;
-        (count < 0).then(|| self.long()).transpose()?;
-        Ok(count.unsigned_abs())
+    fn record(&mut self, fields: &Fields, depth: usize) -> Result<()> {
+        self.json.open('{')?;
+        for (name, field) in fields {
+            self.json.key(name)?;
+            self.any(field.id, depth).map_err(|it| it.in_field(name))?;
+        }
+        self.json.close('}')
     }
 
-    fn long(&mut self) -> Result<i64> {
-        let zigzag = decode_varint(&mut self.data).or(Err("a number is cut off or too long"))?;
-        Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
+    fn array(&mut self, item: Id, depth: usize) -> Result<()> {
+        self.json.open('[')?;
+        while let count @ 1.. = self.data.block()? {
+            for _ in 0..count {
+                self.any(item, depth)?;
+            }
+        }
+        self.json.close(']')
     }
 
-    fn below(&mut self, limit: usize, what: &str) -> Result<usize> {
-        let number = self.long()?;
-        let valid = usize::try_from(number).ok().filter(|it| *it < limit);
-        valid.ok_or_else(|| format!("{what} {number} is out of range"))
+    fn map(&mut self, value: Id, depth: usize) -> Result<()> {
+        self.json.open('{')?;
+        while let count @ 1.. = self.data.block()? {
+            for _ in 0..count {
+                self.json.key(self.data.string()?)?;
+                self.any(value, depth)?;
+            }
+        }
+        self.json.close('}')
     }
-
-    fn take(&mut self, length: usize) -> Result<&'a [u8]> {
-        Ok(self.data.split_off(..length).ok_or("the data is cut off")?)
-    }
-
-    fn bytes(&mut self) -> Result<&'a [u8]> {
-        let length = self.below(usize::MAX, "the length")?;
-        self.take(length)
-    }
-
-    fn string(&mut self) -> Result<&'a str> {
-        Ok(str::from_utf8(self.bytes()?).or(Err("a string is not valid UTF-8"))?)
-    }
-}
-
-fn start_item(json: &mut String, key: Option<&str>) {
-    json.extend((!json.ends_with(['{', '['])).then_some(','));
-    json.extend(key.map(|it| quoted(it) + ":"));
 }

@@ -1,188 +1,221 @@
-//! Converts JSON to Avro's binary encoding. The same walk validates a schema's defaults.
+//! Converts JSON to Avro's binary encoding. Only a float or a double is rounded; any other value fits or is refused.
 
-use indexmap::IndexMap;
-use prost_reflect::prost::encoding::encode_varint;
+use std::collections::HashMap;
+use std::str::FromStr;
 
-use super::{Fields, Id, Kind, Node, Schema, check_depth, is_ambiguous, within};
-use crate::{Work, json::Json, json::Object};
-type Result<T> = crate::Result<T, String>;
+use super::binary::{write_bytes, write_long, write_size};
+use super::unions::{self, Reading};
+use super::{Error, Fields, Id, Kind, Node, Primitive, Schema, logical};
+use crate::json::{Json, MAX_DEPTH, Object, check_depth};
+use crate::{Limit, Number, Result, Work};
+
+/// Each level of a record may be inside the wrapper of a union.
+const MAX_JSON_DEPTH: usize = 2 * MAX_DEPTH + 1;
 
 impl Schema {
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>> {
-        let mut encoder = Encoder::default();
-        (encoder.nodes, encoder.is_input) = (&self.nodes, true);
-        encoder.any(self.root, &Json::parse(json)?, 0)?;
-        Ok(encoder.data)
-    }
-
-    pub(super) fn check_defaults(&self) -> Result<()> {
-        let mut encoder = Encoder::default();
-        (encoder.nodes, encoder.only_checks) = (&self.nodes, true);
-        let records = self.nodes[self.first_own..].iter().map(|it| &it.fields);
-        for (name, field) in records.flatten() {
-            if let Some(default) = field.properties.get("default") {
-                let explain = |cause| within(format!("invalid default: {cause}"), name);
-                encoder.any(field.id, default, 0).map_err(explain)?;
-            }
+        let value = Json::parse_nested(json, MAX_JSON_DEPTH)?;
+        if self.is_bare_bytes() {
+            let root = &self.nodes[self.root];
+            return logical::bytes_of(root, &value)
+                .ok_or_else(|| Error::misfit(root, &value).into());
         }
-        Ok(())
+        let mut encoder = Encoder {
+            nodes: &self.nodes,
+            data: Vec::new(),
+            work: Work::for_record(json),
+            chosen: HashMap::new(),
+        };
+        encoder.any(self.root, &value, Source::Record, 0)?;
+        Ok(encoder.data)
     }
 }
 
-#[derive(Default)]
+/// Where a value comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Record,
+    /// The default of a field, which is read as Java reads it: without logical types, and ignoring unknown fields.
+    Default,
+}
+
 struct Encoder<'a> {
     nodes: &'a [Node],
     data: Vec<u8>,
     work: Work,
-    /// The branch that a union took for an object. Trying all of them again would be exponential.
-    chosen: IndexMap<(Id, *const Json), usize>,
-    /// False in a default, where logical types are plain bytes and unknown fields are ignored.
-    is_input: bool,
-    /// Validates as Java does, which takes any string as the default of an enum, fixed or bytes.
-    only_checks: bool,
+    /// The reading that decided a union for an object. Trying all of them again would take exponential time.
+    chosen: HashMap<(Id, *const Json), Reading<'a>>,
 }
 
-impl Encoder<'_> {
-    fn any(&mut self, id: Id, json: &Json, depth: usize) -> Result<()> {
+impl<'a> Encoder<'a> {
+    /// `depth` counts the enclosing records, arrays and maps.
+    fn any(&mut self, id: Id, value: &'a Json, source: Source, depth: usize) -> Result<()> {
         check_depth(depth)?;
         self.work.spend(4)?;
         let node = &self.nodes[id];
-        match (&node.kind, json) {
-            (Kind::Union(branches), _) => self.union(id, branches, json, depth)?,
-            (Kind::Record, Json::Object(object)) => self.record(&node.fields, object, depth)?,
-            // All items go into one block, and an empty block ends the array or map.
-            (Kind::ArrayOrMap(id), Json::Array(all)) if node.keyword == "array" => {
-                self.long(all.len() as i64);
-                all.iter().try_for_each(|it| self.any(*id, it, depth + 1))?;
-                self.data.extend(all.first().map(|_| 0));
+        match (&node.kind, value) {
+            (Kind::Union(branches), _) => self.union(id, branches, value, source, depth),
+            (Kind::Record { fields, .. }, Json::Object(object)) => {
+                self.record(fields, object, source, depth + 1)
             }
-            (Kind::ArrayOrMap(id), Json::Object(all)) if node.keyword == "map" => {
-                self.long(all.len() as i64);
-                for (key, value) in all.iter() {
-                    self.work.spend(key.len() / 2)?;
-                    self.bytes(key.as_bytes());
-                    let written = self.any(*id, value, depth + 1);
-                    written.map_err(|it| within(it, key))?;
-                }
-                self.data.extend(all.first().map(|_| 0));
-            }
-            (_, Json::Null) if node.keyword == "null" => {}
-            (_, Json::Bool(value)) if node.keyword == "boolean" => self.data.push(u8::from(*value)),
-            (_, Json::Number(text) | Json::String(text)) => {
-                self.work.spend(text.len() / 2)?;
-                let written = self.scalar(node, text, json.as_str().is_some(), depth);
-                let kind = || node.logical_type().map_or(node.label(), str::to_owned);
-                written.ok_or_else(|| format!("`{text:.50}` does not fit the type {}", kind()))?;
-            }
-            _ => return Err(format!("a value of type {} is expected", node.label())),
+            (Kind::Array(id), Json::Array(items)) => self.array(*id, items, source, depth + 1),
+            (Kind::Map(id), Json::Object(entries)) => self.map(*id, entries, source, depth + 1),
+            _ => self.scalar(node, value, source),
         }
+    }
+
+    fn scalar(&mut self, node: &Node, value: &Json, source: Source) -> Result<()> {
+        let padding = match (&node.kind, node.logical) {
+            (Kind::Fixed(size), Some(_)) => *size,
+            _ => 0,
+        };
+        self.work.spend((value.text_length() + padding) / 2)?;
+        write_scalar(node, value, source, &mut self.data)
+            .ok_or_else(|| Error::misfit(node, value).into())
+    }
+
+    fn array(&mut self, id: Id, items: &'a [Json], source: Source, depth: usize) -> Result<()> {
+        if !items.is_empty() {
+            write_size(items.len(), &mut self.data);
+        }
+        for item in items {
+            self.any(id, item, source, depth)?;
+        }
+        write_size(0, &mut self.data);
         Ok(())
     }
 
-    fn scalar(&mut self, node: &Node, text: &str, is_string: bool, depth: usize) -> Option<()> {
-        match (node.keyword.as_str(), &node.kind, is_string) {
-            ("enum" | "fixed" | "bytes", _, true) | ("float", _, false) if self.only_checks => {}
-            // Java takes a float in quotes only as the whole default of a field of that type.
-            ("float" | "double", _, true) if self.only_checks && depth > 0 => return None,
-            ("int", _, false) => self.long(text.parse::<i32>().ok()?.into()),
-            ("long", _, false) => self.long(text.parse().ok()?),
-            ("float", _, false) if text.parse().is_ok_and(f32::is_infinite) => return None,
-            ("float", ..) => self.data.extend(text.parse::<f32>().ok()?.to_le_bytes()),
-            ("double", _, false) if text.parse().is_ok_and(f64::is_infinite) => return None,
-            ("double", ..) => self.data.extend(text.parse::<f64>().ok()?.to_le_bytes()),
-            ("string", _, true) => self.bytes(text.as_bytes()),
-            (_, Kind::Enum(symbols), true) => self.long(symbols.get_index_of(text)? as i64),
-            ("bytes", ..) => self.bytes(&node.bytes_of(text, is_string, self.is_input)?),
-            (_, Kind::Fixed(size), _) => {
-                let bytes = node.bytes_of(text, is_string, self.is_input);
-                self.data.extend(bytes.filter(|it| it.len() == *size)?);
-            }
-            _ => return None,
+    fn map(&mut self, id: Id, entries: &'a Object, source: Source, depth: usize) -> Result<()> {
+        if !entries.is_empty() {
+            write_size(entries.len(), &mut self.data);
         }
-        Some(())
+        for (key, value) in entries {
+            self.work.spend(key.len() / 2)?;
+            write_bytes(key.as_bytes(), &mut self.data);
+            self.any(id, value, source, depth)
+                .map_err(|it| it.in_field(key))?;
+        }
+        write_size(0, &mut self.data);
+        Ok(())
     }
 
-    fn record(&mut self, fields: &Fields, object: &Object, depth: usize) -> Result<()> {
-        let mut keys = object.keys().take_while(|_| self.is_input);
-        if let Some(key) = keys.find(|it| !fields.contains_key(*it)) {
-            return Err(within("the schema has no such field".to_owned(), key));
+    fn record(
+        &mut self,
+        fields: &'a Fields,
+        object: &'a Object,
+        source: Source,
+        depth: usize,
+    ) -> Result<()> {
+        if source == Source::Record
+            && let Some(unknown) = object.keys().find(|it| !fields.contains_key(*it))
+        {
+            return Err(crate::Error::from(Error::UnknownField).in_field(unknown));
         }
+        self.work.spend_on_names(fields.keys())?;
         for (name, field) in fields {
-            self.work.spend(1 + name.len() / 32)?;
-            let was_input = self.is_input;
-            self.is_input &= object.contains_key(name);
-            let written = match (object.get(name), field.properties.get("default")) {
-                (None, Some(_)) if self.only_checks => Ok(()),
-                (Some(value), _) | (None, Some(value)) => self.any(field.id, value, depth + 1),
-                (None, None) => Err("it is missing and has no default".to_owned()),
+            let written = match (object.get(name), &field.default) {
+                (Some(value), _) => self.any(field.id, value, source, depth),
+                (None, Some(default)) => self.any(field.id, default, Source::Default, depth),
+                (None, None) => Err(Error::MissingField.into()),
             };
-            self.is_input = was_input;
-            written.map_err(|it| within(it, name))?;
+            written.map_err(|it| it.in_field(name))?;
         }
         Ok(())
     }
 
-    /// Tries the likeliest branch first, and reports its error if no branch fits.
-    fn union(&mut self, id: Id, ids: &[Id], json: &Json, depth: usize) -> Result<()> {
-        let keys = json.as_object().map_or(0, Object::len);
-        let names = json.as_object().into_iter().flat_map(Object::keys);
-        let cost = names.fold(1, |sum, it| sum + 1 + it.len() / 32);
-        // The 50 steps pay for the memory of an entry in `chosen`.
-        self.work.spend(ids.len() * cost + 50 * keys.min(1))?;
-        let mut tries = Vec::new();
-        let if_wrapped = (usize::from(!is_ambiguous(self.nodes, ids)), 0);
-        for (index, node) in ids.iter().map(|id| &self.nodes[*id]).enumerate() {
-            // Avro's JSON encoding names the branch, as in `{"string": "x"}`.
-            let wrapped = (self.is_input && keys == 1).then(|| json.get(&node.label()));
-            tries.splice(..0, wrapped.flatten().map(|it| (if_wrapped, index, it)));
-            tries.push((distance(node, json, keys), index, json));
-        }
-        // A default takes the first branch that fits, but a string must not become a float.
-        tries.sort_by_key(|it| (self.is_input || json.as_str().is_some()).then_some(it.0));
-
-        let key = (id, &raw const *json);
+    /// Takes the likeliest reading that fits. If none does, the error is that of the likeliest.
+    fn union(
+        &mut self,
+        id: Id,
+        branches: &[Id],
+        value: &'a Json,
+        source: Source,
+        depth: usize,
+    ) -> Result<()> {
         let start = self.data.len();
-        let mut first_error = None;
-        let known = self.chosen.get(&key).map(|&rank| rank..rank + 1);
-        for rank in known.unwrap_or(0..tries.len()) {
-            let (_, index, value) = tries[rank];
-            self.long(index as i64);
-            let written = self.any(ids[index], value, depth.max(1));
-            let best = if written.is_ok() { rank } else { 0 };
-            self.chosen.extend((keys > 0).then_some((key, best)));
-            let Err(error) = written else { return Ok(()) };
-            first_error.get_or_insert(error);
+        let mut first_failure = None;
+        for reading in self.readings(id, branches, value, source)? {
+            write_size(reading.index, &mut self.data);
+            match self.any(branches[reading.index], reading.value, source, depth) {
+                Ok(()) => return self.remember(id, value, reading),
+                Err(error) if error.limit() == Some(Limit::Work) => return Err(error),
+                Err(error) => first_failure = first_failure.or(Some((reading, error))),
+            }
             self.data.truncate(start);
-            self.work.spend(1)?;
         }
-        let mut error = first_error.ok_or("the union is empty")?;
-        if self.is_input && !error.contains("; the union has ") {
-            let labels = Vec::from_iter(ids.iter().map(|id| self.nodes[*id].label()));
-            error += &format!("; the union has {:.500}", labels.join(", "));
-        }
-        Err(error)
+        let (reading, error) = first_failure.ok_or(Error::EmptyUnion)?;
+        self.remember(id, value, reading)?;
+        Err(unions::with_branches(error, self.nodes, branches))
     }
 
-    fn long(&mut self, value: i64) {
-        encode_varint(((value << 1) ^ (value >> 63)) as u64, &mut self.data);
+    fn readings(
+        &mut self,
+        id: Id,
+        branches: &[Id],
+        value: &'a Json,
+        source: Source,
+    ) -> Result<Vec<Reading<'a>>> {
+        if let Some(reading) = self.chosen.get(&(id, &raw const *value)) {
+            return Ok(vec![*reading]);
+        }
+        let keys = value.as_object().into_iter().flat_map(Object::keys);
+        self.work
+            .spend(branches.len() * (1 + Work::steps_for_names(keys)))?;
+        Ok(match source {
+            Source::Record => unions::readings(self.nodes, branches, value),
+            Source::Default => unions::default_readings(self.nodes, branches, value),
+        })
     }
 
-    fn bytes(&mut self, bytes: &[u8]) {
-        self.long(bytes.len() as i64);
-        self.data.extend(bytes);
+    /// Only an object can lead into several branches.
+    fn remember(&mut self, id: Id, value: &Json, reading: Reading<'a>) -> Result<()> {
+        if value.as_object().is_some() {
+            self.work.spend(unions::STEPS_TO_REMEMBER)?;
+            self.chosen.insert((id, value), reading);
+        }
+        Ok(())
     }
 }
 
-/// How badly a branch fits a value: an object's unknown keys, and then what encoding would change.
-fn distance(node: &Node, json: &Json, keys: usize) -> (usize, usize) {
-    match (node.keyword.as_str(), json.as_object()) {
-        ("record" | "error", Some(object)) => {
-            let unknown = object.keys().filter(|it| !node.fields.contains_key(*it));
-            (unknown.count(), 2 * node.fields.len().abs_diff(keys))
+/// `None` if the value does not fit.
+fn write_scalar(node: &Node, value: &Json, source: Source, data: &mut Vec<u8>) -> Option<()> {
+    use Primitive::{Boolean, Bytes, Double, Float, Int, Long, Null, String};
+    let bytes = || match source {
+        Source::Record => logical::bytes_of(node, value),
+        Source::Default => logical::plain_bytes(value),
+    };
+    match (&node.kind, value) {
+        (Kind::Primitive(Null), Json::Null) => {}
+        (Kind::Primitive(Boolean), Json::Bool(flag)) => data.push(u8::from(*flag)),
+        (Kind::Primitive(Int), _) => {
+            write_long(i32::try_from(long(value, source)?).ok()?.into(), data)
         }
-        ("map", Some(_)) | ("bytes" | "fixed", None) => (0, 1),
-        ("null" | "map" | "record", ..) | (.., Some(_)) => (usize::MAX, 0),
-        ("double", ..) => (0, 2),
-        (keyword, ..) => (usize::from(keyword == "float"), 0),
+        (Kind::Primitive(Long), _) => write_long(long(value, source)?, data),
+        (Kind::Primitive(Float), _) => data.extend(float::<f32>(value)?.to_le_bytes()),
+        (Kind::Primitive(Double), _) => data.extend(float::<f64>(value)?.to_le_bytes()),
+        (Kind::Primitive(String), Json::String(text)) => write_bytes(text.as_bytes(), data),
+        (Kind::Primitive(Bytes), _) => write_bytes(&bytes()?, data),
+        (Kind::Fixed(size), _) => data.extend(bytes().filter(|it| it.len() == *size)?),
+        (Kind::Enum(symbols), Json::String(symbol)) => {
+            write_size(symbols.get_index_of(symbol)?, data)
+        }
+        _ => return None,
     }
+    Some(())
+}
+
+/// In a record, `100.0` and `1e2` are integers too. In a default, Java takes them for doubles.
+fn long(value: &Json, source: Source) -> Option<i64> {
+    value.parse_number().or_else(|| match source {
+        Source::Record => value.parse_number::<Number>()?.to_integer(),
+        Source::Default => None,
+    })
+}
+
+/// A number with or without quotes, or the name of NaN or an infinity. No number becomes an infinity.
+fn float<T: FromStr + Into<f64> + Copy>(value: &Json) -> Option<T> {
+    let text = value.text()?;
+    let nearest: T = text.parse().ok()?;
+    let overflows = nearest.into().is_infinite() && text.bytes().any(|it| it.is_ascii_digit());
+    (!overflows).then_some(nearest)
 }

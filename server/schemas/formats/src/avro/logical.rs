@@ -1,88 +1,132 @@
-//! Logical types. Decimals are numbers in JSON; so are dates and times, which filters can compare.
+//! Logical types, and the JSON of `bytes` and `fixed`, which depends on them.
+//!
+//! Each type has one form, so no text is taken for the bytes of a decimal or a UUID.
 
-use super::{Kind, Node};
-use crate::json::{Json, quoted};
+use std::fmt::{self, Write as _};
 
-impl Node {
-    /// The logical type, if it is known and valid for this type. Avro ignores all others.
-    pub(super) fn logical_type(&self) -> Option<&str> {
-        let name = self.properties.get("logicalType")?.as_str()?;
-        let unit = name.strip_prefix("timestamp-");
-        let unit = unit.or(name.strip_prefix("local-timestamp-"));
-        let is_valid = match (name, self.keyword.as_str(), &self.kind) {
-            ("decimal", "bytes" | "fixed", _) => Some(self.scale()) <= self.number("precision"),
-            ("big-decimal", "bytes", _) | ("duration", _, Kind::Fixed(12)) => true,
-            ("uuid", "string", _) | ("uuid", _, Kind::Fixed(16)) => true,
-            ("date" | "time-millis", "int", _) | ("time-micros", "long", _) => true,
-            _ => self.keyword == "long" && matches!(unit, Some("millis" | "micros" | "nanos")),
-        };
-        is_valid.then_some(name)
-    }
+use bigdecimal::num_bigint::{BigInt, Sign};
+use uuid::Uuid;
+use uuid::fmt::Hyphenated;
 
-    fn number(&self, key: &str) -> Option<u16> {
-        match self.properties.get(key)? {
-            Json::Number(digits) => digits.parse().ok(),
+use super::binary::{Reader, write_bytes, write_long};
+use super::{Error, Kind, Node, Primitive};
+use crate::json::{Json, Object, Writer};
+use crate::{Number, Result};
+
+#[derive(Clone, Copy)]
+pub(super) enum Logical {
+    /// The number times 10^`scale`, in big-endian two's complement.
+    Decimal { precision: i32, scale: i32 },
+    /// Such an integer as `bytes`, and then its scale as an `int`.
+    BigDecimal,
+    /// In a `fixed`.
+    Uuid,
+    /// Has the JSON of the underlying type. So dates and times are numbers, which filters can compare.
+    Plain,
+}
+
+impl Logical {
+    /// The logical type, if it is known and valid for `kind`. Avro ignores all others.
+    pub(super) fn of(kind: &Kind, properties: &Object) -> Option<Self> {
+        match (properties.get("logicalType")?.as_str()?, kind) {
+            ("decimal", Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_)) => {
+                Self::decimal(properties)
+            }
+            ("big-decimal", Kind::Primitive(Primitive::Bytes)) => Some(Self::BigDecimal),
+            ("uuid", Kind::Fixed(16)) => Some(Self::Uuid),
+            ("uuid", Kind::Primitive(Primitive::String))
+            | ("duration", Kind::Fixed(12))
+            | ("date" | "time-millis", Kind::Primitive(Primitive::Int))
+            | (
+                "time-micros"
+                | "timestamp-millis"
+                | "timestamp-micros"
+                | "timestamp-nanos"
+                | "local-timestamp-millis"
+                | "local-timestamp-micros"
+                | "local-timestamp-nanos",
+                Kind::Primitive(Primitive::Long),
+            ) => Some(Self::Plain),
             _ => None,
         }
     }
 
-    pub(super) fn scale(&self) -> u16 {
-        self.number("scale").unwrap_or(0)
+    fn decimal(properties: &Object) -> Option<Self> {
+        let precision = properties.get("precision")?.parse_number()?;
+        let scale = properties
+            .get("scale")
+            .map_or(Some(0), Json::parse_number)?;
+        let is_valid = precision > 0 && (0..=precision).contains(&scale);
+        is_valid.then_some(Self::Decimal { precision, scale })
     }
+}
 
-    /// Anything but a decimal or a UUID has one character for each byte, as in Avro's JSON.
-    pub(super) fn json_of_bytes(&self, bytes: &[u8]) -> String {
-        if self.logical_type() == Some("uuid") {
-            let hex: String = bytes.iter().map(|it| format!("{it:02x}")).collect();
-            let groups = [0..8, 8..12, 12..16, 16..20, 20..32].map(|it| &hex[it]);
-            return quoted(&groups.join("-"));
+/// Writes the content of a `bytes` or a `fixed`.
+pub(super) fn write_json(node: &Node, bytes: &[u8], json: &mut Writer) -> Result<()> {
+    match node.logical {
+        Some(Logical::Decimal { scale, .. }) => write_decimal(bytes, scale, json),
+        Some(Logical::BigDecimal) => {
+            let mut reader = Reader(bytes);
+            write_decimal(reader.bytes()?, reader.int()?, json)?;
+            reader.finish()
         }
-        let decimal = (self.logical_type() == Some("decimal")).then(|| self.decimal_text(bytes));
-        let plain = || quoted(&String::from_iter(bytes.iter().copied().map(char::from)));
-        decimal.flatten().unwrap_or_else(plain)
+        Some(Logical::Uuid) => json.string(Uuid::from_slice(bytes).map_err(|_| Error::CutOff)?),
+        Some(Logical::Plain) | None => json.string(fmt::from_fn(|f| {
+            bytes
+                .iter()
+                .try_for_each(|byte| f.write_char(char::from(*byte)))
+        })),
     }
+}
 
-    /// The reverse of [`Self::json_of_bytes`]. Without `is_input`, logical types are ignored.
-    pub(super) fn bytes_of(&self, text: &str, is_string: bool, is_input: bool) -> Option<Vec<u8>> {
-        let plain: Option<Vec<u8>> = text.chars().map(|it| it.try_into().ok()).collect();
-        let is_huge = |bytes: &[u8]| !bytes.is_empty() && self.decimal_text(bytes).is_none();
-        let is_number = || text.parse::<f64>().is_ok() || !plain.as_deref().is_some_and(is_huge);
-        let uuid = || u128::from_str_radix(&text.replace('-', ""), 16).ok();
-        match self.logical_type().filter(|_| is_input) {
-            Some("decimal") if is_number() => self.decimal_bytes(text),
-            Some("uuid") if is_string && text.len() == 36 => Some(uuid()?.to_be_bytes().into()),
-            _ => plain.filter(|_| is_string),
+fn write_decimal(unscaled: &[u8], scale: i32, json: &mut Writer) -> Result<()> {
+    let number = Number::from_unscaled(BigInt::from_signed_bytes_be(unscaled), scale)?;
+    json.literal(number.to_plain_string())
+}
+
+/// The reverse of [`write_json`]. A decimal may be in quotes, and is never rounded.
+pub(super) fn bytes_of(node: &Node, value: &Json) -> Option<Vec<u8>> {
+    let number = || value.text()?.parse::<Number>().ok();
+    match node.logical {
+        Some(Logical::Decimal { precision, scale }) => {
+            let unscaled = number()?.unscaled(scale.into(), precision as usize)?;
+            match node.kind {
+                Kind::Fixed(size) => sign_extended(&unscaled, size),
+                _ => Some(unscaled.to_signed_bytes_be()),
+            }
         }
+        Some(Logical::BigDecimal) => {
+            let (unscaled, scale) = number()?.into_unscaled();
+            let mut bytes = Vec::new();
+            write_bytes(&unscaled.to_signed_bytes_be(), &mut bytes);
+            write_long(i32::try_from(scale).ok()?.into(), &mut bytes);
+            Some(bytes)
+        }
+        Some(Logical::Uuid) => {
+            let uuid: Hyphenated = value.as_str()?.parse().ok()?;
+            Some(uuid.as_uuid().as_bytes().to_vec())
+        }
+        Some(Logical::Plain) | None => plain_bytes(value),
     }
+}
 
-    /// A decimal as a JSON number. `None` if it has more than 128 bits (38 digits) or 1,000 places.
-    fn decimal_text(&self, bytes: &[u8]) -> Option<String> {
-        let (first, rest) = bytes.split_first().filter(|_| self.scale() <= 1000)?;
-        let append = |value: i128, byte: &u8| Some(value.checked_mul(256)? | i128::from(*byte));
-        let value = rest.iter().try_fold(first.cast_signed().into(), append)?;
-        let scale = self.scale() as usize;
-        let width = scale + 1 + usize::from(value < 0);
-        let mut text = format!("{value:0width$}");
-        text.insert(text.len() - scale, '.');
-        Some(text.trim_end_matches('.').to_owned())
-    }
+/// As in Avro's own JSON, a string has one character from U+0000 to U+00FF for each byte.
+pub(super) fn plain_bytes(value: &Json) -> Option<Vec<u8>> {
+    value
+        .as_str()?
+        .chars()
+        .map(|it| u8::try_from(it).ok())
+        .collect()
+}
 
-    /// The reverse of [`Self::decimal_text`]. `None` if the number would have to be rounded.
-    fn decimal_bytes(&self, text: &str) -> Option<Vec<u8>> {
-        let (text, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-        let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-        let places = fraction.len() as i64 - i64::from(exponent.parse::<i32>().ok()?);
-        let shift = i32::try_from(i64::from(self.scale()) - places).ok()?;
-        let value = match 10_i128.checked_pow(shift.unsigned_abs())? {
-            factor if shift >= 0 => digits.checked_mul(factor)?,
-            factor => (digits % factor == 0).then_some(digits / factor)?,
-        };
-        // Big-endian two's complement, which a fixed pads with the sign.
-        let needed = (128 - value.max(!value).leading_zeros() as usize) / 8 + 1;
-        let size = self.number("size").map_or(needed, usize::from);
-        let fits = value.unsigned_abs().max(1).ilog10() < self.number("precision")?.into();
-        let bytes = (0..size).rev().map(|it| (value >> (it * 8).min(127)) as u8);
-        (fits && (needed..1000).contains(&size)).then(|| bytes.collect())
-    }
+fn sign_extended(integer: &BigInt, size: usize) -> Option<Vec<u8>> {
+    let padding = match integer.sign() {
+        Sign::NoSign => return Some(vec![0; size]),
+        Sign::Plus => 0,
+        Sign::Minus => 0xff,
+    };
+    let shortest = integer.to_signed_bytes_be();
+    let mut bytes = vec![padding; size.checked_sub(shortest.len())?];
+    bytes.extend(shortest);
+    Some(bytes)
 }

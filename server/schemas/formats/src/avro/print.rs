@@ -1,144 +1,278 @@
 //! Prints a schema as Java does, because its guid and the look-ups of clients depend on the text.
+//!
+//! A named type is written out at its first use, and appears by name afterwards.
+
+use std::cmp::Ordering;
+use std::collections::HashSet;
+use std::fmt::{self, Display, Formatter};
 
 use indexmap::IndexSet;
 
-use super::{Field, Id, Kind, Name, PRIMITIVES, Schema, check_depth, is_double};
-use crate::{json::Json, json::Object};
-type Result<T> = crate::Result<T, String>;
+use super::types::Order;
+use super::{Field, Id, Kind, Name, Node, Primitive, Schema, is_double};
+use crate::json::{Json, Object, Writer, check_depth};
+use crate::{Limit, Result};
 
 impl Schema {
-    pub(crate) fn text(&self, normalize: bool) -> String {
-        let text = self.print(&self.referenced, normalize);
-        text.expect("parsing has checked the depth")
+    pub(crate) fn text(&self, normalize: bool, max_bytes: usize) -> Result<String> {
+        let json = self.print(&self.referenced, normalize, Writer::new(max_bytes))?;
+        Ok(json.finish())
     }
 
-    pub(crate) fn resolved_text(&self, normalize: bool) -> Option<String> {
-        self.print(&[], normalize).ok()
+    pub(crate) fn resolved_text(
+        &self,
+        normalize: bool,
+        max_bytes: usize,
+    ) -> Result<Option<String>> {
+        match self.print(&[], normalize, Writer::new(max_bytes)) {
+            Ok(json) => Ok(Some(json.finish())),
+            Err(error) if matches!(error.limit(), Some(Limit::Depth(_))) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Fails if the stored text would be nested too deeply to be parsed again.
+    pub(super) fn check_printed_depth(&self) -> Result<()> {
+        let json = self.print(&self.referenced, false, Writer::discarding())?;
+        check_depth(json.deepest())
     }
 
     /// The `known` types appear only by name. Like Java, this writes out the types that are nested in a reference.
-    pub(super) fn print(&self, known: &[Id], normalize: bool) -> Result<String> {
+    fn print(&self, known: &[Id], normalize: bool, json: Writer) -> Result<Writer> {
         let mut printer = Printer {
-            schema: self,
+            nodes: &self.nodes,
             defined: known.iter().copied().collect(),
             normalize,
+            json,
         };
-        Ok(printer.any(self.root, "", 0)?.to_string())
+        printer.any(self.root, "")?;
+        Ok(printer.json)
     }
 }
 
 struct Printer<'a> {
-    schema: &'a Schema,
-    defined: IndexSet<Id>,
+    nodes: &'a [Node],
+    defined: HashSet<Id>,
     normalize: bool,
+    json: Writer,
 }
 
 impl Printer<'_> {
-    fn any(&mut self, id: Id, space: &str, depth: usize) -> Result<Json> {
-        check_depth(depth)?;
-        let node = &self.schema.nodes[id];
-        if let Some(name) = node.name.as_ref().filter(|_| !self.defined.insert(id)) {
-            return Ok(Json::String(shortened(name, space)));
+    /// Prints any type. `space` is the enclosing namespace.
+    fn any(&mut self, id: Id, space: &str) -> Result<()> {
+        check_depth(self.json.depth())?;
+        let node = &self.nodes[id];
+        if let Some(name) = &node.name
+            && !self.defined.insert(id)
+        {
+            return self.json.string(Spelling::of(name, space));
         }
-        let (fields, is_array) = (&node.fields, node.keyword == "array");
-        let own = match &node.kind {
-            Kind::Primitive if node.properties.is_empty() => return Ok(Json::String(node.label())),
-            Kind::Primitive => ("type", Json::String(node.label())),
-            Kind::ArrayOrMap(id) if is_array => ("items", self.any(*id, space, depth + 1)?),
-            Kind::ArrayOrMap(id) => ("values", self.any(*id, space, depth + 1)?),
-            Kind::Fixed(size) => ("size", Json::Number(size.to_string())),
-            Kind::Enum(symbols) => ("symbols", strings(symbols.clone())),
+        match &node.kind {
+            Kind::Primitive(primitive) if node.properties.is_empty() => {
+                self.json.string(primitive.name())
+            }
             Kind::Union(branches) => {
-                let branches = branches.iter().map(|id| self.any(*id, space, depth + 1));
-                return Ok(Json::Array(branches.collect::<Result<_>>()?));
+                self.json.open('[')?;
+                for branch in branches {
+                    self.any(*branch, space)?;
+                }
+                self.json.close(']')
             }
-            Kind::Record => {
-                let space = node.name.as_ref().map_or(space, |it| &it.space);
-                let fields = fields.iter().map(|it| self.field(it.0, it.1, space, depth));
-                ("fields", Json::Array(fields.collect::<Result<_>>()?))
+            _ => {
+                self.json.open('{')?;
+                self.heading(node, space)?;
+                self.content(node, node.name.as_ref().map_or(space, |it| &it.space))?;
+                self.properties(&node.properties, self.leading_properties(node))?;
+                self.aliases(node)?;
+                self.json.close('}')
             }
-        };
-        Ok(self.definition(id, space, own))
+        }
     }
 
-    /// The object that defines a type, given the key that is specific to its kind.
-    fn definition(&self, id: Id, space: &str, (key, value): (&str, Json)) -> Json {
-        let node = &self.schema.nodes[id];
-        let mut all = self.properties(&node.properties);
-        all.insert("type".to_owned(), Json::String(node.keyword.clone()));
-        all.shift_remove("size");
-        all.retain(|key, value| !(self.normalize && key == "doc" && value.as_str() == Some("")));
-        all.insert(key.to_owned(), value);
+    fn heading(&mut self, node: &Node, space: &str) -> Result<()> {
+        self.json.key("type")?.string(node.kind.name())?;
         if let Some(name) = &node.name {
-            all.insert("name".to_owned(), Json::String(name.short.clone()));
+            self.json.key("name")?.string(&name.short)?;
             if *name.space != *space {
-                all.insert("namespace".to_owned(), Json::String(name.space.to_string()));
+                self.json.key("namespace")?.string(&name.space)?;
             }
-            let mut aliases = node.aliases.clone();
-            aliases.sort_by_key(|it| self.normalize.then(|| it.full()));
-            let aliases = aliases.iter().map(|it| shortened(it, &name.space));
-            all.insert("aliases".to_owned(), strings(aliases.collect()));
         }
-        let next = match node.logical_type().filter(|_| self.normalize) {
-            Some("decimal") if node.scale() == 0 => "logicalType precision",
-            Some("decimal") => "logicalType precision scale",
-            Some(_) => "logicalType",
-            None if node.keyword == "enum" => "default",
-            None => "",
-        };
-        ordered(all, &format!("type name namespace doc {key} {next}"))
+        if let Some(doc) = &node.doc
+            && !(self.normalize && doc.is_empty())
+        {
+            self.json.key("doc")?.string(doc)?;
+        }
+        Ok(())
     }
 
-    fn field(&mut self, name: &str, field: &Field, space: &str, depth: usize) -> Result<Json> {
-        let mut all = self.properties(&field.properties);
-        all.insert("name".to_owned(), Json::String(name.to_owned()));
-        all.insert("type".to_owned(), self.any(field.id, space, depth + 3)?);
-        let mut aliases = field.aliases.clone();
-        aliases.sort_by_key(|it| self.normalize.then(|| it.clone()));
-        all.insert("aliases".to_owned(), strings(aliases));
-        let nodes = &self.schema.nodes;
-        let first_branch = match (&nodes[field.id].kind, all.get("default")) {
-            (Kind::Union(ids), Some(Json::Number(_))) => *ids.first().unwrap_or(&field.id),
-            _ => field.id,
-        };
-        let double = match (&*nodes[first_branch].keyword, all.get("default")) {
-            ("float" | "double", Some(Json::String(text))) => java_double(text),
-            ("float" | "double", Some(Json::Number(text))) if self.normalize => java_double(text),
-            _ => None,
-        };
-        all.extend(double.map(|it| ("default".to_owned(), Json::Number(it))));
-        Ok(ordered(all, "name type doc default order aliases"))
+    /// The key that is specific to the type's kind.
+    fn content(&mut self, node: &Node, space: &str) -> Result<()> {
+        match &node.kind {
+            Kind::Array(item) => self.member_type("items", *item, space),
+            Kind::Map(value) => self.member_type("values", *value, space),
+            Kind::Fixed(size) => self.json.key("size")?.literal(size),
+            Kind::Enum(symbols) => self.json.key("symbols")?.strings(symbols),
+            Kind::Record { fields, .. } => {
+                self.json.key("fields")?.open('[')?;
+                for (name, field) in fields {
+                    self.field(name, field, space)?;
+                }
+                self.json.close(']')
+            }
+            Kind::Primitive(_) | Kind::Union(_) | Kind::Undefined => Ok(()),
+        }
     }
 
-    fn properties(&self, sent: &Object) -> Object {
-        let mut all = sent.clone();
-        all.retain(|key, value| key != "aliases" && (key != "doc" || value.as_str().is_some()));
-        all.values_mut().for_each(|it| it.respell(java_number));
+    fn member_type(&mut self, key: &str, id: Id, space: &str) -> Result<()> {
+        self.json.key(key)?;
+        self.any(id, space)
+    }
+
+    fn aliases(&mut self, node: &Node) -> Result<()> {
+        let Some(name) = node.name.as_ref().filter(|_| !node.aliases.is_empty()) else {
+            return Ok(());
+        };
+        let mut aliases: Vec<_> = node.aliases.iter().collect();
         if self.normalize {
-            all.sort_keys();
-            all.values_mut().for_each(Json::sort_keys);
+            aliases.sort_by(|a, b| by_full_name(a, b));
         }
-        all
+        let distinct: IndexSet<_> = aliases
+            .into_iter()
+            .map(|alias| Spelling::of(alias, &name.space))
+            .collect();
+        self.json.key("aliases")?.strings(distinct)
+    }
+
+    fn field(&mut self, name: &str, field: &Field, space: &str) -> Result<()> {
+        self.json.open('{')?;
+        self.json.key("name")?.string(name)?;
+        self.member_type("type", field.id, space)?;
+        if let Some(doc) = &field.doc {
+            self.json.key("doc")?.string(doc)?;
+        }
+        if let Some(default) = &field.default {
+            match self.default_as_double(field.id, default) {
+                Some(double) => self.json.key("default")?.literal(double)?,
+                None => self.property("default", default)?,
+            }
+        }
+        match field.order {
+            Order::Ascending => {}
+            Order::Descending => self.json.key("order")?.string("descending")?,
+            Order::Ignore => self.json.key("order")?.string("ignore")?,
+        }
+        if !field.aliases.is_empty() {
+            let mut aliases: Vec<_> = field.aliases.iter().collect();
+            if self.normalize {
+                aliases.sort();
+            }
+            self.json.key("aliases")?.strings(aliases)?;
+        }
+        self.properties(&field.properties, &[])?;
+        self.json.close('}')
+    }
+
+    /// A float's default `"1"` becomes `1.0`. In the normal form `1` does too, also for the first branch of a union.
+    fn default_as_double(&self, id: Id, default: &Json) -> Option<String> {
+        let (id, text) = match (&self.nodes[id].kind, default) {
+            (_, Json::String(text)) => (id, text),
+            (Kind::Union(branches), Json::Number(text)) if self.normalize => {
+                (*branches.first()?, text)
+            }
+            (_, Json::Number(text)) if self.normalize => (id, text),
+            _ => return None,
+        };
+        java_double(text).filter(|_| self.nodes[id].is_floating_point())
+    }
+
+    /// The properties that come before the custom ones.
+    fn leading_properties(&self, node: &Node) -> &'static [&'static str] {
+        let logical_name = node.properties.get("logicalType").and_then(Json::as_str);
+        match node.kind {
+            Kind::Enum(_) => &["default"],
+            _ if !self.normalize => &[],
+            Kind::Primitive(Primitive::Bytes) | Kind::Fixed(_)
+                if logical_name == Some("decimal") =>
+            {
+                decimal_properties(&node.properties)
+            }
+            _ if node.logical.is_some() => &["logicalType"],
+            _ => &[],
+        }
+    }
+
+    fn properties(&mut self, properties: &Object, leading: &[&str]) -> Result<()> {
+        let mut sorted: Vec<_> = properties.iter().collect();
+        if self.normalize {
+            sorted.sort_by_key(|(key, _)| *key);
+        }
+        sorted.sort_by_key(|(key, _)| {
+            leading
+                .iter()
+                .position(|it| it == key)
+                .unwrap_or(leading.len())
+        });
+        sorted
+            .into_iter()
+            .try_for_each(|(key, value)| self.property(key, value))
+    }
+
+    fn property(&mut self, key: &str, sent: &Json) -> Result<()> {
+        let mut value = sent.clone();
+        value.respell(java_number);
+        if self.normalize {
+            value.sort_keys();
+        }
+        self.json.key(key)?.value(&value)
     }
 }
 
-/// Moves the `leading` keys to the front, and drops an empty list of aliases.
-fn ordered(mut all: Object, leading: &str) -> Json {
-    all.retain(|key, value| key != "aliases" || value.as_array() != Some(&[]));
-    let leading = leading.split_whitespace();
-    all.sort_by_key(|key, _| leading.clone().take_while(|it| it != key).count());
-    Json::Object(all.into())
+/// The leading properties of a decimal in the normal form. Stored texts depend on how this reads a malformed or huge
+/// precision or scale, so it does not ask whether the decimal is valid.
+fn decimal_properties(properties: &Object) -> &'static [&'static str] {
+    let number = |key: &str| properties.get(key)?.parse_number::<u16>();
+    match (number("precision"), number("scale").unwrap_or(0)) {
+        (Some(_), 0) => &["logicalType", "precision"],
+        (Some(precision), scale) if scale <= precision => &["logicalType", "precision", "scale"],
+        _ => &[],
+    }
 }
 
-fn strings(items: IndexSet<String>) -> Json {
-    Json::Array(items.into_iter().map(Json::String).collect())
+/// How a name is written inside a namespace.
+#[derive(PartialEq, Eq, Hash)]
+enum Spelling<'a> {
+    Short(&'a str),
+    Full(&'a Name),
 }
 
-fn shortened(name: &Name, space: &str) -> String {
-    let complex = ["record", "enum", "array", "map", "union", "fixed"];
-    let is_keyword = PRIMITIVES.contains(&&*name.short) || complex.contains(&&*name.short);
-    let short = (*name.space == *space && !is_keyword).then_some(&name.short);
-    short.map_or_else(|| name.full(), String::clone)
+impl<'a> Spelling<'a> {
+    fn of(name: &'a Name, space: &str) -> Self {
+        const COMPLEX: [&str; 6] = ["record", "enum", "array", "map", "union", "fixed"];
+        let short = name.short.as_str();
+        let is_reserved = Primitive::named(short).is_some() || COMPLEX.contains(&short);
+        if name.space.is_empty() || *name.space == *space && !is_reserved {
+            Self::Short(short)
+        } else {
+            Self::Full(name)
+        }
+    }
+}
+
+impl Display for Spelling<'_> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Short(name) => name.fmt(f),
+            Self::Full(name) => name.fmt(f),
+        }
+    }
+}
+
+fn by_full_name(a: &Name, b: &Name) -> Ordering {
+    if a.space == b.space {
+        a.short.cmp(&b.short)
+    } else {
+        a.to_string().cmp(&b.to_string())
+    }
 }
 
 /// Java prints a double anew, so `1.50` becomes `1.5`.

@@ -29,6 +29,11 @@ proptest::proptest! {
         ..Default::default()
     })]
     #[test]
+    fn strings_are_escaped_as_by_serde_json(text in "[\\x00-\\xff]{0,8}") {
+        assert!(quoted(&text).eq_ignore_ascii_case(&serde_json::to_string(&text).unwrap()));
+    }
+
+    #[test]
     fn it_accepts_what_serde_json_accepts(text in r#"(\[|\]|\{|\}|,|:|"a"|"|1|0|-|\.|null| |ä){0,7}"#) {
         let theirs = serde_json::from_str::<serde_json::Value>(&text).ok();
         let ours = Json::parse(&text).ok().map(|it| serde_json::from_str(&it.to_string()).unwrap());

@@ -2,9 +2,10 @@
 //! both the comparison of schemas and the validation of records work.
 
 mod compatibility;
+mod error;
 mod graph;
+mod keywords;
 mod load;
-mod pairing;
 mod patterns;
 mod references;
 #[cfg(test)]
@@ -12,70 +13,93 @@ mod tests;
 mod validation;
 mod values;
 
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 
-use crate::{Import, Origin, Work, json::Json, json::check_length};
-type Result<T> = crate::Result<T, String>;
+use serde::de::IgnoredAny;
+
+use crate::json::Json;
+use crate::{Import, Number, Origin, Output, Policy, Result, Work};
+pub(crate) use error::Error;
 use graph::{Node, Part};
+use patterns::Patterns;
 
 pub(crate) struct Schema {
     text: String,
     nodes: Vec<Node>,
     pub(crate) steps: usize,
-    /// Keeps its compiled patterns from one record to the next.
-    validator: Mutex<validation::Validator>,
+    /// Stay compiled from one record to the next.
+    patterns: Mutex<Patterns>,
 }
 
 impl Schema {
     pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
         let mut root = Json::parse(strict_json(text)?)?;
-        root.respell(|it| Some(values::Decimal::new(it).text()));
-        let (nodes, steps) = load::load(&root, imports, origin)?;
+        root.respell(|digits| Some(digits.parse::<Number>().ok()?.to_string()));
+        let mut work = Work::default();
         Ok(Self {
-            nodes,
-            steps,
+            nodes: load::load(&root, imports, origin, &mut work)?,
+            steps: work.spent(),
             text: root.to_string(),
-            validator: Mutex::default(),
+            patterns: Mutex::default(),
         })
     }
 
-    pub(crate) fn text(&self, normalize: bool) -> String {
-        if !normalize {
-            return self.text.clone();
+    pub(crate) fn text(&self, normalize: bool, max_bytes: usize) -> Result<String> {
+        // Sorting keeps the length, so a text that is too long need not be parsed.
+        if !normalize || self.text.len() > max_bytes {
+            return Output::print(&self.text, max_bytes);
         }
-        let mut root = Json::parse(&self.text).expect("printed JSON can be parsed");
+        let mut root = Json::parse(&self.text)?;
         root.sort_keys();
-        root.to_string()
+        Output::print(root, max_bytes)
     }
 
-    pub(crate) fn incompatibilities(&self, writer: &Self, work: &mut Work) -> Result<Vec<String>> {
-        compatibility::reasons(Part::new(&writer.nodes, 0), Part::new(&self.nodes, 0), work)
+    pub(crate) fn incompatibilities(
+        &self,
+        writer: &Self,
+        policy: Policy,
+        work: &mut Work,
+    ) -> Result<Vec<String>> {
+        let reason = compatibility::reason(writer.root(), self.root(), policy, work)?;
+        Ok(reason.into_iter().collect())
     }
 
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>> {
         let value = Json::parse(strict_json(json)?)?;
-        let mut validator = self.validator.lock().map_err(|cause| cause.to_string())?;
-        validator.validate(Part::new(&self.nodes, 0), &value)?;
+        let mut patterns = self.patterns.lock().unwrap_or_else(PoisonError::into_inner);
+        validation::validate(self.root(), &value, &mut patterns, Work::for_record(json))?;
         Ok(value.to_string().into_bytes())
+    }
+
+    fn root(&self) -> Part<'_> {
+        Part::root(&self.nodes)
     }
 }
 
 /// Removes the white space between the tokens of a record.
 pub(crate) fn decode(data: &[u8], max_bytes: usize) -> Result<String> {
-    let text = str::from_utf8(data).map_err(|cause| format!("invalid JSON: {cause}"))?;
-    let (mut line, mut is_in_string, mut is_escaped) = (String::new(), false, false);
-    for next in strict_json(text)?.chars() {
-        is_in_string ^= next == '"' && !is_escaped;
+    let text = strict_json(str::from_utf8(data).map_err(Error::NotUtf8)?)?;
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    let is_between_tokens = |next: char| {
+        if next == '"' && !is_escaped {
+            is_in_string = !is_in_string;
+        }
         is_escaped = next == '\\' && !is_escaped;
-        line.extend((is_in_string || !next.is_ascii_whitespace()).then_some(next));
-        check_length(&line, max_bytes)?;
+        !is_in_string && next.is_ascii_whitespace()
+    };
+    let mut line = Output::new(max_bytes);
+    for tokens in text.split(is_between_tokens) {
+        line.push(tokens)?;
     }
-    Ok(line)
+    Ok(line.finish())
 }
 
 /// `text` without a byte order mark, if it is JSON without comments. The check builds no tree and does not recurse.
 fn strict_json(text: &str) -> Result<&str> {
     let text = text.trim_start_matches('\u{feff}');
-    let checked = serde_json::from_str(text).map(|serde::de::IgnoredAny| text);
-    checked.map_err(|cause| format!("invalid JSON: {cause}"))
+    match serde_json::from_str(text) {
+        Ok(IgnoredAny) => Ok(text),
+        Err(cause) => Err(Error::NotJson(cause.into()).into()),
+    }
 }

@@ -1,7 +1,10 @@
 //! A short regular expression can compile to megabytes, so each is compiled only when needed, and charged by its size.
 
-use crate::Work;
-type Result<T> = crate::Result<T, String>;
+use std::collections::HashMap;
+
+use regex::{Regex, RegexBuilder};
+
+use crate::{Excerpt, Limit, Result, Work};
 
 /// The compiler recurses, on top of the stack that a deep schema has used.
 const MAX_NESTING: u32 = 50;
@@ -10,57 +13,107 @@ const MAX_LENGTH: usize = 8192;
 const SIZES_KIB: [usize; 6] = [4, 16, 64, 256, 1024, 4096];
 const MAX_TOTAL_KIB: usize = 16 * 1024;
 
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Error {
+    /// Java refuses the pattern too.
+    #[error("{0}")]
+    Malformed(Excerpt),
+    #[error("{0}")]
+    Unsupported(Excerpt),
+    #[error("it is longer than {MAX_LENGTH} bytes")]
+    TooLong,
+    #[error("it is too large or too deeply nested")]
+    TooLarge,
+    #[error(transparent)]
+    Limit(#[from] Limit),
+}
+
+impl From<regex::Error> for Error {
+    /// The regex crate's error has nothing but its text.
+    fn from(error: regex::Error) -> Self {
+        const MALFORMED: [&str; 4] = ["unclosed", "unopened", "repetition", "class range"];
+        let text = error.to_string();
+        if MALFORMED.iter().any(|word| text.contains(word)) {
+            Self::Malformed(text.into())
+        } else {
+            Self::Unsupported(text.into())
+        }
+    }
+}
+
+struct Compiled {
+    regex: Regex,
+    kib: usize,
+}
+
 #[derive(Default)]
-pub(super) struct Patterns(std::collections::HashMap<String, (regex::Regex, usize)>);
+pub(super) struct Patterns {
+    compiled: HashMap<String, Compiled>,
+    total_kib: usize,
+}
 
 impl Patterns {
     pub(super) fn is_match(&mut self, pattern: &str, text: &str, work: &mut Work) -> Result<bool> {
-        if !self.0.contains_key(pattern) {
-            if self.0.values().map(|(_, kib)| kib).sum::<usize>() > MAX_TOTAL_KIB {
-                self.0.clear();
-            }
-            let unusable = |cause| format!("cannot check the pattern {pattern:?}: {cause}");
-            let compiled = compile(pattern, work).map_err(unusable)?;
-            self.0.insert(pattern.to_owned(), compiled);
+        if !self.compiled.contains_key(pattern) {
+            self.add(pattern, work)?;
         }
-        let (regex, kib) = &self.0[pattern];
+        let Compiled { regex, kib } = &self.compiled[pattern];
         work.spend((1 + text.len()) * kib + pattern.len() / 64)?;
         Ok(regex.is_match(text))
+    }
+
+    fn add(&mut self, pattern: &str, work: &mut Work) -> Result<()> {
+        if self.total_kib > MAX_TOTAL_KIB {
+            *self = Self::default();
+        }
+        let compiled = match compile(pattern, work) {
+            Ok(compiled) => compiled,
+            Err(Error::Limit(limit)) => return Err(limit.into()),
+            Err(cause) => return Err(super::Error::UnusablePattern(pattern.into(), cause).into()),
+        };
+        self.total_kib += compiled.kib;
+        self.compiled.insert(pattern.to_owned(), compiled);
+        Ok(())
     }
 }
 
 /// Fails where Java does. A pattern that is only unsupported here, or too costly to examine, is valid.
-pub(super) fn check_syntax(pattern: &str, work: &mut Work) -> Result<()> {
-    let faults = ["unclosed", "unopened", "repetition", "class range"];
+pub(super) fn check_syntax(pattern: &str, work: &mut Work) -> Result<(), Error> {
     // A quotation or a comment may run to the end, and so swallow the bracket that `translate` adds.
     let is_open_ended = pattern.contains(r"\Q") || pattern.contains("(?x");
-    let cause = translate(pattern, work).err().filter(|_| !is_open_ended);
-    let cause = cause.filter(|cause| faults.iter().any(|it| cause.contains(it)));
-    cause.map_or(Ok(()), |it| Err(format!("{pattern:?} is invalid: {it}")))
+    match translate(pattern, work) {
+        Err(error @ Error::Malformed(_)) if !is_open_ended => Err(error),
+        _ => Ok(()),
+    }
 }
 
-fn compile(pattern: &str, work: &mut Work) -> Result<(regex::Regex, usize)> {
+fn compile(pattern: &str, work: &mut Work) -> Result<Compiled, Error> {
     for kib in SIZES_KIB {
-        work.spend(64 * kib)?;
-        let mut builder = regex::RegexBuilder::new(&translate(pattern, work)?);
-        builder.nest_limit(MAX_NESTING);
-        if let Ok(regex) = builder.size_limit(kib << 10).build() {
-            return Ok((regex, kib));
+        work.take(64 * kib)?;
+        let mut builder = RegexBuilder::new(&translate(pattern, work)?);
+        builder.nest_limit(MAX_NESTING).size_limit(kib << 10);
+        if let Ok(regex) = builder.build() {
+            return Ok(Compiled { regex, kib });
         }
     }
-    Err("it is too large or too deeply nested".to_owned())
+    Err(Error::TooLarge)
 }
 
 /// From Java's syntax to that of the regex crate. Repeated zero times, the pattern is parsed but not compiled.
-fn translate(pattern: &str, work: &mut Work) -> Result<String> {
+fn translate(pattern: &str, work: &mut Work) -> Result<String, Error> {
     if pattern.len() > MAX_LENGTH {
-        return Err(format!("it is longer than {MAX_LENGTH} bytes"));
+        return Err(Error::TooLong);
     }
-    // With the flag `u`, the other case of each letter in a range is looked up.
-    let mut groups = pattern.split("(?").skip(1);
-    let folds = groups.any(|it| it.split([':', ')', '<']).take(1).any(|it| it.contains('u')));
-    work.spend(200 + pattern.len() * if folds { 5000 } else { 30 })?;
-    let parsed = highwater_pattern::anywhere(&format!("(?:{pattern}){{0}}"));
-    let parsed = parsed.map_err(|cause| cause.to_string())?;
+    let steps_per_byte = if has_unicode_flag(pattern) { 5000 } else { 30 };
+    work.take(200 + pattern.len() * steps_per_byte)?;
+    let parsed = highwater_pattern::anywhere(&format!("(?:{pattern}){{0}}"))?;
     Ok(parsed.as_str().trim_end_matches("{0}").to_owned())
+}
+
+/// With the flag `u`, the other case of each letter in a range is looked up.
+fn has_unicode_flag(pattern: &str) -> bool {
+    let groups = pattern.split("(?").skip(1);
+    groups
+        .filter_map(|group| group.split([':', ')', '<']).next())
+        .any(|flags| flags.contains('u'))
 }

@@ -2,92 +2,158 @@
 
 use std::{collections::HashMap, ptr::from_ref, rc::Rc};
 
-use crate::{Work, json::Json};
-type Result<T> = crate::Result<T, String>;
+use percent_encoding::percent_decode_str;
 
-/// A schema and its draft: 4, 6, 7, 2019 or 2020.
-pub(super) type Source<'a> = (&'a Json, u16);
+use super::keywords::Draft;
+use crate::json::Json;
+use crate::{Limit, Work};
 
-#[derive(Default)]
-pub(super) struct Index<'a> {
-    /// Documents and subschemas with an `$id`, by URI.
-    resources: HashMap<Rc<str>, Source<'a>>,
-    /// By resource and name.
-    anchors: HashMap<(*const Json, String), &'a Json>,
-    /// For each object with a reference: the base URI, the enclosing resource and the document.
-    scopes: HashMap<*const Json, (Rc<str>, [Source<'a>; 2])>,
-    pub work: Work,
+/// A subschema as it was sent.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub json: &'a Json,
+    pub draft: Draft,
 }
 
-/// The draft that a meta-schema's URL stands for.
-pub(super) fn draft_named(url: &str) -> Option<u16> {
-    match split(url).0.split_once("://json-schema.org/")?.1 {
-        "schema" | "draft-04/schema" => Some(4),
-        "draft-06/schema" => Some(6),
-        "draft-07/schema" => Some(7),
-        path if path.starts_with("draft/2019-09/") => Some(2019),
-        path => path.starts_with("draft/2020-12/").then_some(2020),
+impl<'a> Source<'a> {
+    pub(super) fn document(json: &'a Json, default: Draft) -> Self {
+        let url = json.get("$schema").and_then(Json::as_str);
+        Self {
+            json,
+            draft: url.and_then(draft_named).unwrap_or(default),
+        }
+    }
+
+    /// The URI and the fragment of its id, which are empty if it has none.
+    fn id(self) -> (&'a str, &'a str) {
+        let key = if self.draft == Draft::V4 { "id" } else { "$id" };
+        split(
+            self.json
+                .get(key)
+                .and_then(Json::as_str)
+                .unwrap_or_default(),
+        )
     }
 }
 
-pub(super) fn with_draft(document: &Json, default: u16) -> Source<'_> {
-    let url = document.get("$schema").and_then(Json::as_str);
-    (document, url.and_then(draft_named).unwrap_or(default))
+/// The draft that a meta-schema's URL stands for.
+pub(super) fn draft_named(url: &str) -> Option<Draft> {
+    let (_scheme, path) = split(url).0.split_once("://json-schema.org/")?;
+    match path {
+        "schema" | "draft-04/schema" => Some(Draft::V4),
+        "draft-06/schema" => Some(Draft::V6),
+        "draft-07/schema" => Some(Draft::V7),
+        _ if path.starts_with("draft/2019-09/") => Some(Draft::V2019),
+        _ if path.starts_with("draft/2020-12/") => Some(Draft::V2020),
+        _ => None,
+    }
+}
+
+/// What a reference is relative to.
+#[derive(Clone)]
+struct Scope<'a> {
+    base: Rc<str>,
+    /// The nearest enclosing subschema with an id, or else the document.
+    resource: Source<'a>,
+    document: Source<'a>,
+}
+
+impl<'a> Scope<'a> {
+    fn new(base: Rc<str>, document: Source<'a>) -> Self {
+        Self {
+            base,
+            resource: document,
+            document,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Index<'a> {
+    /// Documents and subschemas with an id, by URI.
+    resources: HashMap<Rc<str>, Source<'a>>,
+    /// By resource and name.
+    anchors: HashMap<(*const Json, String), &'a Json>,
+    /// For each object with a reference.
+    scopes: HashMap<*const Json, Scope<'a>>,
 }
 
 impl<'a> Index<'a> {
-    pub(super) fn new(root: Source<'a>, imports: &'a [(&str, Json)]) -> Result<Self> {
+    pub(super) fn new(
+        root: Source<'a>,
+        imports: &'a [(&str, Json)],
+        work: &mut Work,
+    ) -> Result<Self, Limit> {
         let mut index = Self::default();
-        index.add(root.0, "".into(), [root; 2])?;
-        for (name, document) in imports {
-            let (name, document) = (split(name).0, with_draft(document, root.1));
-            let uri = join(id(root).0, name, &mut index.work)?;
+        index.add(root.json, Scope::new("".into(), root), work)?;
+        let (root_uri, _) = root.id();
+        for (name, json) in imports {
+            let (name, _) = split(name);
+            let document = Source::document(json, root.draft);
+            let uri = join(root_uri, name, work)?;
             index.resources.insert(name.into(), document);
             index.resources.insert(uri.clone(), document);
-            index.add(document.0, uri, [document; 2])?;
+            index.add(json, Scope::new(uri, document), work)?;
         }
         Ok(index)
     }
 
-    /// Records the ids, anchors and references in `json`. `roots` are the enclosing resource and the document.
-    fn add(&mut self, json: &'a Json, mut base: Rc<str>, mut roots: [Source<'a>; 2]) -> Result<()> {
-        let (uri, anchor) = id((json, roots[0].1));
+    /// Records the ids, anchors and references in `json`.
+    fn add(&mut self, json: &'a Json, mut scope: Scope<'a>, work: &mut Work) -> Result<(), Limit> {
+        let source = Source {
+            json,
+            ..scope.resource
+        };
+        let (uri, fragment) = source.id();
         if !uri.is_empty() {
-            base = join(&base, uri, &mut self.work)?;
-            roots[0].0 = json;
-            self.resources.entry(base.clone()).or_insert(roots[0]);
+            scope.base = join(&scope.base, uri, work)?;
+            scope.resource = source;
+            self.resources.entry(scope.base.clone()).or_insert(source);
         }
-        let anchor = Some(anchor).filter(|it| !it.is_empty());
+        let anchor_in_id = Some(fragment).filter(|it| !it.is_empty());
         let anchors = ["$anchor", "$dynamicAnchor"].map(|it| json.get(it)?.as_str());
-        for name in anchors.into_iter().flatten().chain(anchor) {
-            self.anchors.insert((roots[0].0, name.to_owned()), json);
+        for name in anchors.into_iter().flatten().chain(anchor_in_id) {
+            self.anchors
+                .insert((scope.resource.json, name.to_owned()), json);
         }
         if json.get("$ref").is_some() {
-            self.scopes.insert(json, (base.clone(), roots));
+            self.scopes.insert(json, scope.clone());
         }
-        let values = json.as_object().into_iter().flat_map(|it| it.values());
-        for child in values.chain(json.as_array().unwrap_or_default()) {
-            self.add(child, base.clone(), roots)?;
+        for child in json.children() {
+            self.add(child, scope.clone(), work)?;
         }
         Ok(())
     }
 
-    /// Where the standard finds nothing, a fragment may start at the document or say `$defs` for `definitions`, and a
-    /// URI may be an import's plain name.
-    pub(super) fn resolve(&mut self, holder: &Json, reference: &str) -> Result<Option<Source<'a>>> {
-        let (base, roots) = &self.scopes[&from_ref(holder)];
+    /// Where the standard finds nothing, a fragment may start at the document, and a URI may be an import's plain name.
+    pub(super) fn resolve(
+        &self,
+        holder: &Json,
+        reference: &str,
+        work: &mut Work,
+    ) -> Result<Option<Source<'a>>, Limit> {
+        let scope = &self.scopes[&from_ref(holder)];
         let (uri, fragment) = split(reference);
-        let mut roots = roots.each_ref().map(Some);
-        if !uri.is_empty() {
-            roots = [&*join(base, uri, &mut self.work)?, uri].map(|it| self.resources.get(it));
-        }
-        let fragment = percent_encoding::percent_decode_str(fragment).decode_utf8_lossy();
-        Ok(roots.into_iter().flatten().find_map(|&(root, draft)| {
-            let anchored = self.anchors.get(&(from_ref(root), fragment.to_string()));
-            let found = follow(root, &fragment).or(anchored.copied());
-            let renamed = || follow(root, &fragment.replacen("/$defs/", "/definitions/", 1));
-            Some((found.or_else(renamed)?, draft))
-        }))
+        let roots = if uri.is_empty() {
+            [Some(&scope.resource), Some(&scope.document)]
+        } else {
+            let absolute = join(&scope.base, uri, work)?;
+            [self.resources.get(&absolute), self.resources.get(uri)]
+        };
+        let fragment = percent_decode_str(fragment).decode_utf8_lossy();
+        Ok(roots
+            .into_iter()
+            .flatten()
+            .find_map(|root| self.find(*root, &fragment)))
+    }
+
+    /// A fragment is a pointer or an anchor. A pointer may say `$defs` for `definitions`.
+    fn find(&self, root: Source<'a>, fragment: &str) -> Option<Source<'a>> {
+        let anchor = (from_ref(root.json), fragment.to_owned());
+        let json = follow(root.json, fragment)
+            .or_else(|| self.anchors.get(&anchor).copied())
+            .or_else(|| follow(root.json, &fragment.replacen("/$defs/", "/definitions/", 1)))?;
+        Some(Source { json, ..root })
     }
 }
 
@@ -106,19 +172,14 @@ fn follow<'a>(root: &'a Json, pointer: &str) -> Option<&'a Json> {
     })
 }
 
-fn id((json, draft): Source<'_>) -> (&str, &str) {
-    let id = json.get(if draft == 4 { "id" } else { "$id" });
-    split(id.and_then(Json::as_str).unwrap_or_default())
-}
-
 /// Splits off the fragment.
 fn split(uri: &str) -> (&str, &str) {
     uri.split_once('#').unwrap_or((uri, ""))
 }
 
 /// Resolves `uri` against `base`, which may itself be relative.
-fn join(base: &str, uri: &str, work: &mut Work) -> Result<Rc<str>> {
-    work.spend(base.len() + uri.len())?;
+fn join(base: &str, uri: &str, work: &mut Work) -> Result<Rc<str>, Limit> {
+    work.take(base.len() + uri.len())?;
     let mut steps: Vec<_> = base.split('/').collect();
     let host_steps = if base.contains("://") { 3 } else { 0 };
     steps.truncate(match uri {

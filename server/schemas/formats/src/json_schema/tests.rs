@@ -2,6 +2,8 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Map, Value, json};
 
+use super::compatibility::pairing;
+use super::keywords::Side;
 use super::*;
 
 /// Quotes the bare words of `short`, and writes out S, I, N and Z (null) as types, and D4, D19 and D20 as drafts.
@@ -40,11 +42,17 @@ fn rows(table: &str) -> impl Iterator<Item = Vec<&str>> {
 }
 
 fn reasons(reader: &Schema, writer: &Schema) -> Result<Vec<String>> {
-    reader.incompatibilities(writer, &mut Work::default())
+    reader.incompatibilities(writer, Policy::Strict, &mut Work::default())
 }
 
 /// Whether the change is backward and forward compatible.
 fn verdict(old: &Schema, new: &Schema) -> &'static str {
+    verdict_by(Policy::Strict, old, new)
+}
+
+fn verdict_by(policy: Policy, old: &Schema, new: &Schema) -> &'static str {
+    let reasons =
+        |reader: &Schema, writer| reader.incompatibilities(writer, policy, &mut Work::default());
     match [reasons(new, old), reasons(old, new)].map(|it| it.unwrap().is_empty()) {
         [true, true] => "BF",
         [true, false] => "B",
@@ -55,7 +63,7 @@ fn verdict(old: &Schema, new: &Schema) -> &'static str {
 
 #[track_caller]
 fn assert_refused<T>(result: Result<T>, words: &str) {
-    let message = result.err().unwrap_or_default();
+    let message = result.err().expect(words).to_string();
     assert!(message.contains(words), "{words:?} is not in {message:?}");
 }
 
@@ -67,10 +75,50 @@ fn changes_get_their_verdicts() {
 }
 
 #[test]
+fn the_lenient_policy_allows_more_changes_of_properties() {
+    // The strict verdict, the lenient one, and the two schemas.
+    for row in rows(include_str!("tests/lenient.txt")) {
+        let verdicts = [Policy::Strict, Policy::Lenient]
+            .map(|it| verdict_by(it, &schema(row[2]), &schema(row[3])));
+        assert_eq!(verdicts, row[..2], "{row:?}");
+    }
+}
+
+#[test]
+fn a_reason_has_both_values() {
+    let found = reasons(&schema("{maxLength:5}"), &schema("{maxLength:9}")).unwrap();
+    assert_eq!(
+        found,
+        [r#"#: "maxLength" is 9 in the writer, but 5 in the reader"#]
+    );
+}
+
+#[test]
+fn texts_and_messages_are_bounded() {
+    let long = "a".repeat(9000);
+    let large = parse(json!({"properties": {&long: false}})).unwrap();
+    for normalize in [false, true] {
+        assert!(large.text(normalize, large.text.len()).is_ok());
+        assert_refused(large.text(normalize, large.text.len() - 1), "longer than");
+    }
+    assert!(reasons(&large, &schema("{type:object}")).unwrap()[0].len() < 1000);
+    for key in ["type", "$ref"] {
+        assert!(parse(json!({key: long})).err().unwrap().to_string().len() < 1000);
+    }
+    let bound = |digits| parse(format!(r#"{{"minimum":{}}}"#, "7".repeat(digits)));
+    assert!(bound(10_000).is_ok());
+    assert_refused(bound(10_001), "10000 digits");
+}
+
+#[test]
 fn records_are_validated() {
     for row in rows(include_str!("tests/records.txt")) {
         let (schema, good) = (schema(row[0]), expand(row[1]));
-        assert_eq!(schema.encode(&good), Ok(good.into_bytes()), "{row:?}");
+        assert_eq!(
+            schema.encode(&good).expect(row[0]),
+            good.as_bytes(),
+            "{row:?}"
+        );
         assert_refused(schema.encode(&expand(row[2])), row[3]);
     }
 }
@@ -135,10 +183,13 @@ fn text_keeps_order_and_digits() {
     );
     let a = r#""a":[1.50,100,0,0.00,0.00001,1E+3,-1.2E-7,12345678901234567890]"#;
     assert_eq!(
-        schema.text(false),
+        schema.text(false, usize::MAX).unwrap(),
         format!(r#"{{"b":{{"d":1,"c":2}},{a}}}"#)
     );
-    assert_eq!(schema.text(true), format!(r#"{{{a},"b":{{"c":2,"d":1}}}}"#));
+    assert_eq!(
+        schema.text(true, usize::MAX).unwrap(),
+        format!(r#"{{{a},"b":{{"c":2,"d":1}}}}"#)
+    );
 }
 
 #[test]
@@ -225,7 +276,10 @@ fn chains_and_nesting_fit_the_stack() {
         for (open, close, depth) in [("{items:", "}", 399), ("{anyOf:[Z,", "]}", 199)] {
             let [old, new] = ["I", "N"].map(|it| schema(&nested(open, it, close, depth)));
             assert_eq!(verdict(&old, &new), "B");
-            assert_eq!(old.text(true), old.text(false));
+            assert_eq!(
+                old.text(true, usize::MAX).unwrap(),
+                old.text(false, usize::MAX).unwrap()
+            );
         }
         for (depth, words) in [(20, "levels deep"), (120, "deeply nested")] {
             let pattern = nested("(", "a", ")+", depth);
@@ -256,11 +310,12 @@ fn large_schemas_take_linear_work() {
     };
     let wide = parse(json!({"properties": (0..5000).map(field).collect::<Map<_, _>>()})).unwrap();
     assert_eq!(
-        wide.incompatibilities(&wide, &mut Work::new(50_000)),
-        Ok(vec![])
+        wide.incompatibilities(&wide, Policy::Strict, &mut Work::new(50_000))
+            .unwrap(),
+        [""; 0]
     );
     assert_refused(
-        wide.incompatibilities(&wide, &mut Work::new(5000)),
+        wide.incompatibilities(&wide, Policy::Strict, &mut Work::new(5000)),
         "limit on work",
     );
     let union = |from| {
@@ -268,8 +323,10 @@ fn large_schemas_take_linear_work() {
             .unwrap()
     };
     assert_eq!(
-        union(0).incompatibilities(&union(1), &mut Work::new(10_000)),
-        Ok(vec![])
+        union(0)
+            .incompatibilities(&union(1), Policy::Strict, &mut Work::new(10_000))
+            .unwrap(),
+        [""; 0]
     );
 }
 
@@ -315,7 +372,7 @@ fn sizes_are_limited() {
             &union((0..count).rev().collect()),
         )
     };
-    assert_eq!(reversed(200), Ok(vec![]));
+    assert_eq!(reversed(200).unwrap(), [""; 0]);
     assert_refused(reversed(500), "pairs of subschemas");
     let matched = |pattern: &str| parse(json!({"pattern": pattern})).unwrap().encode("\"a\"");
     assert!(matched("^.{1,255}$").is_ok());
@@ -330,6 +387,7 @@ fn schemas() -> impl Strategy<Value = Value> {
         (0..3).prop_map(|it| json!({"type": "integer", "minimum": it})),
         (0..3).prop_map(|it| json!({"type": ["number", "null"], "minimum": it})),
         (0..3).prop_map(|it| json!({"enum": [it, 1]})),
+        (0..3).prop_map(|it| json!({"type": "integer", "enum": [it, 1]})),
     ];
     leaf.prop_recursive(3, 8, 2, |inner| {
         (0..5, inner.clone(), inner).prop_map(|(form, a, b)| match form {
@@ -352,9 +410,10 @@ proptest! {
     #![proptest_config(Config { cases: 500, rng_seed: RngSeed::Fixed(1), ..Config::default() })]
 
     #[test]
-    fn a_compatible_reader_accepts_the_writers_records(writer in schemas(), reader in schemas()) {
-        let (writer, reader) = (parse(writer).unwrap(), parse(reader).unwrap());
-        prop_assert_eq!(verdict(&writer, &parse(writer.text(true)).unwrap()), "BF");
+    fn a_compatible_reader_accepts_the_writers_records(writer in schemas(), reader in schemas(), draft in "D19|title:t") {
+        let [writer, reader] = [writer, reader]
+            .map(|it| parse(format!(r#"{{{},"x":{it}}}"#, expand(&format!("{draft},$ref:'#/x'")))).unwrap());
+        prop_assert_eq!(verdict(&writer, &parse(writer.text(true, usize::MAX).unwrap()).unwrap()), "BF");
         if reasons(&reader, &writer).unwrap().is_empty() {
             for record in ["0", "1", "2", "1.5", "null", "[0]", "[1,2]", "{a:1}", "{b:0}"].map(expand) {
                 prop_assert!(writer.encode(&record).is_err() || reader.encode(&record).is_ok());
@@ -371,9 +430,10 @@ proptest! {
     #[test]
     fn decimals_agree_with_integers(a in -200..200i32, b in 1..30i32, scale in -9..9i32) {
         let (left, right) = (format!("{a}.0e{scale}"), format!("{b}0e{}", scale - 1));
-        prop_assert_eq!(values::is_multiple(&left, &right), Ok(a % b == 0));
-        prop_assert_eq!(values::is_within(&left, "minimum", &right), a >= b);
-        prop_assert_eq!(values::is_within(&left, "maximum", &format!("-{right}")), a <= -b);
+        let [left, right, negated] = [&left, &right, &format!("-{right}")].map(|it| it.parse::<Number>().unwrap());
+        prop_assert_eq!(left.is_multiple_of(&right), a % b == 0);
+        prop_assert_eq!(Side::Min.admits(&left, &right), a >= b);
+        prop_assert_eq!(Side::Max.admits(&left, &negated), a <= -b);
     }
 }
 

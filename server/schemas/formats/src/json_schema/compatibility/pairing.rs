@@ -2,13 +2,13 @@
 
 use std::collections::{HashMap, VecDeque};
 
-type Result<T> = crate::Result<T, String>;
+use crate::Result;
 
 type Fits<'a> = &'a mut dyn FnMut(usize, usize) -> Result<bool>;
 
 /// Gives each row a column of its own that `fits`, and returns the first row for which that is impossible.
 /// The search starts after the last column that was taken, so branches that keep their order are compared only once.
-pub(super) fn unpaired_row(rows: usize, columns: usize, fits: Fits<'_>) -> Result<Option<usize>> {
+pub(crate) fn unpaired_row(rows: usize, columns: usize, fits: Fits<'_>) -> Result<Option<usize>> {
     let mut free: VecDeque<usize> = (0..columns).collect();
     let mut column_of = Vec::new();
     for new in 0..rows {

@@ -9,10 +9,10 @@ use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMess
 
 use super::UNKNOWN_FIELDS;
 use super::well_known::{self, FIELDS, TYPE, WellKnown};
-use crate::json::{self, quoted};
+use crate::json::{self, Writer};
 use crate::protobuf::memory::{self, Memory};
 use crate::protobuf::{Error, pool};
-use crate::{Cause, Output, Result};
+use crate::{Cause, Result};
 
 pub(super) struct Record {
     pub(super) json: String,
@@ -22,7 +22,7 @@ pub(super) struct Record {
 
 pub(super) fn record(kind: &MessageDescriptor, payload: &[u8], max_bytes: usize) -> Result<Record> {
     let mut printer = Printer {
-        out: Output::new(max_bytes),
+        out: Writer::new(max_bytes),
         memory: Memory(max_bytes.max(memory::RECORD_BYTES)),
         has_unknown_fields: false,
     };
@@ -47,7 +47,7 @@ pub(super) fn is_misfit(error: &crate::Error) -> bool {
 }
 
 struct Printer {
-    out: Output,
+    out: Writer,
     memory: Memory,
     has_unknown_fields: bool,
 }
@@ -59,19 +59,20 @@ impl Printer {
             Some(WellKnown::Struct | WellKnown::List | WellKnown::Value)
                 if !well_known::is_plain_json(message) =>
             {
-                write!(self.out, "{{\"{FIELDS}\":")?;
+                self.out.open('{')?;
+                self.out.key(FIELDS)?;
                 self.object(message, depth)?;
-                self.out.push("}")
+                self.out.close('}')
             }
             None | Some(WellKnown::Empty) => self.object(message, depth),
             _ if message.unknown_fields().next().is_some() => self.object(message, depth),
             Some(WellKnown::Any) => self.any(message, depth),
             Some(WellKnown::Text) => match well_known::to_text(message) {
-                Some(text) => self.out.push(&quoted(&text)),
+                Some(text) => self.out.string(text),
                 None => self.object(message, depth),
             },
             Some(WellKnown::Value) => match message.fields().next() {
-                Some((_, Value::EnumNumber(_))) | None => self.out.push("null"),
+                Some((_, Value::EnumNumber(_))) | None => self.out.literal("null"),
                 Some((field, value)) => self.value(&field.kind(), value, depth),
             },
             Some(WellKnown::Wrapper | WellKnown::Struct | WellKnown::List) => {
@@ -90,20 +91,21 @@ impl Printer {
             Err(error) if is_misfit(&error) => return self.object(message, depth),
             content => content?,
         };
-        write!(self.out, "{{\"{TYPE}\":{}", quoted(&any.type_url))?;
+        self.out.open('{')?;
+        self.out.key(TYPE)?.string(&any.type_url)?;
         if WellKnown::of(&kind).is_some() {
-            self.key("value")?;
+            self.out.key("value")?;
             self.message(&content, depth + 1)?;
         } else {
             self.fields(&content, depth + 1)?;
         }
-        self.out.push("}")
+        self.out.close('}')
     }
 
     fn object(&mut self, message: &DynamicMessage, depth: usize) -> Result<()> {
-        self.out.push("{")?;
+        self.out.open('{')?;
         self.fields(message, depth)?;
-        self.out.push("}")
+        self.out.close('}')
     }
 
     fn fields(&mut self, message: &DynamicMessage, depth: usize) -> Result<()> {
@@ -111,20 +113,20 @@ impl Printer {
         self.memory.spend(kind.fields().len())?;
         for field in kind.fields() {
             if message.has_field(&field) || !pool::has_presence(&field) {
-                self.key(field.name())?;
+                self.out.key(field.name())?;
                 self.value(&field.kind(), &message.get_field(&field), depth)?;
             } else if field.is_required() {
                 return Err(Error::MissingField(field.full_name().into()).into());
             }
         }
         for (extension, value) in message.extensions() {
-            self.key(extension.json_name())?;
+            self.out.key(extension.json_name())?;
             self.value(&extension.kind(), value, depth)?;
         }
         let unknown = memory::unknown_fields(message);
         if !unknown.is_empty() {
             self.has_unknown_fields = true;
-            self.key(UNKNOWN_FIELDS)?;
+            self.out.key(UNKNOWN_FIELDS)?;
             self.bytes(&unknown)?;
         }
         Ok(())
@@ -135,57 +137,43 @@ impl Printer {
         match value {
             Value::Message(message) => self.message(message, depth + 1),
             Value::List(items) => {
-                self.out.push("[")?;
+                self.out.open('[')?;
                 for item in items {
-                    self.comma()?;
                     self.value(kind, item, depth)?;
                 }
-                self.out.push("]")
+                self.out.close(']')
             }
             Value::Map(entries) => {
                 let entry = kind.as_message().expect("an entry is a message");
                 let kind = entry.map_entry_value_field().kind();
-                self.out.push("{")?;
+                self.out.open('{')?;
                 for (key, value) in BTreeMap::from_iter(entries) {
-                    self.key(&key_text(key))?;
+                    self.out.key(key_text(key))?;
                     self.value(&kind, value, depth + 1)?;
                 }
-                self.out.push("}")
+                self.out.close('}')
             }
             Value::EnumNumber(number) => {
                 match kind.as_enum().and_then(|it| it.get_value(*number)) {
-                    Some(symbol) => self.out.push(&quoted(symbol.name())),
-                    None => write!(self.out, "{number}"),
+                    Some(symbol) => self.out.string(symbol.name()),
+                    None => self.out.literal(number),
                 }
             }
-            Value::String(text) => self.out.push(&quoted(text)),
+            Value::String(text) => self.out.string(text),
             Value::Bytes(bytes) => self.bytes(bytes),
-            Value::Bool(value) => write!(self.out, "{value}"),
-            Value::I32(number) => write!(self.out, "{number}"),
-            Value::I64(number) => write!(self.out, "{number}"),
-            Value::U32(number) => write!(self.out, "{number}"),
-            Value::U64(number) => write!(self.out, "{number}"),
-            Value::F32(number) => self.out.push(&json::float(&format!("{number:?}"))),
-            Value::F64(number) => self.out.push(&json::float(&format!("{number:?}"))),
+            Value::Bool(value) => self.out.literal(value),
+            Value::I32(number) => self.out.literal(number),
+            Value::I64(number) => self.out.literal(number),
+            Value::U32(number) => self.out.literal(number),
+            Value::U64(number) => self.out.literal(number),
+            Value::F32(number) => self.out.literal(json::float(&format!("{number:?}"))),
+            Value::F64(number) => self.out.literal(json::float(&format!("{number:?}"))),
         }
     }
 
     fn bytes(&mut self, bytes: &[u8]) -> Result<()> {
         let base64 = Base64Display::new(bytes, &BASE64_STANDARD);
-        write!(self.out, "\"{base64}\"")
-    }
-
-    fn key(&mut self, key: &str) -> Result<()> {
-        self.comma()?;
-        write!(self.out, "{}:", quoted(key))
-    }
-
-    /// Separates the next item from the one before it, if there is one.
-    fn comma(&mut self) -> Result<()> {
-        if self.out.as_str().ends_with(['{', '[']) {
-            return Ok(());
-        }
-        self.out.push(",")
+        self.out.string(base64)
     }
 }
 

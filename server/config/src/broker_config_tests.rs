@@ -74,9 +74,12 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "sasl.mechanism.controller.protocol",
         "sasl.mechanism.inter.broker.protocol",
         "sasl.server.max.receive.size",
+        "schema.registry.compatibility.level",
         "schema.registry.listeners",
         "schema.registry.max.bytes",
+        "schema.registry.password",
         "schema.registry.principal",
+        "schema.registry.username",
         "security.inter.broker.protocol",
     ];
     const BUDGETS: [crate::Budget; 9] = {

@@ -82,29 +82,36 @@ impl HttpSecurityConfig {
             ["ssl.enabled.protocols", "ssl.cipher.suites"].contains(&name)
         }));
 
-        let user = layers.get::<String>(USERNAME)?;
-        if user.is_empty() || user.contains(':') {
-            return Err(ConfigError::invalid(
-                USERNAME,
-                &user,
-                "a name without a colon is expected",
-            ));
-        }
-        // Compose passes an unset variable as empty, which must not open the port.
-        if layers.text(PASSWORD).or(layers.text(USERNAME)).is_some() && given(PASSWORD).is_none() {
-            return Err(ConfigError::Conflict(format!(
-                "{PASSWORD} is empty or missing: set it, or remove both it and {USERNAME}"
-            )));
-        }
         Ok(Self {
             https: https_places(layers, LISTENERS)?,
             tls: SecuritySettings(tls),
             has_own_key_store,
-            basic: given(PASSWORD).map(|password| format!("{user}:{password}")),
+            basic: basic_login(layers, USERNAME, PASSWORD)?,
             token_file: layers
                 .text("http.bearer.token.file")
                 .map(|path| path.trim().into()),
         })
+    }
+}
+
+/// The values of two keys as `user:password`, if there is a password.
+pub(crate) fn basic_login(
+    layers: &Layers<'_>,
+    user_key: &str,
+    password_key: &str,
+) -> Result<Option<String>, ConfigError> {
+    let user = layers.get::<String>(user_key)?;
+    if user.is_empty() || user.contains(':') {
+        let expected = "a name without a colon is expected";
+        return Err(ConfigError::invalid(user_key, &user, expected));
+    }
+    match layers.text(password_key).map(str::trim) {
+        None if layers.text(user_key).is_none() => Ok(None),
+        // Compose passes an unset variable as empty, which must not open the port.
+        None | Some("") => Err(ConfigError::Conflict(format!(
+            "{password_key} is empty or missing: set it, or remove both it and {user_key}"
+        ))),
+        Some(password) => Ok(Some(format!("{user}:{password}"))),
     }
 }
 

@@ -16,6 +16,7 @@ use crate::layers::Entries;
 use crate::listeners::{ListenerConfig, SecurityProtocol};
 use crate::properties::read_properties_file;
 use crate::providers::has_reference;
+use crate::schema_registry::PASSWORD as REGISTRY_PASSWORD;
 use crate::security::{CLIENT_AUTH, JAAS_CONFIG, MECHANISMS};
 use crate::stray_keys::listener_names;
 
@@ -27,7 +28,7 @@ const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const HTTP_PASSWORD: &str = "http.password";
 
-const DEMANDS: [&str; 14] = [
+const DEMANDS: [&str; 15] = [
     AUTHORIZER,
     CLIENT_AUTH,
     "ssl.enabled.protocols",
@@ -41,12 +42,18 @@ const DEMANDS: [&str; 14] = [
     ISSUER,
     AUDIENCE,
     HTTP_PASSWORD,
+    REGISTRY_PASSWORD,
     "http.bearer.token.file",
 ];
 
 /// Whether a value is a secret by which others get in, with a reference that no config provider has replaced.
 pub(crate) fn is_unresolved_secret(name: &str, value: &str) -> bool {
-    let secrets = [JAAS_CONFIG, "delegation.token.secret.key", HTTP_PASSWORD];
+    let secrets = [
+        JAAS_CONFIG,
+        "delegation.token.secret.key",
+        HTTP_PASSWORD,
+        REGISTRY_PASSWORD,
+    ];
     keys::find_with_any_prefix(name).is_some_and(|key| secrets.contains(&key.name))
         && has_reference(value)
 }
@@ -238,9 +245,12 @@ impl Protection<'_> {
         if key == AUTHORIZER {
             return self.config.authorizer.is_some();
         }
+        let registry = self.entries.get(crate::REGISTRY_LISTENERS);
+        let has_registry = registry.is_some_and(|text| !text.trim().is_empty());
+        if key == REGISTRY_PASSWORD {
+            return !has_registry || self.entries.contains_key(key);
+        }
         if key.starts_with("http.") {
-            let registry = self.entries.get(crate::REGISTRY_LISTENERS);
-            let has_registry = registry.is_some_and(|text| !text.trim().is_empty());
             return (self.config.http_listeners.is_empty() && !has_registry)
                 || self.config.http_security.needs_login();
         }

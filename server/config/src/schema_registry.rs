@@ -1,18 +1,25 @@
-//! The keys of the schema registry. Its keystore and its login are those of the HTTP port.
+//! The keys of the schema registry. Its keystore is that of the HTTP port.
+
+pub(crate) mod variables;
+
+use std::fmt;
 
 use crate::console::principal_refusal;
 use crate::error::{ConfigError, Findings};
-use crate::http::{HttpAddress, http_addresses, https_places};
+use crate::http::{HttpAddress, basic_login, http_addresses, https_places};
 use crate::layers::Layers;
-use crate::{BrokerConfig, StaticConfig};
+use crate::{BrokerConfig, HttpSecurityConfig, StaticConfig};
 
 /// The key that switches the registry on.
 pub const REGISTRY_LISTENERS: &str = "schema.registry.listeners";
 const PRINCIPAL: &str = "schema.registry.principal";
+const USERNAME: &str = "schema.registry.username";
+pub(crate) const PASSWORD: &str = "schema.registry.password";
+const LEVEL: &str = "schema.registry.compatibility.level";
 const MAX_BYTES: &str = "schema.registry.max.bytes";
 
 /// The values of `schema.registry.*`.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 #[non_exhaustive]
 pub struct SchemaRegistryConfig {
     /// Empty if the registry is off.
@@ -21,6 +28,18 @@ pub struct SchemaRegistryConfig {
     pub https: Vec<usize>,
     pub principal: Option<String>,
     pub max_bytes: Option<usize>,
+    /// The user and the password that open only the registry, with a colon between them.
+    pub login: Option<String>,
+    /// The name of the default compatibility level, if one is set.
+    pub compatibility_level: Option<String>,
+}
+
+impl fmt::Debug for SchemaRegistryConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SchemaRegistryConfig")
+            .field("listeners", &self.listeners)
+            .finish_non_exhaustive()
+    }
 }
 
 impl SchemaRegistryConfig {
@@ -31,7 +50,17 @@ impl SchemaRegistryConfig {
             https: https_places(layers, REGISTRY_LISTENERS)?,
             principal: principal.filter(|text| !text.is_empty()),
             max_bytes: usize::try_from(layers.get::<i64>(MAX_BYTES)?).ok(),
+            login: basic_login(layers, USERNAME, PASSWORD)?,
+            compatibility_level: layers.text(LEVEL).map(|_| layers.get(LEVEL)).transpose()?,
         })
+    }
+
+    fn shares_secret_with(&self, http: &HttpSecurityConfig) -> bool {
+        let [own, other] = [&self.login, &http.basic].map(|login| {
+            let (_user, password) = login.as_ref()?.split_once(':')?;
+            Some(password)
+        });
+        http.needs_login() && (own.is_none() || own == other)
     }
 
     /// A registry needs a broker, and a principal exactly if there is an authorizer.
@@ -42,10 +71,18 @@ impl SchemaRegistryConfig {
             let warnings = &mut findings.warnings;
             warnings.extend(principal.map(|_| idle(PRINCIPAL)));
             warnings.extend(self.max_bytes.map(|_| idle(MAX_BYTES)));
+            warnings.extend(self.login.as_ref().map(|_| idle(PASSWORD)));
+            warnings.extend(self.compatibility_level.as_ref().map(|_| idle(LEVEL)));
         } else if config.quorum.roles.broker {
             let refusal =
                 principal_refusal(config, "registry", REGISTRY_LISTENERS, PRINCIPAL, principal);
             findings.refusals.extend(refusal);
+            if self.shares_secret_with(&config.http_security) {
+                findings.warnings.push(format!(
+                    "applications need the login of the HTTP port for the schema registry, and \
+                     that login also opens the console: give them another password in {PASSWORD}"
+                ));
+            }
         } else {
             findings.refusals.push(format!(
                 "a node with process.roles=controller cannot serve the schema registry: set \

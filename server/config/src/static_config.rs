@@ -156,6 +156,7 @@ impl Sources {
         let (environment, file) = (&self.environment, self.file.as_deref());
         let mut of_image = bitnami::apply(&mut entries, environment, file)?;
         judge_empty_variables(environment, file, &entries, &mut of_image.findings)?;
+        crate::schema_registry::variables::apply(&mut entries, environment, &mut of_image.findings);
         Ok(StaticConfig {
             of_image,
             ..StaticConfig::checked(entries, given)?

@@ -363,7 +363,10 @@ settings! {
         "http.ssl.keystore.location": Text => "Keystore of the HTTP port: JKS, PKCS#12 or PEM. Defaults to the keystore configured by `ssl.keystore.*`. Highwater's own key.";
         "http.ssl.keystore.password": Password => "Password of the HTTP port's keystore. Highwater's own key.";
         "http.ssl.key.password": Password => "Password of the private key in the HTTP port's keystore. Highwater's own key.";
-        "schema.registry.listeners": List = "" => "Addresses of the schema registry as host:port or https://host:port, conventionally on port 8081. The registry uses the keystore and the login of the HTTP port. An empty value disables the registry. Highwater's own key.";
+        "schema.registry.listeners": List = "" => "Addresses of the schema registry as host:port or https://host:port, conventionally on port 8081. The registry uses the keystore of the HTTP port. An empty value disables the registry. Highwater's own key.";
+        "schema.registry.username": Text = "registry" => "User name for HTTP Basic authentication, used with `schema.registry.password`. Highwater's own key.";
+        "schema.registry.password": Password => "Password for applications, which opens only the schema registry. Highwater's own key.";
+        "schema.registry.compatibility.level": Text = "BACKWARD", one_of_ignoring_case(&["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"]) => "Compatibility level of the subjects for which none is set through the schema registry's API. Highwater's own key.";
         "schema.registry.principal": Text => "With an authorizer, the principal whose ACLs on the topic `_schemas` apply to the schema registry, such as User:registry. Highwater's own key.";
         "schema.registry.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory limit for the schemas of the schema registry. With -1, only the node's memory limits them. Highwater's own key.";
         "metrics.num.samples": Int = "2", at_least(1).no_counterpart("Prometheus does the sampling") => "Number of samples kept for a metric.";

@@ -36,7 +36,7 @@ fn it_takes_the_login_and_the_keystore_of_an_http_port_that_is_off() {
     assert!(addresses.eq([("", 1), ("::1", 2)]));
     assert_eq!((registry.https, registry.max_bytes), (vec![1], Some(7)));
     assert_eq!(registry.principal.unwrap(), "User:r");
-    assert!(warnings.is_empty(), "{warnings:?}");
+    assert!(matches!(&warnings[..], [only] if only.contains(PASSWORD)));
 }
 
 #[test]
@@ -51,9 +51,58 @@ fn a_registry_that_would_not_work_as_configured_is_refused() {
         ("schema.registry.principal=User:r", "restricts nothing"),
         ("schema.registry.listeners=8081", "host:port is expected"),
         ("schema.registry.max.bytes=0", "schema.registry.max.bytes"),
+        (
+            "schema.registry.pasword=p",
+            "write schema.registry.password",
+        ),
+        ("schema.registry.password=", "empty or missing"),
+        ("schema.registry.password=${env:UNSET}", "unresolved"),
+        ("schema.registry.compatibility.level=FUL", "FULL_TRANSITIVE"),
         ("http.pasword=p", "write http.password instead"),
     ] {
         let error = start(&format!("{ON} {given}")).unwrap_err().to_string();
         assert!(error.contains(reason), "{given}: {error}");
+    }
+}
+
+#[test]
+fn its_own_password_must_differ_from_the_consoles() {
+    for (password, warns) in [("s3cret", false), ("admins", true)] {
+        let given = format!("{ON} http.password=admins {PASSWORD}={password}");
+        let (registry, warnings) = start(&given).unwrap();
+        assert!(!format!("{registry:?}").contains(password));
+        assert_eq!(registry.login, Some(format!("registry:{password}")));
+        assert_eq!(warnings.len(), usize::from(warns));
+    }
+}
+
+#[test]
+fn confluents_variables_are_honoured_or_named_and_open_no_port() {
+    let variables = [
+        ("SCHEMA_REGISTRY_LISTENERS", "http://0.0.0.0:8081"),
+        ("SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL", "FULL"),
+        ("SCHEMA_REGISTRY_SERVICE_HOST", "192.0.2.1"),
+    ];
+    for (overrides, level, named) in [
+        (vec![], None, 2),
+        (vec![ON.to_owned()], Some("FULL"), 1),
+        (
+            vec![ON.to_owned(), format!("{LEVEL}=NONE")],
+            Some("NONE"),
+            2,
+        ),
+    ] {
+        let environment = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let given = StaticConfig::load(None, environment, &overrides).unwrap();
+        let registry = given.schema_registry().unwrap();
+        assert_eq!(registry.listeners.is_empty(), overrides.is_empty());
+        assert_eq!(registry.compatibility_level.as_deref(), level);
+        let config = BrokerConfig::from_static(&given).unwrap();
+        let warnings = given.check_protection(&config).unwrap();
+        let names = warnings.iter().map(|it| it.split(' ').next().unwrap());
+        assert!(
+            names.eq(variables[..named].iter().map(|it| it.0)),
+            "{warnings:?}"
+        );
     }
 }

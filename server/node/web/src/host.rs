@@ -49,7 +49,17 @@ pub fn is_own_host(headers: &HeaderMap, configured: &str) -> bool {
     name.eq_ignore_ascii_case(configured)
         || !name.contains('.')
         || name.ends_with(".localhost")
+        || is_container_host(&name)
         || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+}
+
+/// Whether containers or virtual machines call their host so. No name under `.internal` resolves on the internet.
+fn is_container_host(name: &str) -> bool {
+    let labels = Vec::from_iter(name.split('.'));
+    matches!(
+        labels[..],
+        ["host", _, "internal"] | [_, "docker", "internal"]
+    )
 }
 
 /// Whether a request comes from a page of this server, or from no page at all.
@@ -86,6 +96,8 @@ mod tests {
                 "[::1]:9644",
                 "a.localhost",
                 "laptop",
+                "host.docker.internal:8081",
+                "host.minikube.internal",
                 "broker.test:1",
             ] {
                 assert!(allows(bound, host), "{host} on {bound}");
@@ -95,6 +107,8 @@ mod tests {
                 "localhost.example",
                 "127.0.0.1.example",
                 "example.",
+                "host.docker.internal.example",
+                "wiki.corp.internal",
                 "a.example@localhost",
                 "a b",
             ] {

@@ -15,6 +15,7 @@ mod budget;
 pub mod events;
 mod handler;
 pub mod host;
+mod kept_alive;
 mod login;
 pub mod page;
 pub mod rows;
@@ -29,5 +30,7 @@ pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages};
 #[doc(hidden)]
 pub use budget::{Reserved, ResponseBudget};
 pub use handler::{Body, Handler, response, text};
+#[doc(hidden)]
+pub use kept_alive::ConnectionLimits;
 pub use security::WebSecurity;
 pub use server::{WebServer, WebSockets};

@@ -36,21 +36,21 @@ impl Secret {
 /// What opens the port. With neither, everybody is let in.
 #[derive(Default)]
 pub(crate) struct Login {
-    basic: Option<Secret>,
+    basic: Vec<Secret>,
     token: Option<Secret>,
 }
 
 impl Login {
-    /// `basic` is `user:password`.
-    pub(crate) fn new(basic: Option<&str>, token: Option<&str>) -> Self {
+    /// Each of `basic` is `user:password`.
+    pub(crate) fn new<'a>(basic: impl IntoIterator<Item = &'a str>, token: Option<&str>) -> Self {
         Self {
-            basic: basic.map(Secret::new),
+            basic: basic.into_iter().map(Secret::new).collect(),
             token: token.map(Secret::new),
         }
     }
 
     pub(crate) fn check(&self, headers: &HeaderMap) -> Verdict {
-        if self.basic.is_none() && self.token.is_none() {
+        if self.basic.is_empty() && self.token.is_none() {
             return Verdict::Allowed;
         }
         let Some(header) = headers.get(AUTHORIZATION) else {
@@ -61,15 +61,11 @@ impl Login {
             .ok()
             .and_then(|text| text.split_once(' '))
             .unwrap_or_default();
-        let is_right = match (
-            scheme.to_ascii_lowercase().as_str(),
-            &self.basic,
-            &self.token,
-        ) {
-            ("basic", Some(basic), _) => STANDARD
+        let is_right = match (scheme.to_ascii_lowercase().as_str(), &self.token) {
+            ("basic", _) => STANDARD
                 .decode(shown.trim())
-                .is_ok_and(|shown| basic.is(&shown)),
-            ("bearer", _, Some(token)) => token.is(shown.trim().as_bytes()),
+                .is_ok_and(|shown| self.basic.iter().any(|basic| basic.is(&shown))),
+            ("bearer", Some(token)) => token.is(shown.trim().as_bytes()),
             _ => false,
         };
         if is_right {
@@ -81,7 +77,7 @@ impl Login {
 
     /// The answer that makes a browser ask for the password.
     pub(crate) fn challenge(&self, handler: &dyn Handler) -> Response<Body> {
-        let scheme = match self.basic {
+        let scheme = match self.basic.first() {
             Some(_) => r#"Basic realm="Highwater", charset="UTF-8""#,
             None => r#"Bearer realm="Highwater""#,
         };

@@ -17,6 +17,8 @@ use crate::login::Login;
 #[derive(Default)]
 pub struct WebSecurity {
     config: HttpSecurityConfig,
+    /// A further `user:password`.
+    own_login: Option<String>,
     reload_interval: Option<Duration>,
     tls: ArcSwapOption<ServerTls>,
     login: ArcSwap<Login>,
@@ -47,6 +49,17 @@ impl WebSecurity {
             .and_then(|()| security.read_login())
             .map_err(io::Error::other)?;
         Ok(security)
+    }
+
+    /// Also accepts this `user:password`, which other ports with the same settings do not. Blocks.
+    ///
+    /// # Errors
+    /// As [`WebSecurity::load`].
+    #[doc(hidden)]
+    pub fn with_own_login(mut self, login: Option<String>) -> io::Result<Self> {
+        self.own_login = login;
+        self.read_login().map_err(io::Error::other)?;
+        Ok(self)
     }
 
     pub(crate) fn is_https(&self, index: usize) -> bool {
@@ -93,7 +106,8 @@ impl WebSecurity {
                 ))
             }
         });
-        let login = Login::new(self.config.basic.as_deref(), token.transpose()?.as_deref());
+        let basic = self.config.basic.iter().chain(&self.own_login);
+        let login = Login::new(basic.map(String::as_str), token.transpose()?.as_deref());
         self.login.store(Arc::new(login));
         Ok(())
     }

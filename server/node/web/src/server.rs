@@ -1,6 +1,7 @@
 //! Binds, accepts and serves HTTP connections within fixed limits.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,8 +11,8 @@ use std::time::Duration;
 use highwater_config::HttpAddress;
 use highwater_host::net::{self, BindOptions, BoundSocket, ListeningSocket, Stream};
 use highwater_host::task;
-use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
+use hyper::body::{Body as _, Incoming};
+use hyper::header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
@@ -23,12 +24,15 @@ use tokio::time::{sleep, timeout};
 use crate::admission::{Admission, Ticket};
 use crate::handler::{Body, Handler, text};
 use crate::host::AllowedHosts;
+use crate::kept_alive::{BUSY_GRACE, Connection, ConnectionLimits, IDLE_GRACE, KeptAlive};
 use crate::login::Verdict;
 use crate::security::WebSecurity;
 use crate::write_deadline::WriteDeadline;
 
 /// Connections that may wait to be accepted.
-const BACKLOG: i32 = 1024;
+const BACKLOG: i32 = 4096;
+/// A response of up to this size leaves at once, into the socket's buffer.
+const SMALL_BODY_BYTES: u64 = 64 << 10;
 /// Bytes of a request's head.
 const MAX_HEAD_BYTES: usize = 16 * 1024;
 /// Time for the TLS handshake, and again for a request's head to arrive.
@@ -70,7 +74,7 @@ impl WebSockets {
 pub struct WebServer {
     addresses: Vec<SocketAddr>,
     tasks: Vec<JoinHandle<()>>,
-    admission: Arc<Admission>,
+    gate: Gate,
     security: Arc<WebSecurity>,
 }
 
@@ -95,13 +99,13 @@ impl WebServer {
         WebServer::new(security, None).listen(sockets, &handler)
     }
 
-    /// As [`WebServer::start_secured`], but keeps up to `connections` alive and serves all of them at once.
+    /// As [`WebServer::start_secured`], but keeps connections alive and serves many of them at once.
     #[doc(hidden)]
     pub fn start_kept_alive(
         sockets: WebSockets,
         handler: Arc<dyn Handler>,
         security: WebSecurity,
-        connections: usize,
+        connections: ConnectionLimits,
     ) -> io::Result<Self> {
         WebServer::new(security, Some(connections)).listen(sockets, &handler)
     }
@@ -127,11 +131,14 @@ impl WebServer {
         Ok(server)
     }
 
-    fn new(security: WebSecurity, kept_alive: Option<usize>) -> Self {
+    fn new(security: WebSecurity, kept_alive: Option<ConnectionLimits>) -> Self {
         WebServer {
             addresses: Vec::new(),
             tasks: Vec::new(),
-            admission: Admission::new(kept_alive),
+            gate: match kept_alive {
+                Some(limits) => Gate::KeptAlive(KeptAlive::new(limits)),
+                None => Gate::OneRequest(Admission::new()),
+            },
             security: Arc::new(security),
         }
     }
@@ -150,9 +157,9 @@ impl WebServer {
             has_tls: self.security.is_https(self.addresses.len()),
         };
         self.addresses.push(address);
-        let admission = Arc::clone(&self.admission);
+        let gate = self.gate.clone();
         self.tasks
-            .push(task::spawn(accept(socket, Arc::new(site), admission)));
+            .push(task::spawn(accept(socket, Arc::new(site), gate)));
         Ok(())
     }
 
@@ -178,7 +185,9 @@ impl WebServer {
         for task in &self.tasks {
             task.abort();
         }
-        self.admission.close();
+        if let Gate::KeptAlive(connections) = &self.gate {
+            connections.close();
+        }
     }
 }
 
@@ -219,16 +228,62 @@ struct Site {
     has_tls: bool,
 }
 
-async fn accept(mut socket: Box<dyn ListeningSocket>, site: Arc<Site>, admission: Arc<Admission>) {
+/// How a server admits connections.
+#[derive(Debug, Clone)]
+enum Gate {
+    OneRequest(Arc<Admission>),
+    KeptAlive(Arc<KeptAlive>),
+}
+
+/// A connection that has passed a [`Gate`].
+#[derive(Clone)]
+enum Admitted {
+    OneRequest(Arc<Ticket>),
+    KeptAlive(Arc<Connection>),
+}
+
+impl Gate {
+    async fn admit(&self, peer: SocketAddr) -> Admitted {
+        match self {
+            Self::OneRequest(admission) => Admitted::OneRequest(admission.enter(peer.ip())),
+            Self::KeptAlive(connections) => Admitted::KeptAlive(connections.enter().await.into()),
+        }
+    }
+}
+
+impl Admitted {
+    async fn displaced(&self) {
+        match self {
+            Self::OneRequest(ticket) => ticket.displaced().await,
+            Self::KeptAlive(connection) => connection.displaced().await,
+        }
+    }
+
+    /// Serves the connection when its turn has come; `None` when it took too long.
+    async fn serve(&self, stream: Stream, peer: SocketAddr, site: Arc<Site>) -> Option<()> {
+        let _place = match self {
+            Self::OneRequest(_) => None,
+            Self::KeptAlive(connection) => {
+                let has_sent = poll_fn(|cx| stream.poll_read_ready(cx));
+                timeout(IDLE_TIMEOUT, has_sent).await.ok()?.ok()?;
+                Some(connection.take_place().await)
+            }
+        };
+        // Boxed, so that a waiting connection takes next to no memory.
+        Box::pin(serve(stream, peer, site, self.clone())).await
+    }
+}
+
+async fn accept(mut socket: Box<dyn ListeningSocket>, site: Arc<Site>, gate: Gate) {
     loop {
         match socket.accept().await {
             Ok((stream, peer)) => {
-                let (site, ticket) = (Arc::clone(&site), admission.enter(peer.ip()));
+                let (site, admitted) = (Arc::clone(&site), gate.admit(peer).await);
                 task::spawn(async move {
                     let served = tokio::select! {
                         biased;
-                        () = ticket.displaced() => None,
-                        served = serve(stream, peer, site, Arc::clone(&ticket)) => served,
+                        () = admitted.displaced() => None,
+                        served = admitted.serve(stream, peer, site) => served,
                     };
                     if served.is_none() {
                         tracing::debug!(%peer, "http connection took too long");
@@ -246,7 +301,7 @@ async fn accept(mut socket: Box<dyn ListeningSocket>, site: Arc<Site>, admission
 async fn answer(
     site: &Site,
     peer: SocketAddr,
-    ticket: &Ticket,
+    admitted: &Admitted,
     mut request: Request<Incoming>,
 ) -> Response<Body> {
     request.extensions_mut().insert(peer);
@@ -254,15 +309,22 @@ async fn answer(
     if !site.hosts.allows(request.headers()) && !site.handler.serves_any_host(path) {
         return site.handler.refusal(StatusCode::FORBIDDEN, WRONG_HOST);
     }
-    let mut place_for_login = None;
-    if ticket.is_kept_alive() {
-        place_for_login = ticket.begin_request().await;
-    } else if !site.handler.is_open(path) || request.headers().contains_key(AUTHORIZATION) {
-        // A probe's answer is small and comes at once, so it needs no place unless it tries a password.
-        ticket.take_place().await;
-    }
     let login = site.security.login();
     let verdict = login.check(request.headers());
+    let shown = request.headers().get(AUTHORIZATION);
+    let mut place_for_login = None;
+    match admitted {
+        // A probe's answer is small and comes at once, so it needs no place unless it tries a password.
+        Admitted::OneRequest(_) if site.handler.is_open(path) && shown.is_none() => {}
+        Admitted::OneRequest(ticket) => ticket.take_place().await,
+        Admitted::KeptAlive(connection) => {
+            connection.spare_for(BUSY_GRACE);
+            if let Some(shown) = shown {
+                let is_right = verdict == Verdict::Allowed;
+                place_for_login = connection.begin_login(peer.ip(), shown, is_right).await;
+            }
+        }
+    }
     if verdict == Verdict::Wrong {
         tracing::info!(%peer, "authentication failed on the HTTP port");
         sleep(FAILED_LOGIN_DELAY).await;
@@ -280,14 +342,23 @@ async fn answer(
     }
 }
 
+fn end_request(connection: &Connection, response: &mut Response<Body>) {
+    let is_small = response.body().size_hint().lower() <= SMALL_BODY_BYTES;
+    connection.spare_for(if is_small { IDLE_GRACE } else { BUSY_GRACE });
+    if connection.is_crowded() {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(CONNECTION, close);
+    }
+}
+
 /// Serves one connection; `None` when it took too long.
 async fn serve(
     mut stream: Stream,
     peer: SocketAddr,
     site: Arc<Site>,
-    ticket: Arc<Ticket>,
+    admitted: Admitted,
 ) -> Option<()> {
-    let is_kept_alive = ticket.is_kept_alive();
+    let is_kept_alive = matches!(admitted, Admitted::KeptAlive(_));
     if is_kept_alive && let Err(error) = stream.enable_nodelay() {
         tracing::debug!(%error, "cannot set TCP_NODELAY on an http connection");
     }
@@ -306,9 +377,12 @@ async fn serve(
     let lasts = Arc::clone(&may_last);
     let service = service_fn(move |request: Request<Incoming>| {
         let (site, lasts) = (Arc::clone(&site), Arc::clone(&lasts));
-        let ticket = Arc::clone(&ticket);
+        let admitted = admitted.clone();
         async move {
-            let response = answer(&site, peer, &ticket, request).await;
+            let mut response = answer(&site, peer, &admitted, request).await;
+            if let Admitted::KeptAlive(connection) = &admitted {
+                end_request(connection, &mut response);
+            }
             let content_type = response.headers().get(CONTENT_TYPE);
             let is_stream = content_type.is_some_and(|value| value == "text/event-stream");
             lasts.store(is_stream, Ordering::Relaxed);

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use highwater_config::{BrokerConfig, ConsoleAccess};
+use highwater_config::{BrokerConfig, ConsoleAccess, DynamicConfig};
 
 pub(super) fn is_local(address: &SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
@@ -72,9 +72,10 @@ pub(super) fn of_console(
 }
 
 /// A warning if strangers can use the schema registry at this address, or overhear its password.
-pub(super) fn of_registry(config: &BrokerConfig, url: &str, at: &SocketAddr) -> Option<String> {
-    let fault = if !config.http_security.needs_login() {
-        "lets everybody who reaches it read, change and delete schemas; set http.password"
+pub(super) fn of_registry(config: &DynamicConfig, url: &str, at: &SocketAddr) -> Option<String> {
+    let registry = config.static_config().schema_registry().ok()?;
+    let fault = if registry.login.is_none() && !config.current().http_security.needs_login() {
+        "lets everybody who reaches it read, change and delete schemas; set schema.registry.password"
     } else if !url.starts_with("https://") {
         "receives its password without TLS; use https:// in schema.registry.listeners"
     } else {
@@ -134,12 +135,18 @@ mod tests {
 
     #[test]
     fn a_registry_for_other_machines_needs_a_login_and_tls() {
-        let warning = |given, url: &str| {
+        let warning = |given: &str, url: &str| {
+            let given = StaticConfig::from_entries(given.split_once('=')).unwrap();
+            let config = DynamicConfig::new(given).unwrap();
             let (_, address) = url.split_once("://").unwrap();
-            of_registry(&config(given), url, &address.parse().unwrap()).unwrap_or_default()
+            of_registry(&config, url, &address.parse().unwrap()).unwrap_or_default()
         };
         assert_eq!(warning("", "http://127.0.0.1:1"), "");
-        assert!(warning("", "https://0.0.0.0:1").contains("set http.password"));
+        assert!(warning("", "https://0.0.0.0:1").contains("set schema.registry.password"));
+        assert_eq!(
+            warning("schema.registry.password=p", "https://0.0.0.0:1"),
+            ""
+        );
         assert!(warning("http.password=p", "http://0.0.0.0:1").contains("without TLS"));
         assert_eq!(warning("http.password=p", "https://0.0.0.0:1"), "");
     }

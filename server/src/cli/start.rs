@@ -316,7 +316,7 @@ fn log_registry_exposure(config: &DynamicConfig, registry: &SchemaRegistry) -> a
     let given = config.static_config().schema_registry()?.listeners;
     loopback::warn_of_http(REGISTRY_LISTENERS, &given, registry.addresses());
     for (url, address) in registry.urls().iter().zip(registry.addresses()) {
-        if let Some(warning) = exposure::of_registry(&config.current(), url, address) {
+        if let Some(warning) = exposure::of_registry(config, url, address) {
             tracing::warn!("{warning}");
         }
     }

@@ -247,6 +247,8 @@ pub(crate) async fn report(caller: &Caller<'_>) -> Value {
     // Taken anew, since the pings may have taken seconds.
     let mut problems = health.problems(&node.controller.image(), &defaults);
     problems.extend(caller.console.memory().problems().map(|text| (WARN, text)));
+    let of_registry = caller.console.schemas.get().and_then(|it| it.problem());
+    problems.extend(of_registry.map(|text| (BAD, text)));
     let injected = caller.console.injected_faults.get().map(|list| list());
     problems.extend(injected.into_iter().flatten().map(|text| ("info", text)));
     json!({"doubt": health.doubt(), "findings": problems})

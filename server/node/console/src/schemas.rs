@@ -29,6 +29,8 @@ pub type Decode = Box<dyn FnMut(&[u8], Option<&[u8]>, usize) -> Option<Decoded> 
 pub trait Schemas: Send + Sync {
     /// Reads `_schemas` to its end. The future may be dropped at any time.
     fn catch_up(&self) -> BoxFuture<'_, std::result::Result<(), String>>;
+    /// A sentence on why the registry fails requests, if it does.
+    fn problem(&self) -> Option<String>;
     /// The sorted names of the live subjects that contain `part`.
     fn names(&self, part: &str) -> Vec<String>;
     /// A subject's row in the list of subjects.

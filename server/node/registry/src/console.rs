@@ -4,10 +4,11 @@ use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
 use highwater_console::{Decode, Schemas};
-use highwater_subjects::{Decoder, Subjects, Version};
+use highwater_subjects::{Decoder, Effort, Subjects, Version};
 use serde_json::{Value, json};
 
 use crate::failure::Deadline;
+use crate::memory;
 use crate::registry::Registry;
 
 /// Weak, because a console may outlive the registry and must not keep its broker alive.
@@ -29,6 +30,10 @@ impl Schemas for Shown {
         })
     }
 
+    fn problem(&self) -> Option<String> {
+        self.0.upgrade()?.replica.health.problem()
+    }
+
     fn names(&self, part: &str) -> Vec<String> {
         let subjects = self.cached();
         let names = subjects.names().filter(|name| name.contains(part));
@@ -37,10 +42,11 @@ impl Schemas for Shown {
 
     fn summary(&self, subject: &str) -> Value {
         let subjects = self.cached();
+        let default_level = self.0.upgrade().map(|it| it.context.default_level);
         json!({
             "name": subject,
             "latest": subjects.versions(subject).rfind(|it| !it.is_deleted).map(row),
-            "compatibility": subjects.compatibility(subject),
+            "compatibility": subjects.compatibility(subject, default_level.unwrap_or_default()),
             "mode": subjects.mode(subject),
         })
     }
@@ -66,12 +72,17 @@ impl Schemas for Shown {
 
     fn decoder(&self) -> Decode {
         let mut decoder = Decoder::new(self.cached());
-        // The console runs two decoders at once, and their records need memory too.
-        let share = |it: Arc<Registry>| it.replica.account.memory.measure_free() / 5 * 2;
+        // The console runs two decoders at once.
+        let share =
+            |it: Arc<Registry>| memory::for_work(&it.replica.account.memory, Effort::Full) / 2;
         decoder.max_memory = self.0.upgrade().map(share);
         Box::new(move |data, header, max_bytes| {
             let decoded = decoder.decode(data, header, max_bytes)?;
-            Some(decoded.map(|it| (it.id, it.json)).map_err(|it| it.reason))
+            Some(
+                decoded
+                    .map(|it| (it.id, it.json))
+                    .map_err(|it| it.reason.to_string()),
+            )
         })
     }
 }

@@ -7,20 +7,21 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use highwater_authorizer::Resource;
-use highwater_config::Budget;
+use highwater_config::{Budget, SchemaRegistryConfig};
 use highwater_host::guarded::Guarded;
 use highwater_network::{ANONYMOUS, Proof, RequestContext, Session};
-use highwater_subjects::{ApiError, Call, TOPIC};
+use highwater_subjects::{Call, Code, TOPIC};
 use highwater_web::host::{is_own_host, is_same_origin};
 use highwater_web::{Body, Handler, ResponseBudget, response};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::header::{CONTENT_TYPE, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 use kafka_protocol::messages::ApiKey;
 use tracing::field;
 
-use crate::failure::Deadline;
+use crate::failure::{ApiError, Deadline};
+use crate::memory::SizeClasses;
 use crate::registry::Registry;
 use crate::uploads::Uploads;
 use crate::writer::Writer;
@@ -40,20 +41,32 @@ struct Shared {
     writer: Writer,
     /// That of `schema.registry.principal`.
     session: Arc<Session>,
-    uploads: Uploads,
-    responses: ResponseBudget,
+    needs_login: bool,
+    uploads: SizeClasses<Uploads>,
+    responses: SizeClasses<ResponseBudget>,
 }
 
 impl Api {
-    pub(crate) fn new(registry: Arc<Registry>, writer: Writer, principal: Option<&str>) -> Self {
-        let config = registry.topic.broker.config.static_config();
-        let limit = config.budget(Budget::HTTP, registry.replica.account.memory.limit);
+    pub(crate) fn new(
+        registry: Arc<Registry>,
+        writer: Writer,
+        settings: &SchemaRegistryConfig,
+    ) -> Self {
+        let config = &registry.topic.broker.config;
+        let needs_login = settings.login.is_some() || config.current().http_security.needs_login();
+        let principal = settings.principal.as_deref();
+        // By default, uploads and responses together fit into the margin that the schemas leave.
+        let limit = config
+            .static_config()
+            .budget(Budget::HTTP, registry.replica.account.memory.limit)
+            / 4;
         Self(Arc::new(Shared {
             registry,
             writer,
             session: Arc::new(Session::new(principal.unwrap_or(ANONYMOUS), Proof::None)),
-            uploads: Uploads::new(limit),
-            responses: ResponseBudget::new(limit),
+            needs_login,
+            uploads: SizeClasses::new(limit, Uploads::new),
+            responses: SizeClasses::new(limit, ResponseBudget::new),
         }))
     }
 }
@@ -62,67 +75,83 @@ impl Handler for Api {
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
-            let body = shared.answer(request).await;
-            body.map_or_else(failed, |body| response(StatusCode::OK, MEDIA_TYPE, body))
+            match shared.answer(request).await {
+                Ok(body) => {
+                    shared.registry.replica.health.count_success();
+                    response(StatusCode::OK, MEDIA_TYPE, body)
+                }
+                Err(error) => shared.failed(&error),
+            }
         })
     }
 
+    /// A web site that rebinds its name to this port lacks the login.
+    fn serves_any_host(&self, _path: &str) -> bool {
+        self.0.needs_login
+    }
+
     fn refusal(&self, status: StatusCode, reason: &'static str) -> Response<Body> {
-        failed(ApiError::new(status.as_u16().into(), reason.trim_end()))
+        let code = match status {
+            StatusCode::UNAUTHORIZED => Code::Unauthorized,
+            _ => Code::Forbidden,
+        };
+        self.0.failed(&ApiError::new(code, reason.trim_end()))
     }
 }
 
-fn failed(error: ApiError) -> Response<Body> {
-    let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    response(status, MEDIA_TYPE, error.body())
-}
-
 impl Shared {
+    fn failed(&self, error: &ApiError) -> Response<Body> {
+        self.registry.replica.health.count_error(error);
+        response(error.status(), MEDIA_TYPE, error.body())
+    }
+
     async fn answer(&self, request: Request<Incoming>) -> Result<Bytes, ApiError> {
         let (head, body) = request.into_parts();
-        let (body, upload) = self.uploads.read(body).await?;
+        let length = body
+            .size_hint()
+            .exact()
+            .map_or(usize::MAX, |it| it as usize);
+        let (body, upload) = self.uploads.of(length).read(body).await?;
         if !body.is_empty() {
             check_media_type(&head)?;
         }
         let query = head.uri.query().unwrap_or_default();
-        let call = Call::parse(head.method.as_str(), head.uri.path(), query, &body)?;
+        let call = Call::parse(head.method.as_str(), head.uri.path(), query, body)?;
         let call = Arc::new(call);
-        drop(body);
         self.permit(&head, call.is_change())?;
         let answer = self.carry_out(&call, &head).await?;
         let bytes = answer.capacity();
-        match self.responses.reserve(bytes).now_or_never() {
+        match self.responses.of(bytes).reserve(bytes).now_or_never() {
             Some(room) => Ok(room.hold(answer.into())),
             // The answer to a change is about as large as its request.
             None if call.is_change() => Ok(Bytes::from_owner(Guarded(answer, upload))),
             // Many requests may wait for room, so each builds its answer again instead of keeping it.
             None => {
                 drop(answer);
-                let room = self.responses.reserve(bytes).await;
+                let room = self.responses.of(bytes).reserve(bytes).await;
                 Ok(room.hold(self.carry_out(&call, &head).await?.into()))
             }
         }
     }
 
     async fn carry_out(&self, call: &Arc<Call>, head: &Parts) -> Result<String, ApiError> {
-        let mut deadline = Deadline::begin();
-        if let Some(body) = self.registry.answer(call, &mut deadline).await? {
+        if let Some(body) = self.registry.answer(call, &Deadline::begin()).await? {
             return Ok(body);
         }
         let Parts { method, uri, .. } = head;
         let client = head.extensions.get::<SocketAddr>().map(field::display);
         tracing::info!(client, "the schema registry makes a change: {method} {uri}");
-        self.writer.write(call, deadline).await
+        // Boxed, since it would double the size of every request's future.
+        Box::pin(self.writer.write(call)).await
     }
 
     fn permit(&self, head: &Parts, is_change: bool) -> Result<(), ApiError> {
         let (topic, headers) = (&self.registry.topic, &head.headers);
         // By DNS rebinding, a web site can have the same origin as this port. It then still lacks the login.
         let may_be_rebound = headers.contains_key(ORIGIN) && !is_own_host(headers, "localhost");
-        let has_login = || topic.broker.config.current().http_security.needs_login();
-        if is_change && (!is_same_origin(headers) || may_be_rebound && !has_login()) {
+        if is_change && (!is_same_origin(headers) || may_be_rebound && !self.needs_login) {
             let message = "Changes from a web page of another origin are not allowed";
-            return Err(ApiError::new(403, message));
+            return Err(ApiError::new(Code::Forbidden, message));
         }
         if !topic.broker.authorizer.is_enabled() {
             return Ok(());
@@ -135,7 +164,9 @@ impl Shared {
         let peer = head.extensions.get::<SocketAddr>();
         let ctx = RequestContext {
             api_key: api as i16,
-            peer: *peer.ok_or_else(|| ApiError::new(403, "The client's address is not known"))?,
+            peer: *peer.ok_or_else(|| {
+                ApiError::new(Code::Forbidden, "The client's address is not known")
+            })?,
             session: Arc::clone(&self.session),
             ..topic.ctx.clone()
         };
@@ -143,7 +174,7 @@ impl Shared {
         verdict.map_err(|_| {
             let user = self.session.principal();
             let message = format!("The ACLs do not allow {user} to {operation} the topic {TOPIC}");
-            ApiError::new(40301, message)
+            ApiError::new(Code::Denied, message)
         })
     }
 }
@@ -156,5 +187,5 @@ fn check_media_type(head: &Parts) -> Result<(), ApiError> {
         return Ok(());
     }
     let message = format!("Unsupported media type: send the header Content-Type: {MEDIA_TYPE}");
-    Err(ApiError::new(415, message))
+    Err(ApiError::new(Code::WrongMediaType, message))
 }

@@ -7,8 +7,10 @@
 //! # Invariants
 //! - Only replay changes the state, and only committed records are replayed.
 //! - The topic holds only accepted changes, so a copy of it, or another registry, gives the same schemas.
-//! - A request sees every change that any broker has acknowledged before. The exception is a look-up of a known id,
-//!   which needs no leader, and so may still find a schema that has just been deleted permanently.
+//! - A request sees every change that any broker has acknowledged before, with two exceptions. A look-up of a known id
+//!   never asks the leader, and while the topic cannot be read, reads that succeed in memory are answered from there.
+//! - No request waits for a much slower one (`lanes`), and the registry runs out of memory before Kafka's clients do
+//!   (`memory`).
 //!
 //! # Example
 //! Brokers 1 and 2 have replayed the topic up to offset 7, where the highest id is 4. Each receives a new schema, and
@@ -19,8 +21,11 @@
 
 mod console;
 mod failure;
+mod health;
 mod http;
+mod lanes;
 mod memory;
+mod reading;
 mod registry;
 mod replica;
 mod topic;
@@ -36,15 +41,17 @@ use highwater_config::{DynamicConfig, SchemaRegistryConfig};
 use highwater_console::Console;
 use highwater_host::memory::Bound;
 use highwater_host::{system, task};
-use highwater_web::{WebSecurity, WebServer, WebSockets};
+use highwater_web::{ConnectionLimits, WebSecurity, WebServer, WebSockets};
 use tokio::task::JoinHandle;
 
 use self::http::Api;
 use self::registry::Registry;
 use self::writer::Writer;
 
-/// The node's memory for each HTTP connection that it keeps. One takes up to a quarter of that outside of any budget.
+/// The node's memory for each HTTP connection that it serves. One takes up to a quarter of that outside of any budget.
 const MEMORY_PER_CONNECTION: usize = 400 << 10;
+/// The same for each open socket, which takes about a kilobyte until it is served.
+const MEMORY_PER_SOCKET: usize = 64 << 10;
 
 /// A registry that has taken its ports, and refuses connections until it is started.
 pub struct BoundRegistry {
@@ -82,10 +89,12 @@ impl BoundRegistry {
     ) -> io::Result<SchemaRegistry> {
         let current = broker.config.current();
         let mut security = current.http_security.clone();
-        security.https = self.config.https;
+        security.https.clone_from(&self.config.https);
         // Beside a password, the token is only for monitoring, as it is in the console.
-        security.token_file.take_if(|_| security.basic.is_some());
+        let has_password = security.basic.is_some() || self.config.login.is_some();
+        security.token_file.take_if(|_| has_password);
         let security = WebSecurity::load(&security, current.security.reload_interval)
+            .and_then(|security| security.with_own_login(self.config.login.clone()))
             .map_err(with_own_setting)?;
         let account = broker.schemas_account(Bound {
             key: "schema.registry.max.bytes",
@@ -93,12 +102,15 @@ impl BoundRegistry {
             is_set: self.config.max_bytes.is_some(),
             eighths: |_| 8,
         });
-        let registry = Arc::new(Registry::new(broker, account));
+        let level = self.config.compatibility_level.as_deref().map(str::parse);
+        let level = level.transpose().map_err(io::Error::other)?;
+        let registry = Arc::new(Registry::new(broker, account, level.unwrap_or_default()));
         let (writer, writing) = Writer::new(Arc::clone(&registry));
-        let principal = self.config.principal.as_deref();
-        let api = Arc::new(Api::new(Arc::clone(&registry), writer, principal));
-        let connections =
-            (account.memory.limit / MEMORY_PER_CONNECTION).min(system::descriptor_limit() / 8);
+        let api = Arc::new(Api::new(Arc::clone(&registry), writer, &self.config));
+        let connections = ConnectionLimits {
+            open: (account.memory.limit / MEMORY_PER_SOCKET).min(system::descriptor_limit() / 8),
+            served: account.memory.limit / MEMORY_PER_CONNECTION,
+        };
         let server = WebServer::start_kept_alive(self.sockets, api, security, connections)
             .map_err(with_own_setting)?;
         if let Some(console) = console {

@@ -1,35 +1,38 @@
-//! Decides calls on the replayed state, and answers those that change nothing.
+//! Chooses the state on which a call is decided, and answers the calls that change nothing.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use highwater_broker::broker::Broker;
 use highwater_host::memory::Account;
-use highwater_host::task;
-use highwater_subjects::{ApiError, Call};
-use tokio::sync::Semaphore;
+use highwater_subjects::{Cache, Call, Context, Freshness, Level};
+use tokio::time::timeout;
 
-use crate::failure::{Deadline, internal};
+use crate::failure::{ApiError, Deadline};
+use crate::lanes::Lanes;
+use crate::memory;
 use crate::replica::{Replica, Snapshot};
 use crate::topic::Topic;
-
-/// The node's memory for each decision that may run at once. They share what is free of it.
-const MEMORY_PER_DECISION: usize = 256 << 20;
 
 pub(crate) struct Registry {
     pub(crate) replica: Replica,
     pub(crate) topic: Topic,
-    deciding: Arc<Semaphore>,
-    max_deciding: usize,
+    pub(crate) context: Arc<Context>,
+    lanes: Lanes,
 }
 
 impl Registry {
-    pub(crate) fn new(broker: &Arc<Broker>, account: &Account) -> Self {
-        let max_deciding = (account.memory.limit / MEMORY_PER_DECISION).clamp(2, 4);
+    pub(crate) fn new(broker: &Arc<Broker>, account: &Account, default_level: Level) -> Self {
+        let context = Arc::new(Context {
+            cluster_id: broker.image().cluster_id().to_string(),
+            default_level,
+            cache: Cache::new(memory::for_cache(&account.memory)),
+        });
         Self {
             replica: Replica::new(broker, account),
             topic: Topic::new(broker),
-            deciding: Arc::new(Semaphore::new(max_deciding)),
-            max_deciding,
+            context,
+            lanes: Lanes::new(&account.memory),
         }
     }
 
@@ -47,34 +50,69 @@ impl Registry {
     pub(crate) async fn answer(
         &self,
         call: &Arc<Call>,
-        deadline: &mut Deadline,
+        deadline: &Deadline,
     ) -> Result<Option<String>, ApiError> {
-        let mut snapshot = self.replica.latest.load_full();
-        if let Some(body) = call.answer_from_memory(&snapshot.subjects) {
-            return Ok(Some(body));
+        let latest = self.replica.latest.load_full();
+        let freshness = call.freshness(&latest.subjects);
+        if freshness == Freshness::Timeless {
+            return self.decide(call, latest, deadline).await;
         }
-        if !call.is_known_id(&snapshot.subjects) {
-            snapshot = self.current(deadline).await?;
+        drop(latest);
+        let mut current = pin!(async { self.current(&mut deadline.clone()).await });
+        let health = &self.replica.health;
+        let caught_up = loop {
+            match timeout(health.patience(), &mut current).await {
+                Ok(caught_up) => break caught_up,
+                Err(_) if freshness == Freshness::Current || !health.is_leader_silent() => {}
+                Err(_) => match self.answer_from_memory(call, deadline).await {
+                    Some(body) => return Ok(Some(body)),
+                    None => break current.await,
+                },
+            }
+        };
+        match caught_up {
+            Ok(snapshot) => self.decide(call, snapshot, deadline).await,
+            // The topic may stay unusable for long. Applications go on with their schemas, and lists show the error.
+            Err(error) if freshness == Freshness::UntilDeleted => self
+                .answer_from_memory(call, deadline)
+                .await
+                .map(Some)
+                .ok_or(error),
+            Err(error) => Err(error),
         }
-        let call = Arc::clone(call);
-        let rule = move |max_bytes| call.decide(&snapshot.subjects, max_bytes);
-        let decision = self.decide(rule, deadline).await??;
-        Ok(decision.records.is_empty().then_some(decision.body))
     }
 
-    /// Runs `rule` with the bytes that it may use, on a blocking thread, because comparing schemas can take seconds.
-    pub(crate) async fn decide<T: Send + 'static>(
+    /// Only a success, because a consumer skips a record whose schema is said not to exist.
+    async fn answer_from_memory(&self, call: &Arc<Call>, deadline: &Deadline) -> Option<String> {
+        let latest = self.replica.latest.load_full();
+        let topic_id = latest.position.map(|it| it.leader.topic_id);
+        if !latest.is_replayed || topic_id != self.topic.id() {
+            return None;
+        }
+        let body = self.decide(call, latest, deadline).await.ok()??;
+        self.replica.health.count_stale_response();
+        Some(body)
+    }
+
+    async fn decide(
         &self,
-        rule: impl FnOnce(usize) -> T + Send + 'static,
-        deadline: &mut Deadline,
-    ) -> Result<T, ApiError> {
-        let permit = Arc::clone(&self.deciding).acquire_owned();
-        let permit = deadline.wait(permit).await?;
-        let (memory, sharers) = (Arc::clone(&self.replica.account.memory), self.max_deciding);
-        let decided = task::spawn_blocking(move || {
-            let _permit = permit;
-            rule(memory.measure_free() / sharers)
-        });
-        deadline.exempt(decided).await.map_err(internal)
+        call: &Arc<Call>,
+        snapshot: Arc<Snapshot>,
+        deadline: &Deadline,
+    ) -> Result<Option<String>, ApiError> {
+        if let Some(body) = call.answer_at_once(&snapshot.subjects, &self.context) {
+            return Ok(Some(body));
+        }
+        let subject = call.subject();
+        let (call, context) = (Arc::clone(call), Arc::clone(&self.context));
+        let memory = Arc::clone(&self.replica.account.memory);
+        let rule = move |allowance| {
+            let decided = call.decide(&snapshot.subjects, &context, allowance);
+            if memory::is_short(&memory) {
+                context.cache.shrink();
+            }
+            decided.map(|it| it.records.is_empty().then_some(it.body))
+        };
+        self.lanes.run(subject, deadline, rule).await
     }
 }

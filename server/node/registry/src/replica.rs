@@ -8,28 +8,23 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use bytes::Bytes;
 use highwater_broker::broker::Broker;
 use highwater_host::memory::{Account, Count, Tally};
 use highwater_host::{clock, task};
-use highwater_storage::record_batch::{
-    AbortedTransactions, BatchFate, Batches, RecordReader, verify_crc,
-};
 use highwater_subjects::{Change, Subjects, TOPIC};
-use kafka_protocol::messages::fetch_response::PartitionData;
 use tokio::sync::{Notify, mpsc, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::failure::{Failure, RETRY_BACKOFF, Result};
-use crate::memory::{Overflow, apply};
-use crate::topic::{EARLIEST, LATEST, Leader, Position, Topic};
+use crate::health::Health;
+use crate::memory::{Overflow, apply, spare};
+use crate::reading::{Gaps, Progress, Reading};
+use crate::topic::{EARLIEST, LATEST, Position, Topic};
 
 /// How long the fetch waits that watches for other brokers' writes.
 const WATCH_TIME: Duration = Duration::from_secs(10);
-/// A key or value is cut off here, and is then unreadable.
-const MAX_FIELD_BYTES: usize = 16 << 20;
-/// The bytes of records whose changes are handed over at once. A compressed batch can hold far more.
-const CHUNK_BYTES: usize = 128 << 10;
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
+const READ_AGAIN: &str = "it is being read again";
 const OUT_OF_MEMORY: &str = "its schemas do not fit into memory";
 
 /// The state at one position. There is no position while there is no topic.
@@ -37,11 +32,24 @@ const OUT_OF_MEMORY: &str = "its schemas do not fit into memory";
 pub(crate) struct Snapshot {
     pub(crate) subjects: Subjects,
     pub(crate) position: Option<Position>,
+    /// Otherwise it is empty only because the topic has not been read yet.
+    pub(crate) is_replayed: bool,
+}
+
+impl Snapshot {
+    fn at(position: Position, subjects: Subjects) -> Self {
+        Self {
+            subjects,
+            position: Some(position),
+            is_replayed: true,
+        }
+    }
 }
 
 pub(crate) struct Replica {
     pub(crate) latest: ArcSwap<Snapshot>,
     pub(crate) account: Account,
+    pub(crate) health: Health,
     reader: Topic,
     watcher: Topic,
     wanted: Notify,
@@ -57,6 +65,7 @@ impl Replica {
         Self {
             latest: ArcSwap::default(),
             account: account.clone(),
+            health: Health::new(broker),
             reader: Topic::new(broker),
             watcher: Topic::new(broker),
             wanted: Notify::new(),
@@ -73,7 +82,10 @@ impl Replica {
         let mut rounds = self.last_round.subscribe();
         let round = rounds.wait_for(|(number, _)| *number > begun).await;
         let (_, outcome) = round.map_err(Failure::unusable)?.clone();
-        outcome.map(|()| self.latest.load_full())
+        outcome?;
+        // A later round may have dropped the state already.
+        let latest = Some(self.latest.load_full()).filter(|it| it.is_replayed);
+        latest.ok_or_else(|| Failure::retriable(READ_AGAIN))
     }
 
     /// Never completes.
@@ -87,10 +99,18 @@ impl Replica {
             self.wanted.notified().await;
             let number = self.rounds_begun.fetch_add(1, Ordering::SeqCst) + 1;
             let began = clock::now();
-            let outcome = self.read().await.map(|snapshot| {
-                tally.set(Count::new(snapshot.subjects.bytes(), 0));
-                self.latest.store(Arc::new(snapshot));
-            });
+            let mut read = Box::pin(self.read());
+            let outcome = match timeout(WATCH_TIME, &mut read).await {
+                Ok(outcome) => outcome,
+                Err(_) => {
+                    let cause = "its leader has not answered, or the replay takes long";
+                    self.health.set_outage(Some(Failure::retriable(cause)));
+                    read.await
+                }
+            };
+            let outcome = outcome.map(|snapshot| self.latest.store(Arc::new(snapshot)));
+            tally.set(Count::new(self.latest.load().subjects.bytes(), 0));
+            self.health.set_outage(outcome.clone().err());
             let (_, before) = self.last_round.send_replace((number, outcome.clone()));
             if let Err(Failure::Final(error)) = outcome {
                 if !matches!(before, Err(Failure::Final(_))) {
@@ -109,7 +129,7 @@ impl Replica {
             if let Err(failure) = self.until_changed().await {
                 tracing::debug!(?failure, "cannot follow {TOPIC}");
                 sleep(backoff).await;
-                backoff = (2 * backoff).min(WATCH_TIME);
+                backoff = (2 * backoff).min(MAX_BACKOFF);
             } else {
                 backoff = RETRY_BACKOFF;
             }
@@ -126,163 +146,127 @@ impl Replica {
 
     /// Reads on from the latest state, or else from the start of the topic.
     async fn read(&self) -> Result<Snapshot> {
-        let Some(leader) = self.reader.leader().await? else {
-            return Ok(Snapshot::default());
+        let Some((start, end)) = self.health.ask(self.extent()).await? else {
+            return Ok(Snapshot {
+                is_replayed: true,
+                ..Snapshot::default()
+            });
         };
-        let ask = |timestamp| self.reader.offset(leader, timestamp);
-        let (offset, end) = tokio::try_join!(ask(EARLIEST), ask(LATEST))?;
         let latest = self.latest.load_full();
+        let leader = start.leader;
         if let Some(position) = latest.position
             && position.leader.topic_id == leader.topic_id
         {
-            let earlier = Some(&latest.subjects);
             // After DeleteRecords, this broker must not keep ids that a restarted one gives to other schemas.
-            if position.log_start_offset == offset
-                && let Some(snapshot) = self.read_on(earlier, position, leader, end).await?
-            {
-                return Ok(snapshot);
+            if position.log_start_offset == start.offset {
+                let subjects = latest.subjects.clone();
+                // A new leader is asked at least once, since it may have other records up to the same offset.
+                if position.leader == leader && position.offset >= end {
+                    return Ok(Snapshot::at(position, subjects));
+                }
+                let from = Progress {
+                    position: Position { leader, ..position },
+                    gaps: Gaps::default(),
+                };
+                if let Some((subjects, reached)) = self.replay(subjects, from, end).await? {
+                    return Ok(Snapshot::at(reached.position, subjects));
+                }
             }
             tracing::warn!("reading {TOPIC} again after a truncation or compaction");
         }
-        let position = Position {
+        let outcome = self.read_all(start, end).await;
+        if latest.position.is_some() && matches!(outcome, Err(Failure::Final(_))) {
+            // The old state may have deleted schemas, and may take the memory that the new one lacks.
+            self.latest.store(Arc::default());
+            self.overflow.store(None);
+            return Err(Failure::retriable(READ_AGAIN));
+        }
+        outcome
+    }
+
+    /// The start of the topic and its end offset, if there is a topic.
+    async fn extent(&self) -> Result<Option<(Position, i64)>> {
+        let Some(leader) = self.reader.leader().await? else {
+            return Ok(None);
+        };
+        let ask = |timestamp| self.reader.offset(leader, timestamp);
+        let (offset, end) = tokio::try_join!(ask(EARLIEST), ask(LATEST))?;
+        let start = Position {
             leader,
             offset,
             log_start_offset: offset,
             last_epoch: -1,
         };
-        let snapshot = self.read_on(None, position, leader, end).await?;
-        snapshot.ok_or_else(|| Failure::retriable("it was truncated while it was read"))
+        Ok(Some((start, end)))
     }
 
-    /// Replays up to `end`, on top of an `earlier` state if there is one. Returns `None` if the log does not continue
-    /// that state. A new leader is asked at least once, since it may have other records up to the same offset.
-    async fn read_on(
-        &self,
-        earlier: Option<&Subjects>,
-        mut position: Position,
-        leader: Leader,
-        end: i64,
-    ) -> Result<Option<Snapshot>> {
-        let mut subjects = earlier.cloned().unwrap_or_default();
-        if position.offset < end || position.leader != leader {
-            position.leader = leader;
-            let memory = &self.account.memory;
-            if let Some((began, overflow)) = self.overflow.load().as_deref()
-                && *began == position
-                && !overflow.is_worth_retrying(clock::now(), memory.measure_free())
-            {
-                return Err(Failure::unusable(OUT_OF_MEMORY));
-            }
-            // One thread reads the records while another applies them.
-            let ((sender, mut receiver), account) = (mpsc::channel(2), self.account.clone());
-            let chunks = std::iter::from_fn(move || receiver.blocking_recv());
-            let applying = task::spawn_blocking(move || apply(subjects, chunks, &account));
-            let read = self
-                .send_changes(sender, position, end, earlier.is_none())
-                .await;
-            let applied = applying.await.map_err(Failure::unusable)?;
-            subjects = applied.map_err(|overflow| {
-                self.overflow.store(Some(Arc::new((position, overflow))));
-                Failure::unusable(OUT_OF_MEMORY)
+    async fn read_all(&self, start: Position, end: i64) -> Result<Snapshot> {
+        let from = Progress {
+            position: start,
+            gaps: Gaps::allowed_before(end),
+        };
+        let mut previous = None;
+        loop {
+            // The wall clock also counts the time for which a machine is suspended.
+            let began_ms = clock::now_ms();
+            let replayed = self.replay(Subjects::default(), from, end).await?;
+            let (subjects, Progress { position, gaps }) = replayed.ok_or_else(|| {
+                Failure::retriable("it was truncated or compacted while it was read")
             })?;
-            let Some(reached) = read? else {
-                return Ok(None);
-            };
-            position = reached;
-            self.overflow.store(None);
+            let took_ms = clock::now_ms() - began_ms;
+            if !gaps.may_hide_tombstone(previous, took_ms, self.reader.delete_retention_ms()) {
+                return Ok(Snapshot::at(position, subjects));
+            }
+            previous = Some(gaps);
         }
-        let position = Some(position);
-        Ok(Some(Snapshot { subjects, position }))
     }
 
-    /// Fetches at least once, and returns the position that it has reached.
+    /// Replays up to `end`, on top of `subjects`. Returns `None` if the log does not continue that state.
+    async fn replay(
+        &self,
+        subjects: Subjects,
+        from: Progress,
+        end: i64,
+    ) -> Result<Option<(Subjects, Progress)>> {
+        if let Some((began, overflow)) = self.overflow.load().as_deref()
+            && *began == from.position
+            && !overflow.is_worth_retrying(clock::now(), spare(&self.account.memory))
+        {
+            return Err(Failure::unusable(OUT_OF_MEMORY));
+        }
+        // One thread reads the records while another applies them.
+        let ((sender, mut receiver), account) = (mpsc::channel(2), self.account.clone());
+        let chunks = std::iter::from_fn(move || receiver.blocking_recv());
+        let applying = task::spawn_blocking(move || apply(subjects, chunks, &account));
+        let read = self.send_changes(sender, from, end).await;
+        let applied = applying.await.map_err(Failure::unusable)?;
+        let subjects = applied.map_err(|overflow| {
+            self.overflow
+                .store(Some(Arc::new((from.position, overflow))));
+            Failure::unusable(OUT_OF_MEMORY)
+        })?;
+        self.overflow.store(None);
+        Ok(read?.map(|reached| (subjects, reached)))
+    }
+
+    /// Fetches at least once.
     async fn send_changes(
         &self,
         sender: mpsc::Sender<Vec<Change>>,
-        mut position: Position,
+        mut progress: Progress,
         end: i64,
-        is_from_start: bool,
-    ) -> Result<Option<Position>> {
-        while let Some(fetched) = self.reader.fetch(position, Duration::ZERO).await? {
-            let reading = Reading {
-                sender: sender.clone(),
-                chunk: Vec::new(),
-                chunk_bytes: 0,
-            };
-            let read =
-                task::spawn_blocking(move || reading.fetch(fetched, position, is_from_start));
+    ) -> Result<Option<Progress>> {
+        let fetch = |position| self.health.ask(self.reader.fetch(position, Duration::ZERO));
+        while let Some(fetched) = fetch(progress.position).await? {
+            let reading = Reading::new(sender.clone());
+            let read = task::spawn_blocking(move || reading.fetch(fetched, progress));
             match read.await.map_err(Failure::unusable)?? {
-                Some(next) if next.offset >= end => return Ok(Some(next)),
-                Some(next) if next != position => position = next,
+                Some(next) if next.position.offset >= end => return Ok(Some(next)),
+                Some(next) if next.position != progress.position => progress = next,
                 Some(_) => return Err(Failure::retriable("its leader returns no records")),
                 None => break,
             }
         }
         Ok(None)
-    }
-}
-
-/// Turns the records of one fetch into changes.
-struct Reading {
-    sender: mpsc::Sender<Vec<Change>>,
-    chunk: Vec<Change>,
-    chunk_bytes: usize,
-}
-
-impl Reading {
-    /// Returns `None` if compaction has removed records that follow an earlier state, since one may have been a
-    /// tombstone. A damaged batch is an error: skipping it could give its ids to other schemas.
-    fn fetch(
-        mut self,
-        fetched: PartitionData,
-        mut position: Position,
-        is_from_start: bool,
-    ) -> Result<Option<Position>> {
-        let batches = &fetched.records.unwrap_or_default();
-        let aborted = fetched.aborted_transactions.iter().flatten();
-        let mut aborted =
-            AbortedTransactions::new(aborted.map(|it| (it.producer_id.0, it.first_offset)));
-        // The last batch of a fetch may be incomplete.
-        for (header, batch) in Batches::new(batches).map_while(Result::ok) {
-            let next_offset = header.last_offset() + 1;
-            if next_offset - position.offset != i64::from(header.records_count) && !is_from_start {
-                return Ok(None);
-            }
-            let batch = batches.slice_ref(batch);
-            let fate = aborted.judge(&header, &batch).map_err(Failure::unusable)?;
-            if matches!(fate, BatchFate::Plain | BatchFate::Committed) {
-                self.batch(&batch, position.offset)?;
-            }
-            (position.offset, position.last_epoch) = (next_offset, header.partition_leader_epoch);
-        }
-        self.hand_over().map(|()| Some(position))
-    }
-
-    fn batch(&mut self, batch: &Bytes, from: i64) -> Result<()> {
-        let damaged =
-            |error| Failure::unusable(format!("the batch at offset {from} is damaged: {error}"));
-        verify_crc(batch).map_err(damaged)?;
-        let mut reader = RecordReader::new(batch).map_err(damaged)?;
-        while let Some(record) = reader.next_record(MAX_FIELD_BYTES).map_err(damaged)? {
-            let offset = record.offset;
-            let [key, value] = [record.key, record.value].map(Option::unwrap_or_default);
-            self.chunk_bytes += key.len() + value.len();
-            match Change::read(&key, &value) {
-                Ok(change) => self.chunk.push(change),
-                Err(it) => {
-                    tracing::warn!(reason = it.message, "skipping offset {offset} of {TOPIC}")
-                }
-            }
-            if self.chunk_bytes > CHUNK_BYTES {
-                self.hand_over()?;
-            }
-        }
-        Ok(())
-    }
-
-    fn hand_over(&mut self) -> Result<()> {
-        self.chunk_bytes = 0;
-        let sent = self.sender.blocking_send(std::mem::take(&mut self.chunk));
-        sent.map_err(Failure::unusable)
     }
 }

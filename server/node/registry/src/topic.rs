@@ -33,6 +33,7 @@ const LIST_OFFSETS_VERSION: i16 = 7;
 /// A copy of the topic may have been written in transactions.
 const READ_COMMITTED: i8 = 1;
 const FETCH_BYTES: i32 = 1 << 20;
+const DEFAULT_DELETE_RETENTION_MS: i64 = 86_400_000;
 const COMMIT_TIMEOUT_MS: i32 = 20_000;
 
 /// One leadership of the topic. While it lasts, no committed record is replaced.
@@ -110,17 +111,33 @@ impl Topic {
             let cause = format!("it has {partitions} partitions, and must have one");
             return Err(Failure::unusable(cause));
         }
-        let config = self.broker.config.current();
-        let own = image.configs(&ConfigResource::topic(TOPIC));
-        let policy = own.and_then(|own| own.get("cleanup.policy"));
-        let default = config.topic_defaults.get("cleanup.policy");
-        let policy = policy.or(default).map_or("delete", |it| it.trim());
+        let policy = self.setting(&image, "cleanup.policy");
+        let policy = policy.as_deref().unwrap_or("delete");
         if policy != "compact" {
             return Err(Failure::unusable(format!(
                 "it has cleanup.policy={policy}. Set cleanup.policy=compact, so that retention deletes no schemas"
             )));
         }
         Ok(Leader::of(&image))
+    }
+
+    pub(crate) fn id(&self) -> Option<TopicId> {
+        Some(self.broker.image().topic(TOPIC)?.id)
+    }
+
+    /// For how long compaction keeps a tombstone after it has removed the records before it.
+    pub(crate) fn delete_retention_ms(&self) -> i64 {
+        let text = self.setting(&self.broker.image(), "delete.retention.ms");
+        text.map_or(DEFAULT_DELETE_RETENTION_MS, |it| it.parse().unwrap_or(0))
+    }
+
+    fn setting(&self, image: &ClusterImage, key: &str) -> Option<String> {
+        let config = self.broker.config.current();
+        let own = image.configs(&ConfigResource::topic(TOPIC));
+        let text = own
+            .and_then(|own| own.get(key))
+            .or(config.topic_defaults.get(key))?;
+        Some(text.trim().to_owned())
     }
 
     /// Asks the controller, because another broker may have written the first schema before this one hears of the topic.

@@ -6,13 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_subjects::ApiError;
+use highwater_subjects::Code;
 use highwater_web::{Reserved, ResponseBudget};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use crate::failure::TOO_LARGE;
+use crate::failure::ApiError;
 
 /// Several times the default `max.message.bytes`, because a schema is stored without its indentation and comments.
 const MAX_BODY_BYTES: usize = 8 << 20;
@@ -54,8 +54,12 @@ impl Uploads {
         let fits = body.size_hint().lower() <= MAX_BODY_BYTES as u64;
         let mut kept = fits.then(<(Vec<u8>, Charge)>::default);
         while let Some(frame) = within(PIECE_TIMEOUT, body.frame()).await? {
-            let frame = frame
-                .map_err(|error| ApiError::new(400, format!("The body cannot be read: {error}")))?;
+            let frame = frame.map_err(|error| {
+                ApiError::new(
+                    Code::BadRequest,
+                    format!("The body cannot be read: {error}"),
+                )
+            })?;
             let piece = frame.into_data().unwrap_or_default();
             kept.take_if(|(bytes, _)| bytes.len() + piece.len() > MAX_BODY_BYTES);
             if let Some((bytes, charge)) = &mut kept {
@@ -64,7 +68,7 @@ impl Uploads {
             }
         }
         let message = || format!("The request is larger than {MAX_BODY_BYTES} bytes");
-        kept.ok_or_else(|| ApiError::new(TOO_LARGE, message()))
+        kept.ok_or_else(|| ApiError::new(Code::TooLarge, message()))
     }
 
     async fn charge(&self, charge: &mut Charge, length: usize) {
@@ -80,5 +84,10 @@ impl Uploads {
 
 async fn within<T>(limit: Duration, read: impl Future<Output = T>) -> Result<T, ApiError> {
     let outcome = tokio::time::timeout(limit, read).await;
-    outcome.map_err(|_| ApiError::new(408, "The request's body did not arrive in time"))
+    outcome.map_err(|_| {
+        ApiError::new(
+            Code::RequestTimeout,
+            "The request's body did not arrive in time",
+        )
+    })
 }

@@ -3,19 +3,24 @@
 //! It decides the waiting calls in order, each on the state that those before it would leave, and appends all their
 //! records as one batch, at the offset of the state that it began with. An append takes several round trips, so one for
 //! each call would let a distant broker register only a few schemas a second.
+//!
+//! It makes no slow check, for which all later changes would wait. A call has been checked before it gets here, so its
+//! verdict is in the cache. If its subject has changed since, and a light check is not enough, it goes back.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_host::clock;
-use highwater_host::memory::{Account, Growth};
+use highwater_host::memory::Account;
+use highwater_host::{clock, task};
 use highwater_storage::record_batch::{Batches, RecordBatchBuilder, RecordReader};
-use highwater_subjects::{ApiError, Call, Record};
+use highwater_subjects::{Allowance, Call, Code, Context, Effort, Error, Record};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::failure::{Deadline, Failure, STORE_FAILED, TOO_LARGE, internal};
+use crate::failure::{ApiError, Deadline, Failure};
+use crate::lanes::Turns;
+use crate::memory;
 use crate::registry::Registry;
 use crate::replica::Snapshot;
 use crate::topic::{Position, Topic};
@@ -32,9 +37,15 @@ const MIN_TURN: Duration = Duration::from_millis(100);
 const MAX_TURN: Duration = Duration::from_secs(8);
 const CONFLICT_BACKOFF: Duration = Duration::from_millis(2);
 
-type Answer = Result<String, ApiError>;
+/// `None` if the call needs a slow check on the state that the writer has.
+type Answer = Result<Option<String>, ApiError>;
 
-pub(crate) struct Writer(mpsc::Sender<Write>);
+pub(crate) struct Writer {
+    registry: Arc<Registry>,
+    queue: mpsc::Sender<Write>,
+    /// Calls that are checked again take turns, or each would undo the checks of all others.
+    retries: Turns,
+}
 
 struct Write {
     /// Weak, because only a request whose client still waits is charged for its memory.
@@ -46,19 +57,44 @@ struct Write {
 impl Writer {
     /// The writer, and its task.
     pub(crate) fn new(registry: Arc<Registry>) -> (Self, impl Future<Output = ()>) {
-        let (sender, writes) = mpsc::channel(MAX_CALLS);
-        (Self(sender), run(registry, writes))
+        let (queue, writes) = mpsc::channel(MAX_CALLS);
+        let writing = run(Arc::clone(&registry), writes);
+        (
+            Self {
+                registry,
+                queue,
+                retries: Turns::default(),
+            },
+            writing,
+        )
     }
 
-    pub(crate) async fn write(&self, call: &Arc<Call>, deadline: Deadline) -> Answer {
-        let stopped = || ApiError::new(STORE_FAILED, "The broker is stopping");
+    /// Carries out a call that [`Registry::answer`] has just checked.
+    pub(crate) async fn write(&self, call: &Arc<Call>) -> Result<String, ApiError> {
+        let deadline = Deadline::begin();
+        let mut turn = None;
+        loop {
+            if let Some(body) = self.enqueue(call, deadline.clone()).await? {
+                return Ok(body);
+            }
+            if turn.is_none() {
+                turn = Some(deadline.queue(self.retries.take(call.subject())).await?);
+            }
+            if let Some(body) = self.registry.answer(call, &deadline).await? {
+                return Ok(body);
+            }
+        }
+    }
+
+    async fn enqueue(&self, call: &Arc<Call>, deadline: Deadline) -> Answer {
+        let stopped = || ApiError::new(Code::StoreFailed, "The broker is stopping");
         let (reply, answer) = oneshot::channel();
         let write = Write {
             call: Arc::downgrade(call),
             deadline,
             reply,
         };
-        self.0.send(write).await.map_err(|_| stopped())?;
+        self.queue.send(write).await.map_err(|_| stopped())?;
         answer.await.map_err(|_| stopped())?
     }
 }
@@ -82,7 +118,7 @@ async fn run(registry: Arc<Registry>, mut writes: mpsc::Receiver<Write>) {
         let mut in_doubt = 0;
         let answers = match commit(&registry, &calls, deadline, &mut in_doubt).await {
             Ok(answers) => answers,
-            Err(error) if error.code == TOO_LARGE && calls.len() > 1 => {
+            Err(error) if error.code == Code::TooLarge && calls.len() > 1 => {
                 max_calls = calls.len() / 2;
                 continue;
             }
@@ -111,34 +147,43 @@ struct Plan {
 }
 
 impl Plan {
-    fn new(calls: &[Arc<Call>], snapshot: &Snapshot, account: &Account, max_bytes: usize) -> Self {
-        let (mut plan, mut subjects) = (Self::default(), snapshot.subjects.clone());
-        plan.position = snapshot.position;
+    fn new(calls: &[Arc<Call>], snapshot: &Snapshot, context: &Context, account: &Account) -> Self {
+        let mut plan = Self {
+            position: snapshot.position,
+            ..Self::default()
+        };
+        let mut subjects = snapshot.subjects.clone();
+        let allowance = Allowance::for_repeat(memory::for_work(&account.memory, Effort::Light));
         let (began, mut shared_bytes, mut added_bytes) = (clock::now(), 0, 0);
         for call in calls {
-            let decision = call.decide(&subjects, max_bytes).and_then(|decision| {
-                let total = added_bytes + decision.added_bytes;
-                if total > added_bytes {
-                    let admitted = account.admit("The change", total, Growth::New);
-                    admitted.map_err(|reason| ApiError::new(STORE_FAILED, reason))?;
-                }
-                added_bytes = total;
-                shared_bytes +=
-                    decision.body.len() + decision.records.iter().map(size).sum::<usize>();
-                Ok(decision)
-            });
             let is_full = shared_bytes > MAX_SHARED_BYTES || clock::now() - began > MAX_PLANNING;
             if is_full && !plan.answers.is_empty() {
                 break;
             }
-            plan.answers.push(decision.map(|decision| {
-                subjects = decision.after;
-                plan.records.extend(decision.records);
-                decision.body
-            }));
-            if is_full {
+            let decision = match call.decide(&subjects, context, allowance) {
+                Ok(decision) => decision,
+                Err(error) => {
+                    plan.answers.push(match error {
+                        Error::NeedsMoreEffort => Ok(None),
+                        refusal => Err(refusal.into()),
+                    });
+                    continue;
+                }
+            };
+            shared_bytes += decision.body.len() + decision.records.iter().map(size).sum::<usize>();
+            if shared_bytes > MAX_SHARED_BYTES && !plan.answers.is_empty() {
                 break;
             }
+            if decision.added_bytes > 0
+                && let Err(refusal) = memory::admit(account, added_bytes + decision.added_bytes)
+            {
+                plan.answers.push(Err(refusal));
+                continue;
+            }
+            added_bytes += decision.added_bytes;
+            subjects = decision.after;
+            plan.records.extend(decision.records);
+            plan.answers.push(Ok(Some(decision.body)));
         }
         plan
     }
@@ -172,6 +217,9 @@ async fn commit(
 ) -> Result<Vec<Answer>, ApiError> {
     let Registry { replica, topic, .. } = registry;
     let (mut snapshot, mut last) = (replica.latest.load_full(), None::<Plan>);
+    if !snapshot.is_replayed {
+        snapshot = registry.current(deadline).await?;
+    }
     let (mut conflicts, mut slowest) = (0, Duration::ZERO);
     loop {
         let began = clock::now();
@@ -183,8 +231,11 @@ async fn commit(
             }
             _ => {
                 let (calls, account) = (calls.to_vec(), replica.account.clone());
-                let plan = move |max_bytes| Plan::new(&calls, &snapshot, &account, max_bytes);
-                registry.decide(plan, deadline).await?
+                let context = Arc::clone(&registry.context);
+                let plan = move || Plan::new(&calls, &snapshot, &context, &account);
+                task::spawn_blocking(plan)
+                    .await
+                    .map_err(ApiError::internal)?
             }
         };
         if plan.records.is_empty() {
@@ -229,7 +280,7 @@ fn batch_of(records: &[Record]) -> Result<Bytes, ApiError> {
     for (key, value) in records {
         batch.append(now_ms, Some(key), value.as_deref());
     }
-    batch.build().map_err(internal)
+    batch.build().map_err(ApiError::internal)
 }
 
 fn begins_with(batches: &Bytes, records: &[Record]) -> Result<bool, Failure> {

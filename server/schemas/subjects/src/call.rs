@@ -1,24 +1,38 @@
 //! A call of the API, and what all its routes have in common.
 
-use crate::error::*;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::budget::{Allowance, Budget, Effort};
+use crate::cache::Cache;
+use crate::compatibility::Level;
+use crate::error::Result;
 use crate::json;
 use crate::parser::Parser;
-use crate::routes::Route;
+use crate::query::Query;
+use crate::routes::{Freshness, Kind, Route};
 use crate::state::{Link, Subjects};
-use crate::topic::{Change, HIGHEST_ID_KEY, Record};
+use crate::topic::{Change, Record, highest_id_record};
 
 /// An answer of this size is given at once, and however little memory is free.
 pub(crate) const SMALL_ANSWER_BYTES: usize = 64 << 10;
-/// Parameters that are refused, unless they are `false`.
-const LEFT_OUT: [&str; 3] = ["fetchMaxId", "findTags", "ruleType"];
+
+/// What the decisions of one registry share besides its state.
+pub struct Context {
+    pub cluster_id: String,
+    /// For subjects whose config names no level.
+    pub default_level: Level,
+    pub cache: Cache,
+}
 
 pub struct Call {
     pub(crate) route: Route,
-    pub(crate) subject: std::sync::Arc<str>,
+    pub(crate) subject: Arc<str>,
     /// `None` is the latest one.
     pub(crate) version: Option<i32>,
     pub(crate) link: Option<Link>,
-    pub(crate) query: Vec<String>,
+    pub(crate) query: Query,
     /// Parsed only for a decision, because many calls may wait, and parsed JSON can take a hundred times its text.
     pub(crate) body: Option<Vec<u8>>,
 }
@@ -37,81 +51,135 @@ pub struct Decision {
 /// One attempt to decide a call.
 pub(crate) struct Request<'a> {
     pub call: &'a Call,
-    pub body: &'a serde_json::Value,
+    pub context: &'a Context,
     pub subjects: &'a Subjects,
+    /// Without its nulls.
+    pub body: Value,
+    /// The members of the body that were null.
+    pub null_keys: Vec<String>,
     pub parser: Parser<'a>,
     pub records: Vec<Record>,
 }
 
 impl Call {
     pub fn is_change(&self) -> bool {
-        matches!(self.route, Route::Write(_) | Route::Delete(_))
+        matches!(
+            self.route.kind,
+            Kind::Register | Kind::Update | Kind::Delete
+        )
     }
 
-    /// The answer, if it is cheap and `subjects` need not be current for it.
-    pub fn answer_from_memory(&self, subjects: &Subjects) -> Option<String> {
-        let is_cheap = matches!(self.route, Route::Constant(_))
-            || (self.known_length(subjects)? <= SMALL_ANSWER_BYTES && self.get("format").is_none());
-        is_cheap.then(|| Some(self.decide(subjects, 0).ok()?.body))?
+    /// Empty if the path names none.
+    pub fn subject(&self) -> &Arc<str> {
+        &self.subject
     }
 
-    /// Whether it reads a known id or guid, so that `subjects` need not be current for `decide`.
-    pub fn is_known_id(&self, subjects: &Subjects) -> bool {
-        self.known_length(subjects).is_some()
-    }
-
-    fn known_length(&self, subjects: &Subjects) -> Option<usize> {
-        let version = subjects.linked(self.link.clone()?).next()?;
-        matches!(self.route, Route::ById(_)).then_some(version.content.schema.len())
-    }
-
-    /// `max_bytes` is the memory that is free for parsed schemas and the answer.
-    pub fn decide(&self, subjects: &Subjects, max_bytes: usize) -> Result<Decision> {
-        let is_asked = |key: &&str| !"false".eq_ignore_ascii_case(self.get(key).unwrap_or("false"));
-        if let Some(key) = LEFT_OUT.into_iter().find(is_asked) {
-            refuse!(UNPROCESSABLE, "Highwater does not support '{key}'");
+    /// How far the answer on `subjects` can be trusted if that state is old.
+    pub fn freshness(&self, subjects: &Subjects) -> Freshness {
+        match self.route.kind {
+            Kind::Constant => Freshness::Timeless,
+            Kind::ById if self.query.fetch_max_id => Freshness::Changing,
+            Kind::ById if self.target(subjects).is_ok() => Freshness::Timeless,
+            Kind::ByVersion if self.version.is_some() => Freshness::UntilDeleted,
+            Kind::ById | Kind::LookUp | Kind::Register => Freshness::UntilDeleted,
+            Kind::ByVersion | Kind::Read => Freshness::Changing,
+            Kind::Check | Kind::Update | Kind::Delete => Freshness::Current,
         }
-        let sent = self.body.as_deref().map(json::parse).transpose()?;
-        let mut request = Request {
-            call: self,
-            body: &sent.unwrap_or_default(),
-            subjects,
-            parser: Parser::new(subjects, &self.subject, max_bytes),
-            records: Vec::new(),
+    }
+
+    /// The answer, if it takes so little time that any thread may build it.
+    pub fn answer_at_once(&self, subjects: &Subjects, context: &Context) -> Option<String> {
+        let is_quick = match self.route.kind {
+            Kind::Constant => true,
+            Kind::ById | Kind::ByVersion => {
+                let content = &self.target(subjects).ok()?.content;
+                content.schema.len() <= SMALL_ANSWER_BYTES && self.text_format(content).is_none()
+            }
+            _ => false,
         };
-        let (body, grows) = match self.route {
-            Route::Constant(body) => (body.to_owned(), false),
-            Route::ById(run) | Route::Read(run) | Route::Delete(run) => (run(&mut request)?, false),
-            Route::Write(run) => (run(&mut request)?, true),
-        };
+        if !is_quick {
+            return None;
+        }
+        let budget = Budget::new(Allowance::new(Effort::Light, 0), 0);
+        (self.route.run)(&mut self.request(subjects, context, budget)).ok()
+    }
+
+    pub fn decide(
+        &self,
+        subjects: &Subjects,
+        context: &Context,
+        allowance: Allowance,
+    ) -> Result<Decision> {
+        let budget = Budget::new(allowance, subjects.get(&self.subject).versions.size());
+        let mut request = self.request(subjects, context, budget);
+        request.read_body()?;
+        let body = (self.route.run)(&mut request)?;
         let mut records = request.records;
-        let mut after = subjects.clone();
-        for (key, value) in &records {
-            after.apply(Change::read(key, value.as_deref().unwrap_or_default())?);
-        }
-        // Compaction forgets an id that no version has, so the highest one is saved first.
-        let id = after.highest_id;
-        if !records.is_empty() && id > after.saved_id && after.owner(id).is_none() {
-            let value = format!(r#"{{"highestId":{id}}}"#);
-            records.insert(0, (HIGHEST_ID_KEY.into(), Some(value.into())));
-            after.saved_id = id;
-        }
-        let growth = after.bytes.saturating_sub(subjects.bytes);
+        let after = state_after(subjects, &mut records)?;
+        let added_bytes = match self.route.kind {
+            Kind::Delete => 0,
+            _ => after.bytes.saturating_sub(subjects.bytes),
+        };
         Ok(Decision {
             records,
             body,
             after,
-            added_bytes: if grows { growth } else { 0 },
+            added_bytes,
         })
     }
 
-    /// The first value of a parameter of the query that is not empty.
-    pub(crate) fn get(&self, key: &str) -> Option<&str> {
-        let mut pairs = self.query.iter().filter_map(|it| it.split_once('='));
-        pairs.find_map(|(name, value)| (name == key && !value.is_empty()).then_some(value))
+    fn request<'a>(
+        &'a self,
+        subjects: &'a Subjects,
+        context: &'a Context,
+        budget: Budget,
+    ) -> Request<'a> {
+        Request {
+            call: self,
+            context,
+            subjects,
+            body: Value::Null,
+            null_keys: Vec::new(),
+            parser: Parser {
+                subjects,
+                cache: &context.cache,
+                budget,
+            },
+            records: Vec::new(),
+        }
     }
+}
 
-    pub(crate) fn flag(&self, key: &str) -> bool {
-        "true".eq_ignore_ascii_case(self.get(key).unwrap_or_default())
+impl Request<'_> {
+    fn read_body(&mut self) -> Result<()> {
+        /// A schema is one value, and a reference is four.
+        const MAX_VALUES: usize = 20_000;
+
+        let Some(text) = &self.call.body else {
+            return Ok(());
+        };
+        self.parser.budget.scan(text.len())?;
+        let values = json::count_values_up_to(text, MAX_VALUES)?;
+        self.parser.budget.read_body(text.len(), values)?;
+        let members = json::parse_members(text)?;
+        let nulls = members.iter().filter(|(_, value)| value.is_null());
+        self.null_keys = nulls.map(|(key, _)| key.clone()).collect();
+        self.body = json::without_nulls(members.into());
+        Ok(())
     }
+}
+
+/// Replays `records`. Compaction forgets an id that no version has, so this adds a record that saves the highest one
+/// before they remove it.
+fn state_after(subjects: &Subjects, records: &mut Vec<Record>) -> Result<Subjects> {
+    let mut after = subjects.clone();
+    for (key, value) in &*records {
+        after.apply(Change::read(key, value.as_deref().unwrap_or_default())?);
+    }
+    let id = after.highest_id;
+    if !records.is_empty() && id > after.saved_id && after.owner(id).is_none() {
+        records.insert(0, highest_id_record(id));
+        after.saved_id = id;
+    }
+    Ok(after)
 }

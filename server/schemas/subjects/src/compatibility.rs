@@ -1,92 +1,155 @@
 //! The compatibility levels: which versions a new schema is compared with, and in which direction.
 
-use highwater_schema_formats::{Origin, Policy};
+use std::str::FromStr;
+use std::sync::Arc;
+
+use highwater_schema_formats::{Origin, Schema};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::call::Request;
-use crate::content::Content;
-use crate::error::*;
-use crate::json::print;
-use crate::parser::invalid;
-use crate::state::Version;
+use crate::error::{Code, Error, Place, Result};
+use crate::json::variant_named;
+use crate::parser::Parser;
+use crate::settings::Config;
+use crate::state::{Version, Visibility};
 
-/// A level's name, the directions that it checks, and against how many of the latest versions.
-pub(crate) type Level = (&'static str, &'static [Direction], usize);
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[non_exhaustive]
+pub enum Level {
+    None,
+    #[default]
+    Backward,
+    BackwardTransitive,
+    Forward,
+    ForwardTransitive,
+    Full,
+    FullTransitive,
+}
 
 #[derive(Debug)]
-pub(crate) enum Direction {
+enum Direction {
+    /// The new schema reads the old one's data.
     Backward,
     Forward,
 }
-use Direction::{Backward, Forward};
 
-pub(crate) const STRICTEST: Level = ("FULL_TRANSITIVE", &[Backward, Forward], usize::MAX);
-pub(crate) const LEVELS: [Level; 7] = [
-    ("NONE", &[], 0),
-    ("BACKWARD", &[Backward], 1),
-    ("FORWARD", &[Forward], 1),
-    ("FULL", &[Backward, Forward], 1),
-    ("BACKWARD_TRANSITIVE", &[Backward], usize::MAX),
-    ("FORWARD_TRANSITIVE", &[Forward], usize::MAX),
-    STRICTEST,
-];
+impl Level {
+    fn directions(self) -> &'static [Direction] {
+        match self {
+            Self::None => &[],
+            Self::Backward | Self::BackwardTransitive => &[Direction::Backward],
+            Self::Forward | Self::ForwardTransitive => &[Direction::Forward],
+            Self::Full | Self::FullTransitive => &[Direction::Backward, Direction::Forward],
+        }
+    }
 
-pub(crate) fn with_one(request: &mut Request<'_>) -> Result<String> {
-    let Request { call, subjects, .. } = *request;
-    match subjects.find(&call.subject, call.version, false) {
-        Err(error) if call.version.is_some() => refuse!(NO_VERSION, "{}", error.message),
-        found => request.verdict(found.ok()),
+    /// How many of the latest versions are compared.
+    fn depth(self) -> usize {
+        match self {
+            Self::None => 0,
+            Self::Backward | Self::Forward | Self::Full => 1,
+            Self::BackwardTransitive | Self::ForwardTransitive | Self::FullTransitive => usize::MAX,
+        }
     }
 }
 
+impl FromStr for Level {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self> {
+        variant_named(name).ok_or_else(|| Error::InvalidLevel(name.to_owned()))
+    }
+}
+
+pub(crate) fn with_all(request: &mut Request<'_>) -> Result<String> {
+    request.verdict(None)
+}
+
+pub(crate) fn with_one(request: &mut Request<'_>) -> Result<String> {
+    let Request { call, subjects, .. } = *request;
+    let found = subjects.find(&call.subject, call.version, Visibility::Live);
+    if let (Err(_), Some(number)) = (&found, call.version) {
+        let subject = Arc::clone(&call.subject);
+        return Err(Error::NoVersion(Place { subject, number }));
+    }
+    request.verdict(found.ok())
+}
+
 impl Request<'_> {
-    pub(crate) fn verdict(&mut self, only: Option<&Version>) -> Result<String> {
-        let messages = match (self.conflicts(only), self.call.flag("verbose")) {
-            (found, false) => return Ok(print(&json!({"is_compatible": found?.is_empty()}))),
-            (Err(error), _) if error.code == BAD_SCHEMA => vec![error.message],
-            (found, _) => found?,
+    fn verdict(&mut self, only: Option<&Version>) -> Result<String> {
+        let verbose = self.call.query.verbose;
+        let messages = match self.conflicts(only) {
+            Err(error) if verbose && error.code() == Code::InvalidSchema => {
+                vec![error.to_string()].into()
+            }
+            found => found?,
         };
-        Ok(json!({"is_compatible": messages.is_empty(), "messages": messages}).to_string())
-    }
-
-    pub(crate) fn check_references(&self, content: &Content) -> Result<()> {
-        for it in &content.references {
-            if it.name.is_empty() {
-                refuse!(BAD_SCHEMA, "Invalid schema: a reference needs a name");
-            }
-            let target = self.subjects.find(&it.subject, Some(it.version), false);
-            target.map_err(|error| invalid(format!("reference {}: {}", it.name, error.message)))?;
+        let mut answer = json!({"is_compatible": messages.is_empty()});
+        if verbose {
+            answer["messages"] = messages.as_slice().into();
         }
-        Ok(())
+        Ok(answer.to_string())
     }
 
-    /// Validates a new schema, and says how it conflicts with the newest version that it does not
-    /// fit. Only two parsed schemas are in memory at a time.
-    pub(crate) fn conflicts(&mut self, only: Option<&Version>) -> Result<Vec<String>> {
-        let content = &self.content()?;
-        self.check_references(content)?;
-        let (new, bytes) = self.parser.parse(content, Origin::New)?;
-        let (_, directions, count) = self.subjects.level(&self.call.subject);
-        let live = self.subjects.get(&self.call.subject).visible(false).rev();
+    /// Validates the sent schema, and says how it conflicts with the newest version that it does not fit.
+    pub(crate) fn conflicts(&mut self, only: Option<&Version>) -> Result<Arc<Vec<String>>> {
+        let content = self.content()?;
+        self.check_references(&content)?;
+        let config = self.config();
+        let live = self.subjects.get(&self.call.subject).live().rev();
         let chosen = live.filter(|it| only.is_none_or(|only| only.number == it.number));
-        let mut found = Vec::new();
-        self.parser.free_bytes -= bytes;
-        for version in chosen.take(count) {
-            let (old, _) = self.parser.stored(version)?;
-            for direction in directions {
-                let causes = match direction {
-                    Backward => new.incompatibilities(&old, Policy::Strict, &mut self.parser.work),
-                    Forward => old.incompatibilities(&new, Policy::Strict, &mut self.parser.work),
-                };
-                let message =
-                    |cause| format!("{direction:?} check of {}: {cause}", version.label());
-                found.extend(causes.map_err(invalid)?.into_iter().map(message));
-            }
-            if !found.is_empty() {
-                break;
+        let versions = Vec::from_iter(chosen.take(config.level.depth()));
+
+        let parser = &mut self.parser;
+        let mut history = Vec::new();
+        for version in &versions {
+            let fingerprint = parser.fingerprint(&version.content, version.guid)?;
+            history.push((&version.subject, version.number, fingerprint));
+        }
+        let cache = parser.cache;
+        let key = cache.key((
+            parser.fingerprint(&content, content.guid())?,
+            config,
+            history,
+        ));
+        cache.verdicts.get_or_compute(key, parser, |parser| {
+            let new = parser.parse(&content, Origin::New)?;
+            parser.budget.free_bytes -= new.bytes;
+            let found = first_conflicts(parser, &new.schema, &versions, config);
+            parser.budget.free_bytes += new.bytes;
+            found
+        })
+    }
+}
+
+/// Holds only one parsed version at a time.
+fn first_conflicts(
+    parser: &mut Parser<'_>,
+    new: &Schema,
+    versions: &[&Version],
+    config: Config,
+) -> Result<Vec<String>> {
+    let mut messages = Vec::new();
+    for version in versions {
+        let old = parser.stored(version)?;
+        for direction in config.level.directions() {
+            let (reader, writer) = match direction {
+                Direction::Backward => (new, &old.schema),
+                Direction::Forward => (&old.schema, new),
+            };
+            let causes = reader.incompatibilities(writer, config.policy, &mut parser.budget.work);
+            for cause in causes.map_err(|it| parser.budget.explain(it))? {
+                messages.push(format!(
+                    "{direction:?} check of {}: {cause}",
+                    version.place()
+                ));
             }
         }
-        self.parser.free_bytes += bytes;
-        Ok(found)
+        if !messages.is_empty() {
+            break;
+        }
     }
+    Ok(messages)
 }

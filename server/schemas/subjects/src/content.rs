@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_schema_formats::Format;
 use md5::{Digest as _, Md5};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::error::*;
+use crate::error::{Error, Place, Result};
 use crate::json::{count_values, print};
 
 /// The parts of a rule set and of a rule, in the order in which a guid covers them.
@@ -25,10 +26,45 @@ const RULE_KEYS: [&str; 11] = [
     "disabled",
 ];
 
+#[derive(Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE", from = "String")]
+#[non_exhaustive]
+pub enum SchemaType {
+    #[default]
+    Avro,
+    Json,
+    Protobuf,
+    /// That of another registry's plug-in. Such a schema is served, but cannot be parsed.
+    #[serde(untagged)]
+    Other(String),
+}
+
+impl From<String> for SchemaType {
+    fn from(name: String) -> Self {
+        match name.as_str() {
+            "" | "AVRO" => Self::Avro,
+            "JSON" => Self::Json,
+            "PROTOBUF" => Self::Protobuf,
+            _ => Self::Other(name),
+        }
+    }
+}
+
+impl SchemaType {
+    pub(crate) fn format(&self) -> Result<Format> {
+        match self {
+            Self::Avro => Ok(Format::Avro),
+            Self::Json => Ok(Format::Json),
+            Self::Protobuf => Ok(Format::Protobuf),
+            Self::Other(name) => name.parse().map_err(Error::InvalidSchema),
+        }
+    }
+}
+
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Content {
-    pub schema_type: String,
+    pub schema_type: SchemaType,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<Reference>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -47,6 +83,18 @@ pub struct Reference {
     pub version: i32,
 }
 
+impl Reference {
+    pub(crate) fn missing(&self) -> Error {
+        Error::MissingReference {
+            name: self.name.clone(),
+            target: Place {
+                subject: self.subject.as_str().into(),
+                number: self.version,
+            },
+        }
+    }
+}
+
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Metadata {
@@ -61,12 +109,7 @@ pub(crate) struct Metadata {
 impl Content {
     /// Reads a request's body or a record's value.
     pub(crate) fn read(object: &Value) -> Result<Self> {
-        let read = Self::deserialize(object);
-        let mut new = read.or_else(|cause| refuse!(BAD_REQUEST, "Invalid field: {cause}"))?;
-        if new.schema_type.is_empty() {
-            new.schema_type = "AVRO".to_owned();
-        }
-        Ok(new)
+        Ok(Self::deserialize(object)?)
     }
 
     pub(crate) fn property(&self, key: &str) -> Option<&str> {
@@ -88,19 +131,6 @@ impl Content {
         self.schema.len() + rest.len() + 120 * count_values(rest.as_bytes())
     }
 
-    /// A quick hash of the words in its text. It ignores their order, white space and punctuation,
-    /// in which registries differ, and so finds other spellings without parsing them.
-    pub(crate) fn words(&self) -> u64 {
-        let mut sum = 0_u64;
-        let mut word = 0_u64;
-        for byte in self.schema.bytes() {
-            let longer = (word ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
-            word = std::hint::select_unpredictable(byte.is_ascii_alphanumeric(), longer, 0);
-            sum = sum.wrapping_add(word.wrapping_mul(word));
-        }
-        sum
-    }
-
     /// Different contents can have the same guid, which does not cover the type, for example.
     pub(crate) fn guid(&self) -> uuid::Uuid {
         let mut md5 = Md5::new_with_prefix(&self.schema);
@@ -120,6 +150,19 @@ impl Content {
         }
         uuid::Uuid::from_bytes(md5.finalize().into())
     }
+}
+
+/// A quick hash of the words in a text. It ignores their order, white space and punctuation,
+/// in which registries differ, and so finds other spellings without parsing them.
+pub(crate) fn words(text: &str) -> u64 {
+    let mut sum = 0_u64;
+    let mut word = 0_u64;
+    for byte in text.bytes() {
+        let longer = (word ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+        word = std::hint::select_unpredictable(byte.is_ascii_alphanumeric(), longer, 0);
+        sum = sum.wrapping_add(word.wrapping_mul(word));
+    }
+    sum
 }
 
 /// What a guid covers of `value`: its keys and strings, and byte 1 for `true`.

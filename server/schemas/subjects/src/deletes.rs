@@ -7,55 +7,75 @@
 //!   `DELETE_SUBJECT` before it is replaced. Deletes add tombstones for such leftovers of others.
 
 use crate::call::Request;
-use crate::error::*;
-use crate::settings::{IMPORT, READWRITE};
-use crate::state::{GLOBAL, Version};
+use crate::error::{Error, Result};
+use crate::state::{GLOBAL, Version, Visibility};
 use crate::topic::{Entry, record};
+
+/// Deleting a version takes about as long as visiting so many.
+const VISITS_PER_DELETE: usize = 50;
 
 pub(crate) fn subject(request: &mut Request<'_>) -> Result<String> {
     let name = &request.call.subject;
-    let permanent = request.call.flag("permanent");
-    if request.subjects.find(name, None, true)?.is_deleted && !permanent {
-        refuse!(SUBJECT_DELETED, "Subject '{name}' is already soft-deleted");
-    }
+    let permanent = request.call.query.permanent;
     let subject = request.subjects.get(name);
-    let versions: Vec<_> = subject.visible(permanent).collect();
-    request.check_deletable(&versions, SUBJECT_LIVE)?;
-    let is_leftover = |it| matches!(it, Entry::Version(n) if !subject.versions.contains_key(&n));
-    request.remove(name, &|it| permanent || is_leftover(it));
-    if let Some((last, _)) = subject.versions.last().filter(|_| !permanent) {
-        let up_to = format!(r#""version":{last}"#);
-        let record = record("DELETE_SUBJECT", name, None, &up_to);
-        request.records.push(record);
+    let Some(last) = subject.all().next_back() else {
+        return Err(Error::NoSubject(name.clone()));
+    };
+    request
+        .parser
+        .budget
+        .visit(VISITS_PER_DELETE * subject.versions.size())?;
+    let affected = request.affected();
+    let versions = Vec::from_iter(subject.visible(affected));
+    if versions.is_empty() {
+        return Err(Error::SubjectDeleted(name.clone()));
+    }
+    request.check_writable()?;
+    request.check_referrers(&versions, |it| it.subject != *name && affected.includes(it))?;
+    if !permanent {
+        let is_leftover =
+            |it| matches!(it, Entry::Version(n) if !subject.versions.contains_key(&n));
+        request.remove(name, is_leftover);
+        let up_to = format!(r#""version":{}"#, last.number);
+        request.records.push(record(name, Entry::Delete, &up_to));
+    } else if let Some(live) = subject.live().next() {
+        return Err(Error::SubjectLive(live.place()));
+    } else {
+        request.remove(name, |_| true);
     }
     Ok(serde_json::Value::from_iter(versions.iter().map(|it| it.number)).to_string())
 }
 
 pub(crate) fn version(request: &mut Request<'_>) -> Result<String> {
-    let name = &request.call.subject;
-    let permanent = request.call.flag("permanent");
-    let version = request.subjects.find(name, request.call.version, true)?;
-    let number = version.number;
-    if version.is_deleted && !permanent {
-        refuse!(VERSION_DELETED, "Version {number} is already soft-deleted");
+    let Request { call, subjects, .. } = *request;
+    let version = subjects.find(&call.subject, call.version, Visibility::All)?;
+    let affected = request.affected();
+    if !affected.includes(version) {
+        return Err(Error::VersionDeleted(version.number));
     }
-    request.check_deletable(&[version], VERSION_LIVE)?;
-    if permanent {
-        let is_last = request.subjects.get(name).versions.size() == 1;
-        request.remove(name, &|it| is_last || it == Entry::Version(number));
+    request.check_writable()?;
+    request.check_referrers(&[version], |it| affected.includes(it))?;
+    if !call.query.permanent {
+        request.records.push(version.soft_deleted().record());
+    } else if version.is_deleted {
+        let is_last = subjects.get(&call.subject).versions.size() == 1;
+        request.remove(&call.subject, |it| {
+            is_last || it == Entry::Version(version.number)
+        });
     } else {
-        request.records.push(version.record(true));
+        return Err(Error::VersionLive(version.place()));
     }
-    Ok(number.to_string())
+    Ok(version.number.to_string())
 }
 
 impl Request<'_> {
     /// Writes tombstones for the entries of a subject that `is_removed` selects.
-    pub(crate) fn remove(&mut self, name: &str, is_removed: &dyn Fn(Entry) -> bool) {
-        let keys = self.subjects.get(name).keys.iter();
-        let keys = keys.filter(|(entry, _)| is_removed(*entry));
-        self.records
-            .extend(keys.map(|(_, key)| (key.clone(), None)));
+    pub(crate) fn remove(&mut self, name: &str, is_removed: impl Fn(Entry) -> bool) {
+        for (entry, key) in &self.subjects.get(name).keys {
+            if is_removed(*entry) {
+                self.records.push((key.clone(), None));
+            }
+        }
     }
 
     /// Removes the earlier soft-deleted versions that have the id of `new`, unless they are referenced.
@@ -63,7 +83,7 @@ impl Request<'_> {
         let subjects = self.subjects;
         for (number, old) in subjects.get(&new.subject).versions.range(..new.number) {
             if old.is_deleted && old.id == new.id && subjects.referrers(old).is_empty() {
-                self.remove(&new.subject, &|it| it == Entry::Version(*number));
+                self.remove(&new.subject, |it| it == Entry::Version(*number));
             }
         }
     }
@@ -73,39 +93,39 @@ impl Request<'_> {
         let scope = &*self.call.subject;
         let mut versions: Vec<_> = self.subjects.in_scope(&self.call.subject).collect();
         if let Some(live) = versions.iter().find(|it| !it.is_deleted) {
-            refuse!(FORBIDDEN, "Use force=true, as {} exists", live.label());
+            return Err(Error::ImportNeedsForce(live.place()));
         }
-        self.check_referrers(&versions, &|it| scope != GLOBAL && *it.subject != *scope)?;
+        self.parser
+            .budget
+            .visit(VISITS_PER_DELETE * versions.len())?;
+        self.check_referrers(&versions, |it| scope != GLOBAL && *it.subject != *scope)?;
         versions.dedup_by_key(|it| &it.subject);
         for Version { subject, .. } in versions {
-            self.remove(subject, &|it| !matches!(it, Entry::Setting(_)));
+            self.remove(subject, |it| !matches!(it, Entry::Setting(_)));
         }
         Ok(())
     }
 
-    pub(crate) fn check_writable(&self) -> Result<()> {
-        match self.subjects.mode(&self.call.subject) {
-            READWRITE | IMPORT => Ok(()),
-            mode => refuse!(FORBIDDEN, "The mode is {mode}, which allows no changes"),
+    /// The versions that a delete can apply to, and whose references block it.
+    fn affected(&self) -> Visibility {
+        if self.call.query.permanent {
+            Visibility::All
+        } else {
+            Visibility::Live
         }
     }
 
-    fn check_deletable(&self, versions: &[&Version], code_if_live: u32) -> Result<()> {
-        let permanent = self.call.flag("permanent");
-        self.check_writable()?;
-        let whole_subject = (code_if_live == SUBJECT_LIVE).then_some(&self.call.subject);
-        let stays = |it: &Version| Some(&it.subject) != whole_subject;
-        self.check_referrers(versions, &|it| stays(it) && (permanent || !it.is_deleted))?;
-        match versions.iter().find(|it| permanent && !it.is_deleted) {
-            Some(live) => refuse!(code_if_live, "Soft-delete {} first", live.label()),
-            None => Ok(()),
-        }
-    }
-
-    fn check_referrers(&self, of: &[&Version], blocks: &dyn Fn(&Version) -> bool) -> Result<()> {
-        for target in of {
+    fn check_referrers(
+        &self,
+        targets: &[&Version],
+        blocks: impl Fn(&Version) -> bool,
+    ) -> Result<()> {
+        for target in targets {
             if let Some(referrer) = self.subjects.referrers(target).iter().find(|it| blocks(it)) {
-                refuse!(REFERENCED, "{} uses {}", referrer.label(), target.label());
+                return Err(Error::Referenced {
+                    referrer: referrer.place(),
+                    target: target.place(),
+                });
             }
         }
         Ok(())

@@ -5,8 +5,11 @@ use std::sync::Arc;
 use md5::{Digest as _, Md5};
 
 use crate::call::Request;
-use crate::content::Content;
-use crate::error::*;
+use crate::content::{Content, SchemaType};
+use crate::error::{Error, Result};
+use crate::outline::Outline;
+use crate::parser::{Parsed, Parser};
+use crate::sent::Printed;
 use crate::state::{Link, Version};
 
 /// A property that repeats the version's number, so that an old text can become a new version.
@@ -14,34 +17,68 @@ pub(crate) const VERSION_KEY: &str = "confluent:version";
 /// How many versions of other subjects are parsed to see whether they are the same schema.
 const MAX_SIMILAR: usize = 100;
 
+pub(crate) type Digest = [u8; 16];
+
+pub(crate) fn digest(text: &str) -> Digest {
+    Md5::digest(text).into()
+}
+
 impl<'a> Request<'a> {
-    /// Tries each wanted content in turn. Returns the last version that has exactly that content,
-    /// or else another spelling of it; only the latter needs parsing.
+    /// Tries each wanted content in turn; all have the text of `printed`. Returns the last version that has exactly
+    /// that content, or else another spelling of it; only the latter needs parsing.
     pub(crate) fn find(
         &mut self,
         wanted: &[&Content],
+        printed: &Printed,
         among: &[&'a Version],
     ) -> Result<Option<&'a Version>> {
-        for new in wanted {
-            let guid = new.guid();
-            let is_exact = |it: &&Version| it.guid == guid && *it.content == **new;
+        self.parser.budget.visit(among.len())?;
+        for content in wanted {
+            let guid = content.guid();
+            let is_exact = |it: &&Version| it.guid == guid && *it.content == **content;
             if let Some(exact) = among.iter().copied().rfind(is_exact) {
                 return Ok(Some(exact));
             }
-            let folded = self.parser.folded(new)?;
-            let digest = Md5::digest(folded.as_ref().unwrap_or(&new.schema)).into();
-            for version in among.iter().rev() {
-                let old = &version.content;
-                if (&old.schema_type, &old.rule_set) == (&new.schema_type, &new.rule_set)
-                    && (new.references.is_empty() || old.references == new.references)
-                    && self.parser.reprints(version)?.contains(&digest)
-                    && has_metadata_of(version, new)
-                {
-                    return Ok(Some(version));
+            for digest in &printed.digests {
+                for version in among.iter().rev() {
+                    if self.may_be_spelling(version, content, printed)?
+                        && spellings(&mut self.parser, version)?.contains(digest)
+                    {
+                        return Ok(Some(version));
+                    }
                 }
             }
         }
         Ok(None)
+    }
+
+    /// Whether only parsing can tell `version` from the wanted schema.
+    fn may_be_spelling(
+        &mut self,
+        version: &Version,
+        wanted: &Content,
+        printed: &Printed,
+    ) -> Result<bool> {
+        let stored = &version.content;
+        let has_same_references = stored.references == wanted.references;
+        if stored.schema_type != wanted.schema_type
+            || stored.rule_set != wanted.rule_set
+            || !(has_same_references || wanted.references.is_empty())
+            || !has_metadata_of(version, wanted)
+        {
+            return Ok(false);
+        }
+        // The client may have written the referenced types out.
+        if !has_same_references && stored.schema_type == SchemaType::Avro {
+            return Ok(true);
+        }
+        if version.outline.get().is_none() {
+            self.parser.budget.scan(4 * stored.schema.len())?;
+        }
+        let outline = version
+            .outline
+            .get_or_init(|| Outline::of(&stored.schema_type, &stored.schema));
+        Ok(*outline == Outline::UNKNOWN || printed.outlines.contains(outline))
     }
 
     /// The id for `new`, which an import chooses, and the content to store. A schema that has an id
@@ -49,32 +86,72 @@ impl<'a> Request<'a> {
     pub(crate) fn identify(
         &mut self,
         new: Content,
-        id: Option<i32>,
+        printed: &Printed,
+        chosen_id: Option<i32>,
     ) -> Result<(i32, Arc<Content>)> {
         let subjects = self.subjects;
-        let ids = id.map_or_else(|| self.likely_ids(&new), |id| Ok(vec![id]))?;
+        let ids = chosen_id.map_or_else(|| self.likely_ids(&new, printed), |id| vec![id]);
         let mut owners: Vec<_> = ids.iter().filter_map(|id| subjects.owner(*id)).collect();
         owners.retain(|it| it.content.references == new.references);
         owners.retain(|it| it.content.metadata == new.metadata);
-        if let Some(known) = self.find(&[&new], &owners)? {
+        if let Some(known) = self.find(&[&new], printed, &owners)? {
             return Ok((known.id, known.content.clone()));
         }
-        match id.or(subjects.highest_id.checked_add(1)) {
+        match chosen_id.or(subjects.highest_id.checked_add(1)) {
             Some(id) if subjects.owner(id).is_none() => Ok((id, new.into())),
-            Some(id) => refuse!(FORBIDDEN, "Id {id} belongs to another schema"),
-            None => refuse!(STORE_FAILED, "There are no schema ids left"),
+            Some(id) => Err(Error::IdTaken(id)),
+            None => Err(Error::NoIdsLeft),
         }
     }
 
     /// The ids that `new` may have, the preferred ones last.
-    fn likely_ids(&self, new: &Content) -> Result<Vec<i32>> {
-        let similar = |words| self.subjects.linked(Link::Words(words)).take(MAX_SIMILAR);
-        let versions = similar(self.content()?.words())
-            .chain(similar(new.words()))
+    fn likely_ids(&self, new: &Content, printed: &Printed) -> Vec<i32> {
+        let similar = |words: &u64| self.subjects.linked(Link::Words(*words)).take(MAX_SIMILAR);
+        let versions = (printed.words.iter().rev().flat_map(similar))
             .chain(self.subjects.with_content(new, new.guid()))
-            .chain(self.subjects.get(&self.call.subject).visible(true));
-        Ok(versions.map(|version| version.id).collect())
+            .chain(self.subjects.get(&self.call.subject).all());
+        versions.map(|version| version.id).collect()
     }
+}
+
+/// Digests of the texts by which `version` is found; none if it is invalid. Only the first look-up parses it.
+fn spellings<'v>(parser: &mut Parser<'_>, version: &'v Version) -> Result<&'v [Digest]> {
+    if let Some(digests) = version.spellings.get() {
+        return Ok(digests);
+    }
+    let mut digests = Vec::new();
+    match print_spellings(parser, version, |text| digests.push(digest(&text))) {
+        Ok(())
+        | Err(Error::InvalidStoredSchema(..) | Error::InvalidSchema(_) | Error::TextTooLarge(_)) => {
+            Ok(version.spellings.get_or_init(|| digests.into()))
+        }
+        // The reference may still come, so this is not remembered.
+        Err(Error::MissingReference { .. } | Error::UnsupportedContext(_)) => Ok(&[]),
+        Err(limit) => Err(limit),
+    }
+}
+
+/// Its text as we print it, since another registry may have stored it, and as clients send it: Avro with its
+/// references written out, and Protobuf as a descriptor.
+fn print_spellings(
+    parser: &mut Parser<'_>,
+    version: &Version,
+    mut add: impl FnMut(String),
+) -> Result<()> {
+    let Parsed { schema, bytes } = &*parser.stored(version)?;
+    let budget = &parser.budget;
+    add(budget.print(*bytes, |max| schema.text(false, max))?);
+    if !version.content.references.is_empty() {
+        for normalize in [false, true] {
+            let resolved = budget.print(*bytes, |max| schema.resolved_text(normalize, max))?;
+            resolved.into_iter().for_each(&mut add);
+        }
+    }
+    budget
+        .print(*bytes, |max| schema.found_by(max))?
+        .into_iter()
+        .for_each(add);
+    Ok(())
 }
 
 /// If one side has the property [`VERSION_KEY`], the other may leave it out.

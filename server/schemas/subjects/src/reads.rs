@@ -1,36 +1,36 @@
-//! The routes that read schemas, and list subjects and versions.
+//! The routes that read one schema, and those that describe the server.
 
 use std::borrow::Cow;
 
-use crate::call::{Call, Request, SMALL_ANSWER_BYTES};
-use crate::content::Content;
-use crate::error::*;
+use serde_json::json;
+
+use crate::call::{Call, Request};
+use crate::content::{Content, SchemaType};
+use crate::error::{Error, Result};
 use crate::json::print;
-use crate::routes::without_context;
-use crate::state::{Link, Subject, Version};
+use crate::parser::{Parsed, Parser};
+use crate::query::TextFormat;
+use crate::routes::in_default_context;
+use crate::state::{Subjects, Version};
 
-type Versions<'i, 'a> = &'i mut dyn Iterator<Item = &'a Version>;
+/// The release of Confluent's registry whose API this is. Tools choose their calls by it.
+const API_VERSION: &str = "8.3.1";
 
-pub(crate) fn subjects(request: &mut Request<'_>) -> Result<String> {
-    let subjects = request.with_prefix()?;
-    let mut latest = subjects.filter_map(|it| it.latest().or_else(|| it.visible(true).next()));
-    request.list(&mut latest, |it| print(&*it.subject))
+pub(crate) fn cluster_id(request: &mut Request<'_>) -> Result<String> {
+    let clusters = json!({
+        "kafka-cluster": request.context.cluster_id,
+        "schema-registry-cluster": "schema-registry",
+    });
+    Ok(json!({"scope": {"path": [], "clusters": clusters}, "id": ""}).to_string())
 }
 
-pub(crate) fn schemas(request: &mut Request<'_>) -> Result<String> {
-    let call = request.call;
-    let subjects = request.with_prefix()?;
-    let item = |it: &Version| entry(it, &it.content);
-    if call.flag("latestOnly") {
-        let mut latest = subjects.filter_map(|it| it.visible(true).rfind(|it| shows(call, it)));
-        return request.list(&mut latest, item);
-    }
-    request.list(&mut subjects.flat_map(|it| it.visible(true)), item)
+pub(crate) fn server_version(_: &mut Request<'_>) -> Result<String> {
+    let build = concat!("highwater-", env!("CARGO_PKG_VERSION"));
+    Ok(json!({"version": API_VERSION, "commitId": build}).to_string())
 }
 
-pub(crate) fn versions(request: &mut Request<'_>) -> Result<String> {
-    let subject = request.subjects.get(&request.target()?.subject);
-    request.list(&mut subject.visible(true), |it| it.number.to_string())
+pub(crate) fn version(request: &mut Request<'_>) -> Result<String> {
+    request.answer(request.target()?)
 }
 
 pub(crate) fn text(request: &mut Request<'_>) -> Result<String> {
@@ -38,50 +38,56 @@ pub(crate) fn text(request: &mut Request<'_>) -> Result<String> {
 }
 
 pub(crate) fn by_id(request: &mut Request<'_>) -> Result<String> {
-    let version @ Version { guid, .. } = request.target()?;
-    let rest = request.formatted(version)?.members();
-    let head = format!(r#"{{{},"guid":"{guid}","#, place(version));
-    Ok([&head, &rest, "}"].concat())
+    let version = request.target()?;
+    let mut head = format!(r#"{{{},"guid":"{}","#, place(version), version.guid);
+    if request.call.query.fetch_max_id {
+        head += &format!(r#""maxId":{},"#, request.subjects.highest_id);
+    }
+    Ok([&head, &request.formatted(version)?.members(), "}"].concat())
 }
 
-pub(crate) fn subjects_of_id(request: &mut Request<'_>) -> Result<String> {
-    let versions = request.subjects.linked(Link::Id(request.target()?.id));
-    let mut shown: Vec<_> = versions.filter(|it| shows(request.call, it)).collect();
-    shown.dedup_by_key(|it| &it.subject);
-    request.list(&mut shown.into_iter(), |it| print(&*it.subject))
+pub(crate) fn latest_with_metadata(request: &mut Request<'_>) -> Result<String> {
+    let query = &request.call.query;
+    if query.keys.len() != query.values.len() {
+        return Err(Error::InvalidValue("value"));
+    }
+    let has_properties = |version: &&Version| {
+        let content = &version.content;
+        let mut wanted = query.keys.iter().zip(&query.values);
+        content.metadata.is_some()
+            && wanted.all(|(key, value)| content.property(key) == Some(value))
+    };
+    let subject = request.subjects.get(&request.target()?.subject);
+    request.parser.budget.visit(subject.versions.size())?;
+    let found = subject.visible(query.visibility()).rfind(has_properties);
+    request.answer(found.ok_or(Error::NoSchema)?)
 }
 
-pub(crate) fn versions_of_id(request: &mut Request<'_>) -> Result<String> {
-    let mut versions = request.subjects.linked(Link::Id(request.target()?.id));
-    request.list(&mut versions, |it| format!("{{{}}}", place(it)))
-}
+impl Call {
+    /// The version that the path names: by id, by guid, or by subject.
+    pub(crate) fn target<'a>(&self, subjects: &'a Subjects) -> Result<&'a Version> {
+        let Some(link) = &self.link else {
+            return subjects.find(&self.subject, self.version, self.query.visibility());
+        };
+        let preferred = in_default_context(&self.query.subject)?;
+        subjects.linked_in(link, preferred).ok_or(Error::NoSchema)
+    }
 
-pub(crate) fn referrers(request: &mut Request<'_>) -> Result<String> {
-    let Request { call, subjects, .. } = *request;
-    let mut referrers = subjects.referrers(subjects.find(&call.subject, call.version, true)?);
-    referrers.sort_by_key(|it| (it.id, it.is_deleted));
-    referrers.dedup_by_key(|it| it.id);
-    request.list(&mut referrers.into_iter(), |it| it.id.to_string())
+    /// The `format` that is asked for, if schemas of this type have it.
+    pub(crate) fn text_format(&self, content: &Content) -> Option<TextFormat> {
+        let schema_type = match self.query.format? {
+            TextFormat::Resolved => SchemaType::Avro,
+            TextFormat::Serialized | TextFormat::IgnoreExtensions => SchemaType::Protobuf,
+        };
+        self.query
+            .format
+            .filter(|_| content.schema_type == schema_type)
+    }
 }
 
 impl<'a> Request<'a> {
-    /// The version that the path names: by id, by guid, or by subject.
     pub(crate) fn target(&self) -> Result<&'a Version> {
-        let Self { call, subjects, .. } = *self;
-        let deleted = call.flag("deleted") || call.flag("deletedOnly");
-        match call.link.clone().map(|link| subjects.linked(link).next()) {
-            Some(found) => found.ok_or_else(|| ApiError::new(NO_SCHEMA, "Schema not found")),
-            None => subjects.find(&call.subject, call.version, deleted),
-        }
-    }
-
-    /// Clients put `:*:` before the prefix for all contexts, and `:.:` for the default one.
-    fn with_prefix(&self) -> Result<impl Iterator<Item = &'a Subject>> {
-        let prefix = self.call.get("subjectPrefix").unwrap_or_default();
-        let prefix = prefix.trim_start_matches(":*:").trim_start_matches(":.:");
-        let first: std::sync::Arc<str> = without_context(prefix)?.into();
-        let from = self.subjects.subjects.range(first..);
-        Ok(from.map_while(move |(name, subject)| name.starts_with(prefix).then_some(subject)))
+        self.call.target(self.subjects)
     }
 
     pub(crate) fn answer(&mut self, version: &Version) -> Result<String> {
@@ -90,52 +96,33 @@ impl<'a> Request<'a> {
 
     fn formatted<'v>(&mut self, version: &'v Version) -> Result<Cow<'v, Content>> {
         let mut content = Cow::Borrowed(&*version.content);
-        let text = match (content.schema_type.as_str(), self.call.get("format")) {
-            ("PROTOBUF", Some("serialized")) => self
-                .parser
-                .stored(version)?
-                .0
-                .serialized(usize::MAX)
-                .map_err(crate::parser::invalid)?,
-            ("PROTOBUF", Some("ignore_extensions")) => None,
-            ("AVRO", Some("resolved")) => self
-                .parser
-                .stored(version)?
-                .0
-                .resolved_text(false, usize::MAX)
-                .map_err(crate::parser::invalid)?,
-            _ => return Ok(content),
-        };
-        let schema = text.ok_or_else(|| ApiError::new(BAD_SCHEMA, "Unsupported 'format'"))?;
-        content.to_mut().schema = schema;
+        if let Some(format) = self.call.text_format(&content) {
+            let cache = self.parser.cache;
+            let key = cache.key((self.parser.fingerprint(&content, version.guid)?, format));
+            let text = cache
+                .formatted
+                .get_or_compute(key, &mut self.parser, |parser| {
+                    print_as(parser, version, format)
+                })?;
+            content.to_mut().schema.clone_from(&text);
+        }
         Ok(content)
     }
-
-    /// The page of `versions` that the query asks for.
-    fn list(&self, versions: Versions<'_, 'a>, item: fn(&Version) -> String) -> Result<String> {
-        let positive = |key, default| match self.call.get(key).map_or(Ok(0), str::parse::<i64>) {
-            Ok(number) => Ok(if number > 0 { number as usize } else { default }),
-            Err(_) => refuse!(BAD_REQUEST, "'{key}' must be a number"),
-        };
-        let offset = positive("offset", 0)?;
-        let limit = positive("limit", usize::MAX)?;
-        let shown = versions.filter(|it| shows(self.call, it));
-        let mut out = "[".to_owned();
-        for item in shown.skip(offset).take(limit).map(item) {
-            // A string doubles its capacity when it grows.
-            let excess = (out.len() + item.len()).saturating_sub(SMALL_ANSWER_BYTES);
-            self.parser.check_memory(2 * excess)?;
-            out.extend([if out.len() > 1 { "," } else { "" }, &item]);
-        }
-        Ok(out + "]")
-    }
 }
 
-fn shows(call: &Call, version: &Version) -> bool {
-    version.is_deleted == call.flag("deletedOnly") || (version.is_deleted && call.flag("deleted"))
+fn print_as(parser: &mut Parser<'_>, version: &Version, format: TextFormat) -> Result<String> {
+    let Parsed { schema, bytes } = &*parser.stored(version)?;
+    let text = parser.budget.print(*bytes, |max| match format {
+        TextFormat::Resolved => schema.resolved_text(false, max),
+        TextFormat::Serialized => schema.serialized(max),
+        TextFormat::IgnoreExtensions => schema.text_without_extensions(max),
+    })?;
+    let mut text = text.ok_or(Error::UnsupportedFormat)?;
+    text.shrink_to_fit();
+    Ok(text)
 }
 
-fn entry(version: &Version, content: &Content) -> String {
+pub(crate) fn entry(version: &Version, content: &Content) -> String {
     let place = place(version);
     let content = content.members();
     let Version { id, guid, .. } = version;
@@ -143,7 +130,8 @@ fn entry(version: &Version, content: &Content) -> String {
     format!(r#"{{{place},"id":{id},"guid":"{guid}",{content},"deleted":{deleted}}}"#)
 }
 
-fn place(version: &Version) -> String {
+/// The JSON members that name a version.
+pub(crate) fn place(version: &Version) -> String {
     let subject = print(&*version.subject);
     format!(r#""subject":{subject},"version":{}"#, version.number)
 }

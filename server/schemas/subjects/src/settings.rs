@@ -1,19 +1,32 @@
 //! Config and mode. They are kept as JSON, so that other registries' keys survive a change.
+//!
+//! A stored value that we do not know counts as the strictest one.
 
-use serde_json::{Value, json};
+use std::fmt;
+use std::str::FromStr;
+
+use highwater_schema_formats::Policy;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 
 use crate::call::Request;
-use crate::compatibility::{LEVELS, Level, STRICTEST};
-use crate::error::*;
-use crate::json::{field, members, parse, refuse_keys, text};
-use crate::state::{GLOBAL, Subjects};
+use crate::compatibility::Level;
+use crate::error::{Error, Result};
+use crate::json::{field, is_blank, members, parse, text, variant_named};
+use crate::state::{GLOBAL, Subject, Subjects};
 use crate::topic::{Entry, record};
 
-const LEFT_OUT: [&str; 10] = [
+/// A request calls the level by the first name, and records and other answers by the second.
+const SENT_LEVEL: &str = "compatibility";
+const LEVEL: &str = "compatibilityLevel";
+const POLICY: &str = "compatibilityPolicy";
+const NORMALIZE: &str = "normalize";
+const VALIDATE_NEW_SCHEMAS: &str = "validateNewSchemas";
+const MODE: &str = "mode";
+const UNSUPPORTED_KEYS: [&str; 9] = [
     "alias",
     "aliasForDeks",
     "compatibilityGroup",
-    "compatibilityPolicy",
     "defaultMetadata",
     "overrideMetadata",
     "defaultRuleSet",
@@ -22,123 +35,236 @@ const LEFT_OUT: [&str; 10] = [
     "validateRules",
 ];
 
-pub(crate) const READWRITE: &str = "READWRITE";
-pub(crate) const IMPORT: &str = "IMPORT";
-const READONLY: &str = "READONLY";
-const READONLY_OVERRIDE: &str = "READONLY_OVERRIDE";
-
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Setting {
     Config,
     Mode,
 }
 
-impl Setting {
-    /// Overwrites the keys of `base` with those that are stored for `name`.
-    fn over(self, mut base: Value, subjects: &Subjects, name: &str) -> Value {
-        if let Ok(Value::Object(stored)) = parse(&subjects.get(name).settings[self as usize]) {
-            let stored = stored.into_iter().filter(|(key, _)| key != "subject");
-            stored.for_each(|(key, value)| base[key] = value);
+/// The keys of a config that decide how a schema is registered.
+#[derive(Clone, Copy, Hash)]
+pub(crate) struct Config {
+    pub level: Level,
+    pub policy: Policy,
+    pub normalize: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+#[non_exhaustive]
+pub enum Mode {
+    ReadWrite,
+    ReadOnly,
+    /// As the global mode, it wins over those of the subjects.
+    #[serde(rename = "READONLY_OVERRIDE")]
+    ReadOnlyOverride,
+    Import,
+}
+
+impl FromStr for Mode {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self> {
+        variant_named(name).ok_or_else(|| Error::InvalidMode(name.to_owned()))
+    }
+}
+
+impl fmt::Display for Mode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+fn policy_named(name: &str) -> Result<Policy> {
+    match &*name.to_uppercase() {
+        "STRICT" => Ok(Policy::Strict),
+        "LENIENT" => Ok(Policy::Lenient),
+        _ => Err(Error::InvalidPolicy(name.to_owned())),
+    }
+}
+
+impl Subject {
+    fn stored(&self, setting: Setting) -> Option<Map<String, Value>> {
+        let Ok(Value::Object(mut members)) = parse(&self.settings[setting as usize]) else {
+            return None;
+        };
+        members.remove("subject");
+        Some(members)
+    }
+
+    pub(crate) fn is_alias(&self) -> bool {
+        let config = self.stored(Setting::Config).unwrap_or_default();
+        config.get("alias").is_some_and(|it| !is_blank(it))
+    }
+}
+
+impl Subjects {
+    /// The level in effect.
+    pub fn compatibility(&self, subject: &str, default: Level) -> Level {
+        self.config(subject, default).level
+    }
+
+    /// The mode in effect.
+    pub fn mode(&self, subject: &str) -> Mode {
+        let name = text(&self.mode_as_json(subject)[MODE]);
+        name.parse().unwrap_or(Mode::ReadOnly)
+    }
+
+    fn config(&self, subject: &str, default: Level) -> Config {
+        let config = self.config_as_json(subject, default);
+        Config {
+            level: text(&config[LEVEL])
+                .parse()
+                .unwrap_or(Level::FullTransitive),
+            policy: policy_named(&text(&config[POLICY])).unwrap_or(Policy::Strict),
+            normalize: config[NORMALIZE] == true,
         }
-        base
     }
 
     /// As in Confluent's registry, a subject with a config of its own inherits no key of the global one.
-    pub(crate) fn in_effect(self, subjects: &Subjects, name: &str) -> Value {
-        if self == Self::Config {
-            let is_unset = subjects.get(name).settings[self as usize].is_empty();
-            let source = if is_unset { GLOBAL } else { name };
-            return self.over(json!({"compatibilityLevel": "BACKWARD"}), subjects, source);
-        }
-        let global = self.over(json!({"mode": READWRITE}), subjects, GLOBAL);
-        let global_wins = global["mode"] == READONLY_OVERRIDE;
-        self.over(global, subjects, if global_wins { GLOBAL } else { name })
+    fn config_as_json(&self, subject: &str, default: Level) -> Value {
+        let stored = |name| self.get(name).stored(Setting::Config);
+        let mut config = stored(subject)
+            .or_else(|| stored(GLOBAL))
+            .unwrap_or_default();
+        config.entry(LEVEL).or_insert(json!(default));
+        config.into()
     }
 
-    pub(crate) fn get(self, request: &Request<'_>, code_if_unset: u32) -> Result<String> {
-        let name = &*request.call.subject;
-        let is_unset = request.subjects.get(name).settings[self as usize].is_empty();
-        if is_unset && name != GLOBAL && !request.call.flag("defaultToGlobal") {
-            refuse!(code_if_unset, "Subject '{name}' has no such setting");
+    fn mode_as_json(&self, subject: &str) -> Value {
+        let stored = |name| self.get(name).stored(Setting::Mode).unwrap_or_default();
+        let mut members = stored(GLOBAL);
+        let global = members.entry(MODE).or_insert(json!(Mode::ReadWrite));
+        if *global != json!(Mode::ReadOnlyOverride) {
+            members.extend(stored(subject));
         }
-        Ok(self.in_effect(request.subjects, name).to_string())
-    }
-
-    pub(crate) fn delete(self, request: &mut Request<'_>) -> Result<String> {
-        let old = self.get(request, NO_SUBJECT)?;
-        if self == Self::Config {
-            request.check_writable()?;
-        }
-        request.remove(&request.call.subject, &|it| it == Entry::Setting(self));
-        Ok(old)
+        members.into()
     }
 }
 
-fn level_named(value: &Value) -> Result<Level> {
-    let wanted = text(value).to_uppercase();
-    let found = LEVELS.into_iter().find(|(name, ..)| *name == wanted);
-    found.ok_or_else(|| ApiError::new(BAD_CONFIG, format!("Invalid compatibility level {value}")))
+impl Request<'_> {
+    pub(crate) fn config(&self) -> Config {
+        self.subjects
+            .config(&self.call.subject, self.context.default_level)
+    }
+
+    pub(crate) fn check_writable(&self) -> Result<()> {
+        match self.subjects.mode(&self.call.subject) {
+            Mode::ReadWrite | Mode::Import => Ok(()),
+            mode @ (Mode::ReadOnly | Mode::ReadOnlyOverride) => Err(Error::ReadOnly(mode)),
+        }
+    }
+
+    /// The setting in effect, unless the call asks for a subject's own and there is none.
+    fn shown(&self, setting: Setting) -> Option<String> {
+        let name = &*self.call.subject;
+        let is_set = self.subjects.get(name).stored(setting).is_some();
+        let value = match setting {
+            Setting::Config => self
+                .subjects
+                .config_as_json(name, self.context.default_level),
+            Setting::Mode => self.subjects.mode_as_json(name),
+        };
+        (is_set || name == GLOBAL || self.call.query.default_to_global).then(|| value.to_string())
+    }
+
+    /// Returns the old value.
+    fn delete_setting(&mut self, setting: Setting) -> Result<String> {
+        let name = &self.call.subject;
+        self.remove(name, |entry| entry == Entry::Setting(setting));
+        self.shown(setting)
+            .ok_or_else(|| Error::NoSettingToDelete(name.clone()))
+    }
 }
 
-fn mode_named(value: &Value) -> Result<&'static str> {
-    let wanted = text(value).to_uppercase();
-    let modes = [READWRITE, READONLY, READONLY_OVERRIDE, IMPORT];
-    let found = modes.into_iter().find(|name| *name == wanted);
-    found.ok_or_else(|| ApiError::new(BAD_MODE, format!("Mode {value} is not one of {modes:?}")))
+pub(crate) fn get_config(request: &mut Request<'_>) -> Result<String> {
+    let config = request.shown(Setting::Config);
+    config.ok_or_else(|| Error::NoConfig(request.call.subject.clone()))
 }
 
+pub(crate) fn get_mode(request: &mut Request<'_>) -> Result<String> {
+    let mode = request.shown(Setting::Mode);
+    mode.ok_or_else(|| Error::NoMode(request.call.subject.clone()))
+}
+
+pub(crate) fn delete_config(request: &mut Request<'_>) -> Result<String> {
+    let old = request.delete_setting(Setting::Config)?;
+    request.check_writable()?;
+    Ok(old)
+}
+
+pub(crate) fn delete_mode(request: &mut Request<'_>) -> Result<String> {
+    let Request { call, subjects, .. } = *request;
+    if call.query.recursive && &*call.subject == GLOBAL {
+        request.parser.budget.visit(subjects.subjects.size())?;
+        for name in subjects
+            .subjects
+            .keys()
+            .filter(|name| **name != call.subject)
+        {
+            request.remove(name, |entry| entry == Entry::Setting(Setting::Mode));
+        }
+    }
+    request.delete_setting(Setting::Mode)
+}
+
+/// A key that the body lacks keeps its value, and one that is null loses it.
 pub(crate) fn put_config(request: &mut Request<'_>) -> Result<String> {
-    let name = &request.call.subject;
-    let body = request.body;
+    let (name, body) = (&request.call.subject, &request.body);
+    let stored = request.subjects.get(name).stored(Setting::Config);
+    let mut config = stored.unwrap_or_default();
+    for key in request.null_keys.iter().filter(|key| *key != LEVEL) {
+        config.remove(if key == SENT_LEVEL { LEVEL } else { key });
+    }
+    for key in UNSUPPORTED_KEYS {
+        match body.get(key) {
+            Some(value) if is_blank(value) => _ = config.remove(key),
+            Some(_) => return Err(Error::UnsupportedConfig(key)),
+            None => {}
+        }
+    }
     let mut echo = json!({});
-    refuse_keys(body, &LEFT_OUT, BAD_CONFIG)?;
-    if body["validateNewSchemas"] == false {
-        refuse!(BAD_CONFIG, "'validateNewSchemas' cannot be switched off");
+    if let Some(sent) = body.get(SENT_LEVEL) {
+        config.insert(LEVEL.into(), json!(text(sent).parse::<Level>()?));
+        echo[SENT_LEVEL] = sent.clone();
     }
-    let mut config = Setting::Config.over(json!({}), request.subjects, name);
-    if let Some(level) = body.get("compatibility") {
-        let (level_name, ..) = level_named(level)?;
-        config["compatibilityLevel"] = level_name.into();
-        echo["compatibility"] = level.clone();
+    if let Some(sent) = body.get(POLICY).filter(|it| !is_blank(it)) {
+        policy_named(&text(sent))?;
+        config.insert(POLICY.into(), text(sent).to_uppercase().into());
+        echo[POLICY] = sent.clone();
     }
-    if let Some(normalize) = field::<bool>(body, "normalize")? {
-        config["normalize"] = normalize.into();
-        echo["normalize"] = normalize.into();
+    for key in [NORMALIZE, VALIDATE_NEW_SCHEMAS] {
+        if let Some(is_on) = field::<bool>(body, key)? {
+            config.insert(key.into(), is_on.into());
+            echo[key] = is_on.into();
+        }
+    }
+    if echo[VALIDATE_NEW_SCHEMAS] == false {
+        return Err(Error::UnsupportedConfig(VALIDATE_NEW_SCHEMAS));
     }
     request.check_writable()?;
-    let first = members(&config, &|key| key == "normalize");
-    let all = first + &members(&config, &|key| key != "normalize");
-    request.records.push(record("CONFIG", name, None, &all));
+    // In the order in which Confluent's registry writes them.
+    let config = Value::from(config);
+    let all = members(&config, |key| key == NORMALIZE) + &members(&config, |key| key != NORMALIZE);
+    request
+        .records
+        .push(record(name, Entry::Setting(Setting::Config), &all));
     Ok(echo.to_string())
 }
 
 pub(crate) fn put_mode(request: &mut Request<'_>) -> Result<String> {
-    let name = &request.call.subject;
-    let sent = &request.body["mode"];
-    let mode = mode_named(sent)?;
-    if mode == IMPORT && request.subjects.mode(name) != mode && !request.call.flag("force") {
+    let Request { call, subjects, .. } = *request;
+    let entry = Entry::Setting(Setting::Mode);
+    if request.null_keys.iter().any(|key| key == MODE) {
+        request.remove(&call.subject, |it| it == entry);
+        return Ok("{}".to_owned());
+    }
+    let sent = text(&request.body[MODE]);
+    let mode: Mode = sent.parse()?;
+    if mode == Mode::Import && subjects.mode(&call.subject) != mode && !call.query.force {
         request.purge_for_import()?;
     }
-    let member = format!(r#""mode":"{mode}""#);
-    request.records.push(record("MODE", name, None, &member));
-    Ok(json!({"mode": sent}).to_string())
-}
-
-impl Subjects {
-    /// The level in effect. A stored level that we do not know counts as the strictest.
-    pub fn compatibility(&self, subject: &str) -> &'static str {
-        let (name, ..) = self.level(subject);
-        name
-    }
-
-    pub(crate) fn level(&self, subject: &str) -> Level {
-        let config = Setting::Config.in_effect(self, subject);
-        level_named(&config["compatibilityLevel"]).unwrap_or(STRICTEST)
-    }
-
-    /// The mode in effect. A stored mode that we do not know counts as `READONLY`.
-    pub fn mode(&self, subject: &str) -> &'static str {
-        let stored = Setting::Mode.in_effect(self, subject);
-        mode_named(&stored["mode"]).unwrap_or(READONLY)
-    }
+    let member = format!(r#""{MODE}":"{mode}""#);
+    request.records.push(record(&call.subject, entry, &member));
+    Ok(json!({MODE: sent}).to_string())
 }

@@ -5,8 +5,10 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use rpds::{HashTrieMapSync, RedBlackTreeMapSync as Map, RedBlackTreeSetSync as Set};
 
-use crate::content::Content;
-use crate::error::*;
+use crate::content::{Content, words};
+use crate::error::{Error, Place, Result};
+use crate::identity::Digest;
+use crate::outline::Outline;
 use crate::topic::Entry;
 
 /// The name under which the global config and mode are kept.
@@ -41,14 +43,15 @@ pub struct Version {
     pub number: i32,
     pub id: i32,
     pub(crate) guid: uuid::Uuid,
-    /// See [`Content::words`].
+    /// See [`words`].
     words: u64,
     pub is_deleted: bool,
     pub content: Arc<Content>,
     /// JSON members of its record that only another registry knows.
     pub(crate) unknown: String,
-    /// Digests of its text as we would print it, once a look-up has needed them.
-    pub(crate) reprints: OnceLock<Vec<[u8; 16]>>,
+    /// Digests of the texts by which it is found, once a look-up has needed them.
+    pub(crate) spellings: OnceLock<Box<[Digest]>>,
+    pub(crate) outline: OnceLock<Outline>,
 }
 
 /// What versions can be found by.
@@ -56,7 +59,7 @@ pub struct Version {
 pub(crate) enum Link {
     Id(i32),
     Guid(uuid::Uuid),
-    /// See [`Content::words`].
+    /// See [`words`].
     Words(u64),
     ReferenceTo(String, i32),
 }
@@ -75,7 +78,7 @@ impl Subjects {
 
     /// Ascending, with the soft-deleted ones.
     pub fn versions(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Version> {
-        self.get(subject).visible(true)
+        self.get(subject).all()
     }
 
     /// An unknown subject is empty.
@@ -88,19 +91,41 @@ impl Subjects {
     pub(crate) fn in_scope(&self, name: &Arc<str>) -> impl Iterator<Item = &Version> {
         let from = self.subjects.range(name.clone()..);
         from.take_while(move |(next, _)| &**name == GLOBAL || *next == name)
-            .flat_map(|(_, subject)| subject.visible(true))
+            .flat_map(|(_, subject)| subject.all())
     }
 
-    /// A version, or else the latest one. With `deleted`, soft-deleted versions count too.
-    pub(crate) fn find(&self, name: &str, number: Option<i32>, deleted: bool) -> Result<&Version> {
-        let Some(last) = self.get(name).visible(deleted).next_back() else {
-            refuse!(NO_SUBJECT, "Subject '{name}' not found.");
+    /// The version with this number, or else the latest one.
+    pub(crate) fn find(
+        &self,
+        name: &str,
+        number: Option<i32>,
+        among: Visibility,
+    ) -> Result<&Version> {
+        let subject = self.get(name);
+        let Some(last) = subject.visible(among).next_back() else {
+            return Err(Error::NoSubject(name.into()));
         };
-        let number = number.unwrap_or_else(|| self.get(name).latest().unwrap_or(last).number);
-        match self.get(name).versions.get(&number) {
-            Some(version) if deleted || !version.is_deleted => Ok(version),
-            _ => refuse!(NO_VERSION, "Version {number} of '{name}' not found."),
+        let Some(number) = number else {
+            return Ok(subject.latest().unwrap_or(last));
+        };
+        match subject.versions.get(&number) {
+            Some(version) if among.includes(version) => Ok(version),
+            _ => Err(Error::NoVersion(Place {
+                number,
+                ..last.place()
+            })),
         }
+    }
+
+    /// The last linked version of `subject`, or else the first of any subject.
+    pub(crate) fn linked_in(&self, link: &Link, subject: &str) -> Option<&Version> {
+        let linked = self.index.get(link)?;
+        let (_, first) = linked.first()?;
+        if subject.is_empty() || linked.size() == 1 {
+            return Some(first);
+        }
+        let mut of_subject = linked.range((subject.into(), 0)..=(subject.into(), i32::MAX));
+        Some(of_subject.next_back().map_or(first, |(_, version)| version))
     }
 
     /// Sorted by subject and version, with the soft-deleted ones.
@@ -161,14 +186,39 @@ impl Subjects {
     }
 }
 
+/// Which versions count, by whether they are soft-deleted.
+#[derive(Clone, Copy)]
+pub(crate) enum Visibility {
+    Live,
+    Deleted,
+    All,
+}
+
+impl Visibility {
+    pub(crate) fn includes(self, version: &Version) -> bool {
+        match self {
+            Self::Live => !version.is_deleted,
+            Self::Deleted => version.is_deleted,
+            Self::All => true,
+        }
+    }
+}
+
 impl Subject {
-    pub(crate) fn visible(&self, deleted: bool) -> impl DoubleEndedIterator<Item = &Version> {
-        let all = self.versions.values().map(Arc::as_ref);
-        all.filter(move |version| deleted || !version.is_deleted)
+    pub(crate) fn all(&self) -> impl DoubleEndedIterator<Item = &Version> {
+        self.versions.values().map(Arc::as_ref)
+    }
+
+    pub(crate) fn visible(&self, among: Visibility) -> impl DoubleEndedIterator<Item = &Version> {
+        self.all().filter(move |version| among.includes(version))
+    }
+
+    pub(crate) fn live(&self) -> impl DoubleEndedIterator<Item = &Version> {
+        self.visible(Visibility::Live)
     }
 
     pub(crate) fn latest(&self) -> Option<&Version> {
-        self.visible(false).next_back()
+        self.live().next_back()
     }
 }
 
@@ -179,16 +229,27 @@ impl Version {
             number,
             id,
             guid: content.guid(),
-            words: content.words(),
+            words: words(&content.schema),
             is_deleted: false,
             content,
             unknown: String::new(),
-            reprints: OnceLock::new(),
+            spellings: OnceLock::new(),
+            outline: OnceLock::new(),
         }
     }
 
-    pub(crate) fn label(&self) -> String {
-        format!("version {} of subject '{}'", self.number, self.subject)
+    pub(crate) fn place(&self) -> Place {
+        Place {
+            subject: self.subject.clone(),
+            number: self.number,
+        }
+    }
+
+    pub(crate) fn soft_deleted(&self) -> Self {
+        Self {
+            is_deleted: true,
+            ..self.clone()
+        }
     }
 
     fn links(&self) -> impl Iterator<Item = Link> {

@@ -2,6 +2,7 @@
 
 mod api;
 mod compaction;
+mod efforts;
 mod limits;
 mod topics;
 
@@ -15,13 +16,24 @@ use crate::*;
 struct Registry {
     subjects: Subjects,
     log: Vec<Record>,
+    context: Context,
+}
+
+impl Default for Context {
+    fn default() -> Self {
+        Self {
+            cluster_id: "c".to_owned(),
+            default_level: Level::Backward,
+            cache: Cache::new(64 << 20),
+        }
+    }
 }
 
 /// `line` is a method and a URL.
 fn call(line: &str, body: &Value) -> Result<Call> {
     let (method, url) = line.split_once(' ').unwrap();
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
-    Call::parse(method, path, query, body.to_string().as_bytes())
+    Call::parse(method, path, query, body.to_string().into())
 }
 
 impl Registry {
@@ -39,9 +51,14 @@ impl Registry {
         self.append([pair(key, value)]);
     }
 
+    fn decide(&self, line: &str, body: &Value, max_bytes: usize) -> Result<Decision> {
+        let allowance = Allowance::new(Effort::Full, max_bytes);
+        call(line, body)?.decide(&self.subjects, &self.context, allowance)
+    }
+
     fn send(&mut self, line: &str, body: &Value) -> Result<String> {
         let call = call(line, body)?;
-        let decision = call.decide(&self.subjects, 1 << 30)?;
+        let decision = self.decide(line, body, 1 << 30)?;
         assert!(call.is_change() || decision.records.is_empty());
         let before = self.subjects.bytes();
         self.append(decision.records);
@@ -59,8 +76,10 @@ impl Registry {
 
     /// The answer, or the error's code.
     fn with(&mut self, line: &str, body: &Value) -> Value {
-        self.send(line, body)
-            .map_or_else(|it| it.code.into(), |it| serde_json::from_str(&it).unwrap())
+        self.send(line, body).map_or_else(
+            |it| (it.code() as u16).into(),
+            |it| serde_json::from_str(&it).unwrap(),
+        )
     }
 
     fn ask(&mut self, line: &str) -> Value {

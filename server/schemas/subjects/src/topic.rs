@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
+use serde_json::Value;
+
 use crate::content::Content;
-use crate::error::*;
+use crate::error::{Error, Result};
 use crate::json::{self, field, print};
 use crate::routes::without_context;
 use crate::settings::Setting;
@@ -13,7 +15,7 @@ use crate::state::{GLOBAL, Subjects, Version};
 pub const TOPIC: &str = "_schemas";
 /// Confluent's registry writes tombstones for its `NOOP` key. With the members in the other order,
 /// it still skips our record, but its tombstones do not compact the record away.
-pub(crate) const HIGHEST_ID_KEY: &[u8] = br#"{"magic":0,"keytype":"NOOP"}"#;
+const HIGHEST_ID_KEY: &[u8] = br#"{"magic":0,"keytype":"NOOP"}"#;
 /// The members of a `SCHEMA` record that [`Version`] and [`Content`] have fields for.
 const VERSION_KEYS: [&str; 4] = ["subject", "version", "id", "deleted"];
 const CONTENT_KEYS: [&str; 5] = ["schemaType", "references", "metadata", "ruleSet", "schema"];
@@ -30,14 +32,53 @@ pub(crate) enum Entry {
     Setting(Setting),
 }
 
+impl Entry {
+    /// `None` for a type of key that does not change the subjects.
+    fn of_key(key: &Value) -> Result<Option<Self>> {
+        if field::<u8>(key, "magic")? > Some(1) {
+            return Err(Error::InvalidValue("magic"));
+        }
+        let keytype = key["keytype"]
+            .as_str()
+            .ok_or(Error::InvalidValue("keytype"))?;
+        Ok(Some(match keytype {
+            "SCHEMA" => Self::Version(field(key, "version")?.unwrap_or(0)),
+            "DELETE_SUBJECT" => Self::Delete,
+            "CLEAR_SUBJECT" => Self::Clear,
+            "CONFIG" => Self::Setting(Setting::Config),
+            "MODE" => Self::Setting(Setting::Mode),
+            _ => return Ok(None),
+        }))
+    }
+
+    fn keytype(self) -> &'static str {
+        match self {
+            Self::Version(_) => "SCHEMA",
+            Self::Delete => "DELETE_SUBJECT",
+            Self::Clear => "CLEAR_SUBJECT",
+            Self::Setting(Setting::Config) => "CONFIG",
+            Self::Setting(Setting::Mode) => "MODE",
+        }
+    }
+}
+
 /// `members` are those of the value that its key does not have.
-pub(crate) fn record(keytype: &str, name: &str, version: Option<i32>, members: &str) -> Record {
-    let subject = (name != GLOBAL).then(|| format!(r#""subject":{},"#, print(name)));
-    let number = version.map(|number| format!(r#""version":{number},"#));
-    let place: String = subject.into_iter().chain(number).collect();
-    let magic = if version.is_some() { 1 } else { 0 };
-    let key = format!(r#""keytype":"{keytype}",{place}"magic":{magic}"#);
+pub(crate) fn record(subject: &str, entry: Entry, members: &str) -> Record {
+    let subject = match subject {
+        GLOBAL => String::new(),
+        name => format!(r#""subject":{},"#, print(name)),
+    };
+    let (place, magic) = match entry {
+        Entry::Version(number) => (format!(r#"{subject}"version":{number},"#), 1),
+        _ => (subject, 0),
+    };
+    let key = format!(r#""keytype":"{}",{place}"magic":{magic}"#, entry.keytype());
     (object(&key), Some(object(&(place + members))))
+}
+
+pub(crate) fn highest_id_record(id: i32) -> Record {
+    let value = object(&format!(r#""highestId":{id}"#));
+    (HIGHEST_ID_KEY.into(), Some(value))
 }
 
 /// Escapes surrogate pairs as Confluent's registry does, because compaction compares keys' bytes.
@@ -53,21 +94,26 @@ fn object(members: &str) -> Vec<u8> {
 }
 
 impl Version {
-    pub(crate) fn record(&self, deleted: bool) -> Record {
+    pub(crate) fn record(&self) -> Record {
+        let deleted = self.is_deleted;
         let content = self.content.members();
         let Self { id, unknown, .. } = self;
         let members = format!(r#""id":{id},{content},{unknown}"deleted":{deleted}"#);
-        record("SCHEMA", &self.subject, Some(self.number), &members)
+        record(&self.subject, Entry::Version(self.number), &members)
     }
 
-    fn read(subject: &Arc<str>, number: i32, value: &serde_json::Value) -> Result<Self> {
-        let (Some(id), Some(_), 1..) = (field(value, "id")?, value.get("schema"), number) else {
-            refuse!(BAD_REQUEST, "the id, schema or version is missing");
-        };
+    fn read(subject: &Arc<str>, number: i32, value: &Value) -> Result<Self> {
+        let id = field(value, "id")?.ok_or(Error::InvalidValue("id"))?;
+        if value.get("schema").is_none() {
+            return Err(Error::InvalidValue("schema"));
+        }
+        if number < 1 {
+            return Err(Error::InvalidValue("version"));
+        }
         let mut version = Self::new(subject, number, id, Content::read(value)?.into());
         version.is_deleted = value["deleted"] == true;
         let is_unknown = |key: &str| !VERSION_KEYS.contains(&key) && !CONTENT_KEYS.contains(&key);
-        version.unknown = json::members(value, &is_unknown);
+        version.unknown = json::members(value, is_unknown);
         Ok(version)
     }
 }
@@ -89,41 +135,53 @@ enum Effect {
     Setting(Setting, Vec<u8>),
 }
 
+impl Effect {
+    fn read(subject: &Arc<str>, entry: Entry, value: &[u8]) -> Result<Self> {
+        if value.is_empty() {
+            return Ok(Self::Tombstone(entry));
+        }
+        let fields = json::parse(value)?;
+        Ok(match entry {
+            Entry::Version(number) => Self::Version(Version::read(subject, number, &fields)?),
+            Entry::Delete => Self::DeleteUpTo(field(&fields, "version")?.unwrap_or(i32::MAX)),
+            Entry::Clear => Self::Clear,
+            Entry::Setting(setting) => Self::Setting(setting, value.to_vec()),
+        })
+    }
+}
+
 impl Change {
     /// An empty `value` is a tombstone. An error says why the record has to be skipped.
     pub fn read(key: &[u8], value: &[u8]) -> Result<Self> {
-        let fields = &json::parse(key)?;
-        let entry = match (fields["keytype"].as_str(), field(fields, "magic")?) {
-            (None, _) | (_, Some(2_u8..)) => refuse!(BAD_REQUEST, "the key has an unknown format"),
-            (Some("SCHEMA"), _) => Some(Entry::Version(field(fields, "version")?.unwrap_or(0))),
-            (Some("DELETE_SUBJECT"), _) => Some(Entry::Delete),
-            (Some("CLEAR_SUBJECT"), _) => Some(Entry::Clear),
-            (Some("CONFIG"), _) => Some(Entry::Setting(Setting::Config)),
-            (Some("MODE"), _) => Some(Entry::Setting(Setting::Mode)),
-            _ => None,
-        };
+        let fields = json::parse(key)?;
+        let entry = Entry::of_key(&fields)?;
         let name = entry.and(fields["subject"].as_str()).unwrap_or(GLOBAL);
-        let (key, name) = (key.to_vec(), without_context(name)?.into());
-        let is_read = !value.is_empty() && (entry.is_some() || key == HIGHEST_ID_KEY);
-        let effect = match (entry, &is_read.then(|| json::parse(value)).transpose()?) {
-            (_, None) => entry.map_or(Effect::Skip, Effect::Tombstone),
-            (None, Some(it)) => Effect::HighestId(field(it, "highestId")?.unwrap_or(0)),
-            (Some(Entry::Version(n)), Some(it)) => Effect::Version(Version::read(&name, n, it)?),
-            (Some(Entry::Delete), Some(it)) => {
-                Effect::DeleteUpTo(field(it, "version")?.unwrap_or(i32::MAX))
+        let name = without_context(name)?.into();
+        let effect = match entry {
+            Some(entry) => Effect::read(&name, entry, value)?,
+            None if key == HIGHEST_ID_KEY && !value.is_empty() => {
+                Effect::HighestId(field(&json::parse(value)?, "highestId")?.unwrap_or(0))
             }
-            (Some(Entry::Clear), _) => Effect::Clear,
-            (Some(Entry::Setting(it)), _) => Effect::Setting(it, value.to_vec()),
+            None => Effect::Skip,
         };
-        Ok(Self { key, name, effect })
+        Ok(Self {
+            key: key.to_vec(),
+            name,
+            effect,
+        })
+    }
+
+    /// Whether it stores a version or a setting.
+    pub fn is_addition(&self) -> bool {
+        matches!(self.effect, Effect::Version(_) | Effect::Setting(..))
     }
 }
 
 impl Subjects {
     /// Applies the next record of the topic. An error says why the record was skipped.
-    pub fn replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), String> {
-        let change = Change::read(key, value.unwrap_or_default());
-        change.map(|it| self.apply(it)).map_err(|it| it.message)
+    pub fn replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
+        self.apply(Change::read(key, value.unwrap_or_default())?);
+        Ok(())
     }
 
     pub fn apply(&mut self, Change { key, name, effect }: Change) {
@@ -141,10 +199,8 @@ impl Subjects {
             Effect::Tombstone(entry) => entry,
             Effect::DeleteUpTo(last) => {
                 let subject = self.get(&name).clone();
-                let covered = subject.visible(false).take_while(|it| it.number <= last);
-                for mut version in covered.cloned() {
-                    version.is_deleted = true;
-                    self.put(&name, version.number, Some(version));
+                for version in subject.live().take_while(|it| it.number <= last) {
+                    self.put(&name, version.number, Some(version.soft_deleted()));
                 }
                 Entry::Delete
             }

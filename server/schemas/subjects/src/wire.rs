@@ -1,11 +1,15 @@
 //! Keys and values as Confluent's serializers frame them: byte 0 and a schema's id before the
 //! payload, or byte 1 and its guid in a header.
 
-use highwater_schema_formats::Schema;
+use std::collections::HashMap;
+use std::sync::Arc;
 
-use crate::error::Result;
-use crate::parser::Parser;
-use crate::state::{Link, Subjects, Version};
+use crate::budget::{Allowance, Budget, Effort};
+use crate::cache::Cache;
+use crate::error::{Error, Result};
+use crate::parser::{Parsed, Parser};
+use crate::sent::LATEST;
+use crate::state::{Link, Subjects, Version, Visibility};
 
 pub const KEY_HEADER: &str = "__key_schema_id";
 pub const VALUE_HEADER: &str = "__value_schema_id";
@@ -19,7 +23,7 @@ const MIN_ENTRY_BYTES: usize = 16 << 10;
 #[derive(Default)]
 pub struct Decoder {
     subjects: Subjects,
-    cache: std::collections::HashMap<(i32, uuid::Uuid), Result<(Schema, usize)>>,
+    cache: HashMap<(i32, uuid::Uuid), Result<Arc<Parsed>>>,
     cached_bytes: usize,
     /// Replaces the default limit on the memory of parsed schemas.
     pub max_memory: Option<usize>,
@@ -35,7 +39,7 @@ pub struct Decoded {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Undecoded {
-    pub reason: String,
+    pub reason: Error,
     /// Newer [`Subjects`] may have the schema.
     pub is_unknown_schema: bool,
 }
@@ -63,8 +67,8 @@ impl Decoder {
         let version = self.subjects.linked(link.clone()).next().cloned();
         let decoded = match (&version, link) {
             (Some(version), _) => self.decode_by(version, &parts.concat(), max_bytes),
-            (_, Link::Id(id)) => Err(format!("there is no schema with id {id}")),
-            _ => Err("there is no schema with the guid in the header".to_owned()),
+            (_, Link::Id(id)) => Err(Error::UnknownId(id)),
+            _ => Err(Error::UnknownGuid),
         };
         Some(decoded.map_err(|reason| Undecoded {
             reason,
@@ -72,7 +76,7 @@ impl Decoder {
         }))
     }
 
-    fn decode_by(&mut self, version: &Version, data: &[u8], max: usize) -> Result<Decoded, String> {
+    fn decode_by(&mut self, version: &Version, data: &[u8], max: usize) -> Result<Decoded> {
         let key @ (id, _) = (version.id, version.guid);
         if !self.cache.contains_key(&key) {
             let limit = self.max_memory.unwrap_or(MAX_SCHEMA_BYTES);
@@ -82,12 +86,15 @@ impl Decoder {
                 (self.cache, self.cached_bytes) = Default::default();
                 parsed = parse(&self.subjects, version, limit);
             }
-            self.cached_bytes += parsed.as_ref().map_or(0, |it| it.1).max(MIN_ENTRY_BYTES);
+            self.cached_bytes += parsed
+                .as_ref()
+                .map_or(0, |it| it.bytes)
+                .max(MIN_ENTRY_BYTES);
             self.cache.insert(key, parsed);
         }
-        let (schema, _) = self.cache[&key].as_ref().map_err(|it| it.message.clone())?;
-        let json = schema.decode(data, max);
-        let json = json.map_err(|cause| format!("schema {id}: {cause}"))?;
+        let parsed = self.cache[&key].as_ref().map_err(Error::clone)?;
+        let json = parsed.schema.decode(data, max);
+        let json = json.map_err(|cause| Error::Undecodable { id, cause })?;
         Ok(Decoded { json, id })
     }
 }
@@ -107,13 +114,18 @@ fn frame<'a>(data: &'a [u8], header: Option<&'a [u8]>) -> Option<(Link, [&'a [u8
     Some((Link::Id(i32::from_be_bytes(*id)), [rest, payload]))
 }
 
-fn parse(subjects: &Subjects, version: &Version, free: usize) -> Result<(Schema, usize)> {
-    Parser::new(subjects, &version.subject, free).stored(version)
+fn parse(subjects: &Subjects, version: &Version, free_bytes: usize) -> Result<Arc<Parsed>> {
+    let mut parser = Parser {
+        subjects,
+        cache: &Cache::new(0),
+        budget: Budget::new(Allowance::new(Effort::Full, free_bytes), 0),
+    };
+    parser.stored(version)
 }
 
 /// Converts JSON to keys or values of one schema.
 pub struct Encoder {
-    schema: Schema,
+    parsed: Arc<Parsed>,
     id: i32,
     message: Option<String>,
 }
@@ -125,21 +137,19 @@ impl Encoder {
         subject: &str,
         version: Option<i32>,
         message: Option<&str>,
-    ) -> Result<Self, String> {
-        let found = subjects.find(subject, version.filter(|it| *it != -1), false);
-        let version = found.map_err(|error| error.message)?;
-        let parsed = parse(subjects, version, MAX_SCHEMA_BYTES);
+    ) -> Result<Self> {
+        let number = version.filter(|it| *it != LATEST);
+        let version = subjects.find(subject, number, Visibility::Live)?;
         Ok(Self {
-            schema: parsed.map_err(|error| error.message)?.0,
+            parsed: parse(subjects, version, MAX_SCHEMA_BYTES)?,
             id: version.id,
             message: message.map(str::to_owned),
         })
     }
 
     /// Byte 0, the id and the payload, or why `json` does not fit the schema.
-    pub fn encode(&self, json: &str) -> Result<Vec<u8>, String> {
-        let payload = self.schema.encode(json, self.message.as_deref());
-        let payload = payload.map_err(|error| error.to_string())?;
+    pub fn encode(&self, json: &str) -> highwater_schema_formats::Result<Vec<u8>> {
+        let payload = self.parsed.schema.encode(json, self.message.as_deref())?;
         Ok([&[0][..], &self.id.to_be_bytes(), &payload].concat())
     }
 }

@@ -197,6 +197,7 @@ pub(super) fn components(
             refusals: refusals.clone(),
             stop: stop.clone(),
         }),
+        schema_registry: Default::default(),
         memory: MemoryPart {
             coordinators,
             decoders: budget(Budget::DECOMPRESSION),

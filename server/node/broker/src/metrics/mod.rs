@@ -17,6 +17,7 @@ mod partitions;
 mod process;
 mod quorum;
 mod recent;
+mod schema_registry;
 mod security;
 mod share;
 mod threads;
@@ -34,6 +35,8 @@ use tokio::runtime::Handle;
 
 #[doc(hidden)]
 pub use self::process::LINES_LEFT_OUT;
+#[doc(hidden)]
+pub use self::schema_registry::SchemaRegistryMetrics;
 
 use self::families::Families;
 use self::lag::Lags;
@@ -144,6 +147,7 @@ impl Collector for Scrape {
             }
         }
         memory::encode(families, broker)?;
+        schema_registry::encode(families, broker)?;
         security::encode(families, broker)?;
         authorizer::encode(families, broker)?;
         cluster::encode(families, broker)?;

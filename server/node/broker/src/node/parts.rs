@@ -32,6 +32,7 @@ pub(crate) struct Parts {
     pub(crate) cluster: Arc<ClusterPart>,
     pub(crate) controller: Arc<ControllerPart>,
     pub(crate) memory: MemoryPart,
+    pub(crate) schema_registry: std::sync::OnceLock<crate::metrics::SchemaRegistryMetrics>,
 }
 
 /// For the APIs that manage consumer groups and their offsets.

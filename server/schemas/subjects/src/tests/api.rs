@@ -10,6 +10,9 @@ fn reads_and_deletes_follow_a_subjects_life() {
     }
     it.set_level("a", "FULL");
     let script = r#"GET / -> {}
+        GET /v1/metadata/id -> {"id":"","scope":{"clusters":{"kafka-cluster":"c","schema-registry-cluster":"schema-registry"},"path":[]}}
+        GET /contexts?offset=1 -> []
+        GET /contexts?contextPrefix=.x -> []
         GET /contexts/ -> ["."]
         GET /associations/resources/-/t -> []
         GET /subjects?subjectPrefix=:*:&limit=-1&offset= -> ["a","b/+"]
@@ -30,6 +33,7 @@ fn reads_and_deletes_follow_a_subjects_life() {
         DELETE /subjects/a/versions/2 -> 40406
         GET /subjects/a/versions/2 -> 40402
         GET /subjects/a/versions?deletedOnly=true -> [2]
+        GET /subjects/a/versions?deletedAsNegative=true -> [1,-2]
         DELETE /subjects/a -> [1]
         DELETE /subjects/a -> 40404
         GET /subjects/a/versions -> 40401
@@ -63,9 +67,8 @@ fn what_is_left_out_is_refused_by_name() {
         ("PUT /config/a", "alias", 422, "alias"),
         ("PUT /config", "defaultRuleSet", 422, "defaultRuleSet"),
         ("GET /schemas?ruleType=x", "", 422, "ruleType"),
-        ("GET /schemas/ids/1?fetchMaxId=true", "", 422, "fetchMaxId"),
-        ("GET /schemas/guids/x/ids", "", 404, "guids/x/ids"),
-        ("GET /subjects/a/metadata", "", 404, "metadata"),
+        ("GET /schemas?lifecycle=WEAK", "", 422, "lifecycle"),
+        ("GET /schemas/ids/1?subject=:.x:a", "", 422, "contexts"),
         ("GET /exporters", "", 404, "exporters"),
         ("POST /associations", "", 404, "associations"),
     ] {
@@ -73,7 +76,7 @@ fn what_is_left_out_is_refused_by_name() {
             .send(line, &and(plain(1), key, rules.clone()))
             .unwrap_err();
         assert!(
-            error.status() == status && error.body().contains(name),
+            error.code().status() == status && error.to_string().contains(name),
             "{error:?}"
         );
     }
@@ -97,10 +100,19 @@ fn metadata_is_part_of_the_identity_and_is_inherited() {
     let guid =
         uuid::Uuid::from_bytes(<md5::Md5 as md5::Digest>::digest("\"int\"\u{1}pxyk2s").into());
     assert_eq!(it.ask(&format!("GET /schemas/guids/{guid}"))["version"], 2);
+    assert_eq!(
+        it.ask(&format!("GET /schemas/guids/{guid}/ids"))[0]["id"],
+        2
+    );
     let long = avro(json!("long"));
     assert_eq!(it.add("a", &long), Ok((3, 3)));
     assert_eq!(it.post("a", &long), Ok((3, 3)));
     assert_eq!(it.add("a", &and(long, "metadata", json!({}))), Ok((4, 4)));
+    assert_eq!(
+        it.ask("GET /subjects/a/metadata?key=k&value=2")["version"],
+        3
+    );
+    assert_eq!(it.ask("GET /subjects/a/metadata?key=k&value=3"), 40403);
 }
 
 #[test]
@@ -144,8 +156,11 @@ fn a_subjects_config_replaces_the_global_one_as_a_whole() {
         it.ask("GET /config/a"),
         json!({"compatibilityLevel": "FULL"})
     );
-    assert_eq!(it.subjects.compatibility("b"), "BACKWARD");
-    assert_eq!(it.subjects.compatibility("c"), "NONE");
+    assert_eq!(
+        it.subjects.compatibility("b", Level::Forward),
+        Level::Forward
+    );
+    assert_eq!(it.subjects.compatibility("c", Level::Forward), Level::None);
 }
 
 #[test]
@@ -278,9 +293,12 @@ fn only_what_cannot_change_is_answered_from_memory() {
     ] {
         let line = format!("GET /schemas/ids/{end}");
         let (call, answer) = (call(&line, &json!({})).unwrap(), it.send(&line, &json!({})));
-        assert_eq!(call.is_known_id(&it.subjects), is_known);
         assert_eq!(
-            call.answer_from_memory(&it.subjects),
+            call.freshness(&it.subjects) == Freshness::Timeless,
+            is_known
+        );
+        assert_eq!(
+            call.answer_at_once(&it.subjects, &it.context),
             answer.ok().filter(|_| is_cheap)
         );
     }
@@ -352,4 +370,74 @@ fn a_references_version_may_be_quoted_but_not_missing() {
             wanted
         );
     }
+}
+
+#[test]
+fn the_default_level_applies_until_one_is_set_and_after_null_clears_that() {
+    let mut it = Registry::default();
+    it.context.default_level = Level::Full;
+    it.add("a", &avro(json!("int"))).unwrap();
+    let check = "POST /compatibility/subjects/a/versions";
+    for (config, passes) in [
+        (json!({}), false),
+        (json!({"compatibility": "backward"}), true),
+        (json!({"normalize": null}), true),
+        (json!({"compatibility": null}), false),
+    ] {
+        it.send("PUT /config/a", &config).unwrap();
+        assert_eq!(
+            it.with(check, &avro(json!("long")))["is_compatible"],
+            passes,
+            "{config}"
+        );
+    }
+    assert_eq!(it.ask("GET /config")["compatibilityLevel"], "FULL");
+}
+
+#[test]
+fn the_lenient_policy_lets_an_open_object_gain_a_property() {
+    let mut it = Registry::default();
+    let object = |properties| {
+        let schema = json!({"type": "object", "properties": properties});
+        and(avro(schema), "schemaType", "JSON")
+    };
+    it.add("a", &object(json!({}))).unwrap();
+    for (policy, outcome) in [("STRICT", Err(40901)), ("lenient", Ok((2, 2)))] {
+        let config = json!({"compatibilityPolicy": policy});
+        assert_eq!(it.with("PUT /config", &config), config);
+        assert_eq!(
+            it.add("a", &object(json!({"x": {"type": "string"}}))),
+            outcome
+        );
+    }
+    assert_eq!(
+        it.with("PUT /config", &json!({"compatibilityPolicy": "x"})),
+        42203
+    );
+}
+
+#[test]
+fn modes_are_removed_by_null_and_recursively() {
+    let mut it = Registry::default();
+    it.set_mode("a", "READONLY");
+    it.set_mode("b", "READONLY");
+    it.send("PUT /mode/a", &json!({"mode": null})).unwrap();
+    it.ask("DELETE /mode");
+    assert_eq!(
+        ["a", "b"].map(|name| it.subjects.mode(name)),
+        [Mode::ReadWrite, Mode::ReadOnly]
+    );
+    it.ask("DELETE /mode?recursive=true");
+    assert_eq!(it.ask("GET /mode/b"), 40409);
+}
+
+#[test]
+fn a_read_by_id_names_the_wanted_subject_and_the_highest_id() {
+    let mut it = Registry::default();
+    for (subject, doc) in [("a", 1), ("b", 2), ("b", 1)] {
+        it.add(subject, &plain(doc)).unwrap();
+    }
+    let answer = it.ask("GET /schemas/ids/1?subject=b&fetchMaxId=true");
+    assert!(answer["subject"] == "b" && answer["version"] == 2 && answer["maxId"] == 2);
+    assert_eq!(it.ask("GET /schemas/ids/1?subject=c")["subject"], "a");
 }

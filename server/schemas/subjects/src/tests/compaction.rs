@@ -38,7 +38,7 @@ fn step(it: &mut Registry, (kind, subject, number, other): (u8, usize, i32, i32)
     if kind == 0 {
         body = referring(body, &[(NAMES[1 - subject], -1)]);
     }
-    let is_import = it.subjects.mode(name) == "IMPORT";
+    let is_import = it.subjects.mode(name) == Mode::Import;
     if is_import {
         body = imported(body, number, other + number);
     }

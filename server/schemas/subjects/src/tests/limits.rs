@@ -10,19 +10,18 @@ fn a_thousand_versions_are_checked_looked_up_and_deleted() {
     it.set_level("a", "FULL_TRANSITIVE");
     assert_eq!(it.add("a", &plain(0)), Ok((1001, 1001)));
     // This is too little memory to parse a large version, so the miss cannot have parsed one.
-    let decide = |line| call(line, &plain(-1))?.decide(&it.subjects, 10_000);
-    assert_eq!(decide("POST /subjects/a").err().unwrap().code, 40403);
+    let decide = |line| it.decide(line, &plain(-1), 10_000);
+    assert_eq!(
+        decide("POST /subjects/a").err().unwrap().code(),
+        Code::NoSchema
+    );
     assert!(decide("GET /schemas?limit=10").is_ok());
     for line in ["GET /schemas", "POST /subjects/a/versions"] {
         let error = decide(line).err().unwrap();
-        assert!(error.code == 50001 && error.message.contains("memory"));
+        assert!(error.code() == Code::StoreFailed && error.to_string().contains("memory"));
     }
     for line in ["DELETE /subjects/a", "DELETE /subjects/a?permanent=true"] {
-        let records = call(line, &json!({}))
-            .unwrap()
-            .decide(&it.subjects, 0)
-            .unwrap()
-            .records;
+        let records = it.decide(line, &json!({}), 0).unwrap().records;
         let sizes = records
             .iter()
             .map(|it| it.0.len() + it.1.as_ref().map_or(0, Vec::len));
@@ -41,9 +40,10 @@ fn a_schema_must_fit_a_record_and_is_kept_once() {
     }
     assert!((1_000_000..1_010_000).contains(&it.subjects.bytes()));
     assert_eq!(it.add("a", &and(plain(1), "x", vec![0; 30_000])), Err(400));
-    let deep = Call::parse("PUT", "/config", "", &[b'['; 10_000]);
-    let decided = deep.and_then(|call| call.decide(&it.subjects, 0));
-    assert_eq!(decided.err().unwrap().code, 400);
+    let deep = Call::parse("PUT", "/config", "", vec![b'['; 10_000]);
+    let allowance = Allowance::new(Effort::Full, 1 << 30);
+    let decided = deep.and_then(|call| call.decide(&it.subjects, &it.context, allowance));
+    assert_eq!(decided.err().unwrap().code(), Code::BadRequest);
 }
 
 #[test]
@@ -88,9 +88,8 @@ fn a_text_of_tiny_values_needs_more_memory_than_an_ordinary_one() {
         ),
     ] {
         let free = 60 * schema.to_string().len();
-        let call = call("POST /subjects/a/versions", &avro(schema)).unwrap();
-        let error = call.decide(&Subjects::default(), free).err();
-        assert_eq!(error.map(|it| it.code), code);
+        let decided = Registry::default().decide("POST /subjects/a/versions", &avro(schema), free);
+        assert_eq!(decided.err().map(|it| it.code() as u16), code);
     }
 }
 
@@ -122,7 +121,7 @@ fn a_decoder_keeps_to_its_memory_and_makes_room() {
         for id in [1, 2, 1] {
             match decoder.decode(&[0, 0, 0, 0, id, 2], None, 9).unwrap() {
                 Ok(decoded) => assert!(fits && decoded.json == "1"),
-                Err(error) => assert!(!fits && error.reason.contains("memory")),
+                Err(error) => assert!(!fits && error.reason.to_string().contains("memory")),
             }
         }
     }
@@ -133,8 +132,12 @@ fn constants_cost_extra_work_only_if_they_are_read_repeatedly() {
     let parse = |schema: Value| {
         let body = json!({"schemaType": "JSON", "schema": schema.to_string()});
         let subjects = Subjects::default();
-        let mut parser = parser::Parser::new(&subjects, "a", 1 << 30);
-        parser.work = highwater_schema_formats::Work::new(5000);
+        let mut parser = parser::Parser {
+            subjects: &subjects,
+            cache: &Cache::new(0),
+            budget: budget::Budget::new(Allowance::new(Effort::Full, 1 << 30), 0),
+        };
+        parser.budget.work = highwater_schema_formats::Work::new(5000);
         let origin = highwater_schema_formats::Origin::Stored;
         parser.parse(&Content::read(&body).unwrap(), origin).is_ok()
     };

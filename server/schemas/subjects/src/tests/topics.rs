@@ -46,7 +46,7 @@ fn the_same_calls_write_confluents_bytes() {
             }
         };
         body["compatibility"] = body["compatibilityLevel"].take();
-        if it.subjects.mode(&name) != "IMPORT" {
+        if it.subjects.mode(&name) != Mode::Import {
             body = imported(body, 0, -1);
         }
         it.send(&line, &body).unwrap();

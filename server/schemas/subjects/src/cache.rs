@@ -1,0 +1,192 @@
+//! Keeps the results of parsing, printing and comparing schemas.
+//!
+//! A key is a digest of everything that the result depends on, including the texts of all references. So no change of
+//! the state can make an entry wrong, and entries leave only to make room.
+
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher as _, Hash, RandomState};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::budget::Effort;
+use crate::error::{Error, Result};
+use crate::parser::{Parsed, Parser};
+use crate::sent::Printed;
+
+/// The memory of an entry besides its texts.
+const ENTRY_BYTES: usize = 400;
+/// Room for the largest stored text in any format.
+const MIN_TEXT_BYTES: usize = 2 << 20;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Key([u64; 2]);
+
+pub struct Cache {
+    hasher: RandomState,
+    pub(crate) parsed: Lru<Arc<Parsed>>,
+    pub(crate) printed: Memo<Printed>,
+    /// Stored schemas in another `format`.
+    pub(crate) formatted: Memo<String>,
+    /// How a schema conflicts with some versions.
+    pub(crate) verdicts: Memo<Vec<String>>,
+}
+
+impl Cache {
+    /// It takes up to about `max_bytes`, or a few megabytes if that is more.
+    pub fn new(max_bytes: usize) -> Self {
+        let text_bytes = (max_bytes / 5).max(MIN_TEXT_BYTES);
+        Self {
+            hasher: RandomState::new(),
+            parsed: Lru::new(max_bytes / 2),
+            printed: Memo::new(text_bytes, |it| it.text.capacity()),
+            formatted: Memo::new(text_bytes, String::capacity),
+            verdicts: Memo::new(text_bytes / 4, |it| it.iter().map(String::capacity).sum()),
+        }
+    }
+
+    /// Frees the memory of the parsed schemas.
+    pub fn shrink(&self) {
+        self.parsed.entries.lock().shrink_to(0);
+    }
+
+    pub(crate) fn key(&self, inputs: impl Hash) -> Key {
+        Key([0, 1].map(|half| self.hasher.hash_one((half, &inputs))))
+    }
+}
+
+/// The outcomes of one function.
+pub(crate) struct Memo<T> {
+    outcomes: Lru<(Effort, Result<Arc<T>>)>,
+    bytes_of: fn(&T) -> usize,
+}
+
+impl<T> Memo<T> {
+    fn new(capacity: usize, bytes_of: fn(&T) -> usize) -> Self {
+        Self {
+            outcomes: Lru::new(capacity),
+            bytes_of,
+        }
+    }
+
+    /// Failures are kept too, also that an effort was too small, since a crowd of clients repeats those as well.
+    pub(crate) fn get_or_compute<'a>(
+        &self,
+        key: Key,
+        parser: &mut Parser<'a>,
+        compute: impl FnOnce(&mut Parser<'a>) -> Result<T>,
+    ) -> Result<Arc<T>> {
+        let effort = parser.budget.effort();
+        let known = || match self.outcomes.get(key)? {
+            (tried, Err(Error::NeedsMoreEffort)) if tried < effort => None,
+            (_, outcome) => Some(outcome),
+        };
+        if let Some(outcome) = known() {
+            return outcome;
+        }
+        let outcome = compute(parser).map(Arc::new);
+        let bytes = match &outcome {
+            Ok(value) => (self.bytes_of)(value),
+            // More may be free next time.
+            Err(Error::OutOfMemory { .. }) => return outcome,
+            // Another thread has got further meanwhile.
+            Err(Error::NeedsMoreEffort) if known().is_some() => return outcome,
+            Err(error) => error.to_string().len(),
+        };
+        self.outcomes.insert(key, (effort, outcome.clone()), bytes);
+        outcome
+    }
+}
+
+/// A map that drops its least recently used entries to stay within `capacity` bytes.
+pub(crate) struct Lru<T> {
+    capacity: usize,
+    entries: Mutex<Entries<T>>,
+}
+
+struct Entries<T> {
+    last_uses: HashMap<Key, u64>,
+    by_last_use: BTreeMap<u64, Entry<T>>,
+    bytes: usize,
+}
+
+struct Entry<T> {
+    key: Key,
+    value: T,
+    bytes: usize,
+}
+
+impl<T: Clone> Lru<T> {
+    fn new(capacity: usize) -> Self {
+        let entries = Entries {
+            last_uses: HashMap::new(),
+            by_last_use: BTreeMap::new(),
+            bytes: 0,
+        };
+        Self {
+            capacity,
+            entries: entries.into(),
+        }
+    }
+
+    pub(crate) fn get(&self, key: Key) -> Option<T> {
+        let mut entries = self.entries.lock();
+        let entry = entries.remove(key)?;
+        let value = entry.value.clone();
+        entries.push(entry);
+        Some(value)
+    }
+
+    pub(crate) fn insert(&self, key: Key, value: T, bytes: usize) {
+        let bytes = bytes + ENTRY_BYTES;
+        if let Some(rest) = self.capacity.checked_sub(bytes) {
+            let mut entries = self.entries.lock();
+            entries.remove(key);
+            entries.shrink_to(rest);
+            entries.push(Entry { key, value, bytes });
+        }
+    }
+}
+
+impl<T> Entries<T> {
+    fn push(&mut self, entry: Entry<T>) {
+        let now = self.by_last_use.keys().next_back().map_or(0, |it| it + 1);
+        self.bytes += entry.bytes;
+        self.last_uses.insert(entry.key, now);
+        self.by_last_use.insert(now, entry);
+    }
+
+    fn remove(&mut self, key: Key) -> Option<Entry<T>> {
+        let entry = self.by_last_use.remove(&self.last_uses.remove(&key)?)?;
+        self.bytes -= entry.bytes;
+        Some(entry)
+    }
+
+    fn shrink_to(&mut self, bytes: usize) {
+        while self.bytes > bytes
+            && let Some(oldest) = self.by_last_use.values().next()
+        {
+            self.remove(oldest.key);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_least_recently_used_entry_makes_room_but_not_for_one_that_cannot_fit() {
+        let lru = Lru::new(2 * ENTRY_BYTES);
+        let keys = [0, 1, 2, 3].map(|it| Key([it; 2]));
+        lru.insert(keys[0], 'a', 0);
+        lru.insert(keys[1], 'b', 0);
+        lru.get(keys[0]);
+        lru.insert(keys[2], 'c', 0);
+        lru.insert(keys[3], 'd', 2 * ENTRY_BYTES);
+        assert_eq!(
+            keys.map(|it| lru.get(it)),
+            [Some('a'), None, Some('c'), None]
+        );
+    }
+}

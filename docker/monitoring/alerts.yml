@@ -84,6 +84,16 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory budget {{ $labels.budget }}."
           runbook: docs/troubleshooting.md#memory-is-almost-full
 
+      - alert: SchemaRegistryFailing
+        expr: >
+          highwater_schema_registry_available == 0
+          or sum without (status) (rate(highwater_schema_registry_responses_total{status="5xx"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The schema registry of {{ $labels.instance }} cannot read its topic, or keeps failing requests."
+          runbook: docs/troubleshooting.md#the-schema-registry-fails
+
       # Not the errors by which a client is sent to another leader.
       - alert: WritesRefused
         expr: >

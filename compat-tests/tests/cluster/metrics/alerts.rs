@@ -110,6 +110,7 @@ fn the_dashboard_has_data_and_each_alert_fires() {
     let options = ClusterOptions::new()
         .set_on(3, "log.dirs", log_dirs.join(","))
         .set_on(1, "producer.state.max.bytes", 8000)
+        .set_on(1, "schema.registry.listeners", "127.0.0.1:0")
         .set_on(2, "metrics.confluent.names.enable", true);
     let (options, ports) = with_http(options, &[1, 2, 3]);
     let on = |id: i32| format!(r#"instance="127.0.0.1:{}""#, ports[&id]);
@@ -144,6 +145,10 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         }
         let budget = format!(r#"{}, budget="producer.state.max.bytes""#, on(1));
         unseen.fires("MemoryAlmostFull", &budget);
+
+        // The registry refuses a topic that is not compacted.
+        cluster.create_topic("_schemas", &[&[1]], &[("min.insync.replicas", "1")]);
+        unseen.fires("SchemaRegistryFailing", &on(1));
 
         let nowhere = "errors.deadletterqueue.topic.name=dlq.missing";
         let mut consumer = Consumer::start(cluster, "shared", "orders", nowhere);

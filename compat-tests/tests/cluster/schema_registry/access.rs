@@ -35,6 +35,31 @@ fn the_registry_has_the_tls_and_the_login_of_the_http_port() {
     );
 }
 
+#[test]
+fn the_applications_password_opens_only_the_registry() {
+    let http = Registry(free_address());
+    let options = one_broker()
+        .set("http.listeners", http.0)
+        .set("http.password", "operator")
+        .set("schema.registry.password", "application");
+    for_highwater_cluster(&options, |cluster| {
+        let ports = [Registry::of(cluster, 1), http];
+        for (login, statuses) in [
+            ("registry:application", [200, 401]),
+            ("admin:application", [401, 401]),
+            ("admin:operator", [200, 200]),
+        ] {
+            let header = format!("Basic {}", BASE64_STANDARD.encode(login));
+            let clients = ports.map(|it| it.connect().with_header("Authorization", &header));
+            assert_eq!(
+                clients.map(|mut it| it.call("GET /", "").unwrap().status),
+                statuses,
+                "{login}"
+            );
+        }
+    });
+}
+
 /// `accepted` and `refused` are values of the header `Authorization`.
 fn assert_login(options: &ClusterOptions, accepted: &str, refused: &[&str]) {
     for_highwater_cluster(options, |cluster| {
@@ -182,6 +207,7 @@ fn a_page_of_another_origin_changes_nothing() {
             ("Origin", &*registry.url()),
             ("Sec-Fetch-Site", "same-origin"),
             ("Host", "localhost"),
+            ("Host", "host.docker.internal:8081"),
             ("Content-Type", MEDIA_TYPE),
         ] {
             assert_eq!(

@@ -36,6 +36,22 @@ fn five_hundred_kept_alive_connections_are_all_served() {
 }
 
 #[test]
+fn more_clients_than_places_take_turns() {
+    raise_open_file_limit().unwrap();
+    for_highwater_cluster(&small_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        registry.register("a");
+        let mut clients = Vec::from_iter((0..1000).map(|_| registry.connect()));
+        for client in clients.iter_mut().rev() {
+            client.begin("GET /subjects", Some(0)).unwrap();
+        }
+        for client in &mut clients {
+            assert_eq!(client.receive().unwrap().json().unwrap(), json!(["a"]));
+        }
+    });
+}
+
+#[test]
 fn stalled_uploads_and_silent_connections_keep_nobody_out() {
     raise_open_file_limit().unwrap();
     for_highwater_cluster(&small_broker(), |cluster| {

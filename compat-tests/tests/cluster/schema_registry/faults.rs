@@ -13,7 +13,7 @@ use super::writers::{Writer, assert_consistent, records, served};
 use crate::support::set_topic_config;
 
 /// For a topic with one replica.
-const ALONE: [(&str, &str); 2] = [COMPACTED, ("min.insync.replicas", "1")];
+pub(super) const ALONE: [(&str, &str); 2] = [COMPACTED, ("min.insync.replicas", "1")];
 
 fn leader_with_full_isr(cluster: &Cluster) -> i32 {
     cluster
@@ -44,7 +44,7 @@ fn no_id_is_given_twice_and_no_schema_is_lost_under_faults() {
         registry.delete_permanently("highest");
         registry.ok("DELETE /subjects/shared-0/versions/1", "");
         let before = served(registry);
-        compact_away(cluster, "highest");
+        compact_away(cluster, &BROKERS, "highest");
         restart_all(cluster);
 
         for (id, registry) in (highest + 1..).zip(Registry::of_each(cluster)) {
@@ -105,7 +105,7 @@ fn write_under_faults(cluster: &mut Cluster) {
 }
 
 /// Waits until no replica has a schema record of `subject`, not even a tombstone.
-fn compact_away(cluster: &Cluster, subject: &str) {
+pub(super) fn compact_away(cluster: &Cluster, replicas: &[i32], subject: &str) {
     for (key, value) in [
         ("segment.ms", "100"),
         ("min.cleanable.dirty.ratio", "0"),
@@ -122,7 +122,7 @@ fn compact_away(cluster: &Cluster, subject: &str) {
             "PUT /config",
             &json!({"compatibility": levels.next()}).to_string(),
         );
-        let mut all = BROKERS.into_iter().flat_map(|id| records(cluster, id));
+        let mut all = replicas.iter().flat_map(|id| records(cluster, *id));
         all.all(|[key, _]| key["keytype"] != "SCHEMA" || key["subject"] != subject)
             .then_some(())
     });

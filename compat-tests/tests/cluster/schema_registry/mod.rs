@@ -6,6 +6,7 @@ mod connections;
 mod faults;
 mod limits;
 mod operations;
+mod outages;
 mod support;
 mod topic;
 mod waiting;

@@ -54,6 +54,28 @@ fn simultaneous_changes_at_a_distance_share_batches_that_fit_the_topic() {
 }
 
 #[test]
+fn simultaneous_slow_changes_of_one_subject_each_get_one_version() {
+    for_highwater_cluster(&small_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        // Too large for the writer to check them again by itself.
+        let send = |n: usize| {
+            send_registration(
+                registry,
+                "a",
+                &labelled(&(n % 4).to_string().repeat(50_000)),
+            )
+        };
+        let mut clients = Vec::from_iter((0..20).map(send));
+        let answers = clients
+            .iter_mut()
+            .map(|it| it.receive().unwrap().json().unwrap());
+        let ids = Vec::from_iter(answers.map(|it| it["id"].as_i64()));
+        assert_eq!(ids, ids[..4].repeat(5));
+        assert_eq!(registry.get("/subjects/a/versions"), json!([1, 2, 3, 4]));
+    });
+}
+
+#[test]
 fn waiting_requests_with_many_json_values_do_not_fill_the_memory() {
     raise_open_file_limit().unwrap();
     // One broker cannot create a topic with three replicas, so changes wait until the test creates it.
@@ -63,15 +85,15 @@ fn waiting_requests_with_many_json_values_do_not_fill_the_memory() {
         // 48 KB as text, and megabytes once it is parsed.
         let body = json!({"schema": r#""int""#, "extra": vec![json!({"a": 0}); 6000]}).to_string();
         let clients = Vec::from_iter((0..300).map(|_| send_registration(registry, "a", &body)));
-        // Requests are decided in order, so this read waits for those before it.
-        registry.wait_for_status(200, "GET /subjects", "");
+        // Similar requests for one subject are decided in order, so this one waits for those before it.
+        registry.wait_for_status(404, "POST /subjects/a", &body);
 
         cluster.create_topic(TOPIC, &[&[1]], &[COMPACTED]);
         for mut client in clients {
             let response = client.receive().unwrap();
             // On a slow machine, a request may run out of time.
             if response.status != 200 {
-                assert_refused(&response, 50002, TOPIC);
+                assert_refused(&response, 50002, "Timed out");
             }
         }
         assert_eq!(registry.ok(&registration("a"), &body)["id"], 1);

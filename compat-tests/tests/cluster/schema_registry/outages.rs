@@ -1,0 +1,79 @@
+//! A registry that cannot read its topic: what it still serves, what it forgets afterwards, and what operators see.
+
+use compat_tests::cluster::{Cluster, for_highwater_cluster};
+use compat_tests::process::eventually;
+use serde_json::json;
+
+use super::faults::{ALONE, compact_away};
+use super::support::{
+    Registry, TOPIC, assert_refused, free_address, labelled, one_broker, registration,
+    three_brokers,
+};
+use crate::support::set_topic_config;
+
+#[test]
+fn without_the_leader_and_the_controller_all_known_schemas_are_served() {
+    for_highwater_cluster(&three_brokers(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1]], &ALONE);
+        let registry = Registry::of(cluster, 2);
+        registry.register("a");
+        let (known, schema) = (registry.get("/subjects/a/versions/1"), &*labelled("a"));
+        cluster.kill(3).unwrap();
+        cluster.pause(1).unwrap();
+        for (route, body) in [
+            ("GET /subjects/a/versions/1?deleted=true", ""),
+            ("GET /subjects/a/versions/latest", ""),
+            ("POST /subjects/a", schema),
+            ("POST /subjects/a/versions", schema),
+        ] {
+            assert_eq!(registry.ok(route, body), known, "{route}");
+        }
+        cluster.resume(1).unwrap();
+    });
+}
+
+#[test]
+fn a_broker_that_was_frozen_until_a_tombstone_had_gone_forgets_the_schema() {
+    let options = three_brokers()
+        .with_controller_apart()
+        .set("log.cleaner.backoff.ms", 100);
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic(TOPIC, &[&[1]], &ALONE);
+        let [leader, frozen, _] = Registry::of_each(cluster);
+        assert_eq!(["gone", "kept"].map(|it| frozen.register(it)), [1, 2]);
+        cluster.pause(2).unwrap();
+        leader.delete_permanently("gone");
+        compact_away(cluster, &[1], "gone");
+        cluster.resume(2).unwrap();
+        frozen.wait_for_status(404, "GET /schemas/ids/1", "");
+        assert_eq!(frozen.get("/subjects?deleted=true"), json!(["kept"]));
+    });
+}
+
+#[test]
+fn the_metrics_and_the_console_show_a_registry_that_fails() {
+    let http = Registry(free_address());
+    for_highwater_cluster(&one_broker().set("http.listeners", http.0), |cluster| {
+        let shows = |series: &str| {
+            eventually(Cluster::PATIENCE, series, || {
+                let page = http.call("GET /metrics", "").body;
+                page.contains(&format!("\nhighwater_schema_registry_{series}\n"))
+                    .then_some(())
+            });
+        };
+        let registry = Registry::of(cluster, 1);
+        cluster.create_topic(TOPIC, &[&[1]], &[]);
+        shows("available 0");
+        assert_refused(
+            &registry.call(&registration("a"), &labelled("a")),
+            50001,
+            "cleanup.policy",
+        );
+        shows(r#"responses_total{status="5xx"} 1"#);
+        let health = http.call("POST /console/health", "{}").body;
+        assert!(health.contains("Set cleanup.policy=compact"), "{health}");
+
+        set_topic_config(cluster, TOPIC, "cleanup.policy", "compact");
+        shows("available 1");
+    });
+}

@@ -108,3 +108,18 @@ fn the_kafkajs_client_writes_and_reads_each_format() {
 fn franz_go_writes_and_reads_each_format() {
     assert_round_trips(|| clients::franz_go_program("registry").unwrap());
 }
+
+#[test]
+fn protobuf_records_keep_their_values_and_serializers_find_inherited_schemas() {
+    for_highwater_cluster(&one_broker(), |cluster| {
+        let topics = ["proto2", "proto3", "editions"];
+        for topic in topics {
+            cluster.create_topic(topic, &[&[1]], &[]);
+        }
+        let highwater = compat_tests::own_tools::command("consume").unwrap();
+        let mut program = python(&fixture("protobuf_records.py"));
+        program.arg(highwater.get_program());
+        program.args([cluster.bootstrap(), Registry::of(cluster, 1).url()]);
+        assert_eq!(Vec::from_iter(output(program, "").lines()), topics);
+    });
+}

@@ -75,6 +75,12 @@ impl<'a> Normalizer<'a> {
                 options.push(Assignment { path, value });
                 continue;
             };
+            if self.dialect == Dialect::Confluent {
+                // It forgets which parts of a path are extensions.
+                for part in &mut path {
+                    *part = Name::Field(part.as_str().to_owned());
+                }
+            }
             let value = value.nested_in(path.split_off(1));
             if is_part_of_message(field, &value) {
                 let (_, parts) = parts_of_messages.entry(name).or_insert((field, Vec::new()));

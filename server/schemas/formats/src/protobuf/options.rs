@@ -221,8 +221,12 @@ impl Parser<'_> {
         if self.skip(&['[']) {
             return Some(Name::Extension(self.until(']')?.replace(' ', "")));
         }
-        let word = self.until(' ').filter(|word| *word != ".")?;
-        Some(Name::Field(word.to_owned()))
+        let mut name = self.until(' ').filter(|word| *word != ".")?.to_owned();
+        // Confluent stores the names of some extensions without their brackets.
+        while self.skip(&['.']) {
+            name.extend([".", self.until(' ')?]);
+        }
+        Some(Name::Field(name))
     }
 
     fn list(&mut self, depth: usize) -> Option<Value> {

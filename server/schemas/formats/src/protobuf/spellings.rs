@@ -2,9 +2,11 @@
 //! differently. A stored text never changes, so a look-up compares two lists: the texts by which a stored schema is
 //! found, and those that may have been stored for the request.
 
+use super::model::{self, File};
 use super::normalize::Dialect;
 use super::print::{self, Style};
-use super::{OWN_FILE, Schema, descriptor, link, model, serialize};
+use super::tokens::{next_token, quote, unquote};
+use super::{OWN_FILE, Schema, descriptor, link, serialize, text};
 use crate::Result;
 
 impl Schema {
@@ -23,9 +25,7 @@ impl Schema {
     pub(crate) fn stored_as(&self, normalize: bool, max_bytes: usize) -> Result<Vec<String>> {
         let own = self.text(normalize, max_bytes)?;
         let mut texts = Texts::new(max_bytes - own.len());
-        // If Confluent's reading of a descriptor is no valid schema, no usable version has that text.
-        let descriptor = self.descriptor.as_deref();
-        let confluents = descriptor.and_then(|data| descriptor::parse_as_confluent(data).ok());
+        let confluents = self.as_confluent_reads_it();
         if normalize {
             for dialect in [Dialect::SortedOnly, Dialect::Confluent] {
                 texts.add(|max_bytes| print::normalized(&self.files, dialect, max_bytes))?;
@@ -48,6 +48,17 @@ impl Schema {
         Ok(texts.other_than(&own))
     }
 
+    /// `None` if Confluent reads the same file. Also if it reads an invalid one, since no usable version has that text.
+    fn as_confluent_reads_it(&self) -> Option<File> {
+        match &self.descriptor {
+            Some(data) => descriptor::parse_as_confluent(data).ok(),
+            None if self.text.contains("\\x") => {
+                text::parse(OWN_FILE, &bytes_as_characters(&self.text)).ok()
+            }
+            None => None,
+        }
+    }
+
     fn is_sorted(&self) -> bool {
         let sorted = print::normalized(&self.files, Dialect::SortedOnly, self.text.len());
         sorted.is_ok_and(|sorted| sorted == self.text)
@@ -66,6 +77,21 @@ impl Schema {
         let file = descriptor::parse(OWN_FILE, &data, &self.files[1..])?;
         print::file(&file, Style::Written, max_bytes)
     }
+}
+
+/// Confluent has no strings of bytes, so it reads `"\x99"` as the character U+0099.
+fn bytes_as_characters(mut text: &str) -> String {
+    let mut changed = String::new();
+    while let Some(token) = next_token(&mut text) {
+        match unquote(token) {
+            Some(bytes) if str::from_utf8(&bytes).is_err() => {
+                let characters: String = bytes.into_iter().map(char::from).collect();
+                changed += &quote(characters.as_bytes());
+            }
+            _ => changed += token,
+        }
+    }
+    changed
 }
 
 /// Distinct texts with a limit on their sum.

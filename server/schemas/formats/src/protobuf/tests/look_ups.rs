@@ -75,6 +75,8 @@ fn what_0_1_17_normalised_is_found_by_each_spelling() {
 #[test]
 fn what_confluent_normalised_is_found() {
     for [sent, stored] in [
+        [r"(limits).among = '\xe4'", "(shop.limits) = {among: 'ä'}"],
+        ["(limits).(a.more) = 1", "(shop.limits) = {a.more: 1}"],
         ["(limits).least = 0.12345", "(shop.limits) = {least: 0.123}"],
         [
             "(limits).each.most = 2, (limits).each.least = 1",

@@ -4,12 +4,14 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
+use crate::state::Visibility;
+use crate::topic::Entry;
 
 const NAMES: [&str; 2] = ["a", "b"];
 
 /// What another registry may have left in the topic.
 fn inherit(it: &mut Registry, name: &str, kind: u8, id: i32) {
-    let delete = topic::record("DELETE_SUBJECT", name, None, r#""version":3"#);
+    let delete = topic::record(name, Entry::Delete, r#""version":3"#);
     let value = and(avro(json!({"type": "int", "n": id})), "id", id);
     let redpanda =
         |keytype, seq| json!({"keytype": keytype, "subject": name, "version": 2, "seq": seq});
@@ -18,7 +20,7 @@ fn inherit(it: &mut Registry, name: &str, kind: u8, id: i32) {
         1 | 2 => {
             it.store(name, 3, id, value);
             it.append([delete]);
-            it.append((kind == 2).then(|| topic::record("CLEAR_SUBJECT", name, None, "")));
+            it.append((kind == 2).then(|| topic::record(name, Entry::Clear, "")));
         }
         3 => it.append([
             pair(redpanda("SCHEMA", 1), value.clone()),
@@ -74,7 +76,7 @@ fn step(it: &mut Registry, (kind, subject, number, other): (u8, usize, i32, i32)
     for old in before.in_scope(&GLOBAL.into()).filter(|it| !it.is_deleted) {
         let new = it
             .subjects
-            .find(&old.subject, Some(old.number), true)
+            .find(&old.subject, Some(old.number), Visibility::All)
             .unwrap();
         assert_eq!((new.id, new.guid), (old.id, old.guid));
     }
@@ -82,8 +84,8 @@ fn step(it: &mut Registry, (kind, subject, number, other): (u8, usize, i32, i32)
         for to in &version.content.references {
             assert!(
                 it.subjects
-                    .find(&to.subject, Some(to.version), version.is_deleted)
-                    .is_ok()
+                    .find(&to.subject, Some(to.version), Visibility::All)
+                    .is_ok_and(|target| version.is_deleted || !target.is_deleted)
             );
         }
     }

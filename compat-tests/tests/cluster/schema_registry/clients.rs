@@ -59,6 +59,21 @@ fn the_checks_pass_through_each_of_three_brokers() {
     });
 }
 
+#[test]
+fn random_avro_and_json_records_keep_their_values_through_consume_and_produce() {
+    for_highwater_cluster(&one_broker(), |cluster| {
+        let topics = ["avro", "bytes", "json"];
+        for topic in topics {
+            cluster.create_topic(topic, &[&[1]], &[]);
+        }
+        let highwater = compat_tests::own_tools::command("consume").unwrap();
+        let mut program = python(&fixture("copied_records.py"));
+        program.arg(highwater.get_program());
+        program.args([cluster.bootstrap(), Registry::of(cluster, 1).url()]);
+        assert_eq!(Vec::from_iter(output(program, "").lines()), topics);
+    });
+}
+
 /// The program writes with one broker's registry and reads with another's.
 /// `highwater consume` then has to print the records as JSON.
 fn assert_round_trips(program: impl Fn() -> Command) {

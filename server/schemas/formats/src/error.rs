@@ -40,8 +40,6 @@ pub(crate) enum Cause {
     JsonSchema(#[from] json_schema::Error),
     #[error(transparent)]
     Protobuf(#[from] protobuf::Error),
-    #[error("{0}")]
-    Untyped(String),
 }
 
 /// A limit that was reached. It says nothing about whether the schema or the record is valid.
@@ -152,17 +150,5 @@ impl<T: AsRef<str>> From<T> for Excerpt {
 impl Display for Excerpt {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
-    }
-}
-
-impl From<String> for Cause {
-    fn from(sentence: String) -> Self {
-        Self::Untyped(sentence)
-    }
-}
-
-impl From<Error> for String {
-    fn from(error: Error) -> Self {
-        error.to_string()
     }
 }

@@ -182,15 +182,10 @@ impl Display for Json {
     }
 }
 
-/// `text` as a JSON string.
-pub(crate) fn quoted(text: &str) -> String {
-    Quoted(text).to_string()
-}
-
 /// A printed float as JSON, which has no numbers for NaN and the infinities.
 pub(crate) fn float(text: &str) -> String {
     match text {
-        "NaN" | "inf" | "-inf" => quoted(&text.replace("inf", "Infinity")),
+        "NaN" | "inf" | "-inf" => Quoted(text.replace("inf", "Infinity")).to_string(),
         _ => text.to_owned(),
     }
 }
@@ -198,11 +193,6 @@ pub(crate) fn float(text: &str) -> String {
 pub(crate) fn check_depth(depth: usize) -> Result<()> {
     let fits = (depth <= MAX_DEPTH).then_some(());
     fits.ok_or_else(|| Limit::Depth(MAX_DEPTH).into())
-}
-
-pub(crate) fn check_length(json: &str, max_bytes: usize) -> Result<(), String> {
-    let fits = (json.len() <= max_bytes).then_some(());
-    fits.ok_or_else(|| format!("the JSON is longer than {max_bytes} bytes"))
 }
 
 #[derive(Debug, Clone, thiserror::Error)]

@@ -189,7 +189,7 @@ impl Schema {
                 reader.incompatibilities(writer, policy, work)
             }
             (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
-                Ok(reader.incompatibilities(writer, work)?)
+                reader.incompatibilities(writer, work)
             }
             _ => Ok(vec!["the schemas differ in their schemaType".to_owned()]),
         }
@@ -204,7 +204,7 @@ impl Schema {
         match &self.0 {
             Parsed::Avro(schema) => schema.decode(data, max_bytes),
             Parsed::Json(_) => json_schema::decode(data, max_bytes),
-            Parsed::Protobuf(schema) => Ok(schema.decode(data, max_bytes)?),
+            Parsed::Protobuf(schema) => schema.decode(data, max_bytes),
         }
     }
 
@@ -214,7 +214,7 @@ impl Schema {
     /// When `json` does not fit the schema, or there is no such message.
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
         match (&self.0, message) {
-            (Parsed::Protobuf(schema), _) => Ok(schema.encode(json, message)?),
+            (Parsed::Protobuf(schema), _) => schema.encode(json, message),
             (_, Some(_)) => Err(Cause::NoMessages.into()),
             (Parsed::Avro(schema), None) => schema.encode(json),
             (Parsed::Json(schema), None) => schema.encode(json),

@@ -9,7 +9,10 @@ fn order_and_digits_are_kept() {
 
 #[test]
 fn only_escapes_are_upper_case() {
-    assert_eq!(quoted("\u{1f}a\\u001f\n"), r#""\u001Fa\\u001f\n""#);
+    assert_eq!(
+        Quoted("\u{1f}a\\u001f\n").to_string(),
+        r#""\u001Fa\\u001f\n""#
+    );
 }
 
 #[test]
@@ -30,7 +33,7 @@ proptest::proptest! {
     })]
     #[test]
     fn strings_are_escaped_as_by_serde_json(text in "[\\x00-\\xff]{0,8}") {
-        assert!(quoted(&text).eq_ignore_ascii_case(&serde_json::to_string(&text).unwrap()));
+        assert!(Quoted(&text).to_string().eq_ignore_ascii_case(&serde_json::to_string(&text).unwrap()));
     }
 
     #[test]

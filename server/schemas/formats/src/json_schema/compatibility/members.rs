@@ -106,18 +106,19 @@ impl<'a> Comparison<'a> {
         keyword: Keyword,
         read: Part<'a>,
     ) -> Outcome<'a> {
-        match (Content::by(writer, keyword), read.kind) {
-            (Some(Content::Closed), _) | (_, Kind::True) => Ok(()),
-            (Some(Content::Open), _)
-                if keyword == Keyword::UnevaluatedProperties && read.target().allows_anything() =>
-            {
-                Ok(())
+        let is_restricted = match (writer.schema(keyword), Content::by(writer, keyword)) {
+            (_, Some(Content::Schema(written))) if read.kind != Kind::False => {
+                return self.visit(written, read);
             }
-            (None | Some(Content::Open), _) | (_, Kind::False) => {
-                self.report(reader, Difference::OtherPropertiesRestricted(keyword))
+            (Some(written), _) if written.kind != Kind::True => {
+                !self.is_compatible(written, read)?
             }
-            (Some(Content::Schema(written)), _) => self.visit(written, read),
+            _ => read.kind != Kind::True,
+        };
+        if is_restricted {
+            self.report(reader, Difference::OtherPropertiesRestricted(keyword))?;
         }
+        Ok(())
     }
 
     pub(super) fn tuples(&mut self, writer: Part<'a>, reader: Part<'a>) -> Outcome<'a> {

@@ -139,6 +139,8 @@ def check_copy(binary: str, bootstrap: str, registry: SchemaRegistryClient, topi
 
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": topic, "enable.auto.commit": False})
     consumer.assign([TopicPartition(topic, 0, RECORDS)])
+    # The client has kept the text from the registration, but the deserializer needs a descriptor.
+    registry.clear_caches()
     read = ProtobufDeserializer(kind, schema_registry_client=registry)
     copies = [read(record.value(), context) for record in consumer.consume(RECORDS, 60)]
     consumer.close()

@@ -106,7 +106,15 @@ impl Registry {
         let subject = call.subject();
         let (call, context) = (Arc::clone(call), Arc::clone(&self.context));
         let memory = Arc::clone(&self.replica.account.memory);
+        let latest = Arc::clone(&self.replica.latest);
         let rule = move |allowance| {
+            // While this call has waited, another one may have registered its schema.
+            let latest = latest.load_full();
+            let snapshot = if latest.is_replayed {
+                &latest
+            } else {
+                &snapshot
+            };
             let decided = call.decide(&snapshot.subjects, &context, allowance);
             if memory::is_short(&memory) {
                 context.cache.shrink();

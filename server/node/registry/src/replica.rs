@@ -47,7 +47,7 @@ impl Snapshot {
 }
 
 pub(crate) struct Replica {
-    pub(crate) latest: ArcSwap<Snapshot>,
+    pub(crate) latest: Arc<ArcSwap<Snapshot>>,
     pub(crate) account: Account,
     pub(crate) health: Health,
     reader: Topic,
@@ -63,7 +63,7 @@ pub(crate) struct Replica {
 impl Replica {
     pub(crate) fn new(broker: &Arc<Broker>, account: &Account) -> Self {
         Self {
-            latest: ArcSwap::default(),
+            latest: Arc::default(),
             account: account.clone(),
             health: Health::new(broker),
             reader: Topic::new(broker),

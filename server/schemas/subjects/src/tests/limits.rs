@@ -10,7 +10,7 @@ fn a_thousand_versions_are_checked_looked_up_and_deleted() {
     it.set_level("a", "FULL_TRANSITIVE");
     assert_eq!(it.add("a", &plain(0)), Ok((1001, 1001)));
     // This is too little memory to parse a large version, so the miss cannot have parsed one.
-    let decide = |line| it.decide(line, &plain(-1), 10_000);
+    let decide = |line| it.decide(line, &plain(1001), 10_000);
     assert_eq!(
         decide("POST /subjects/a").err().unwrap().code(),
         Code::NoSchema

@@ -286,7 +286,7 @@ fn log_registry_exposure(node: &Node) -> anyhow::Result<()> {
     let given = config.static_config().schema_registry()?.listeners;
     loopback::warn_of_http(REGISTRY_LISTENERS, &given, node.registry_addresses());
     for (url, address) in node.registry_urls().iter().zip(node.registry_addresses()) {
-        if let Some(warning) = exposure::of_registry(&config.current(), url, address) {
+        if let Some(warning) = exposure::of_registry(config, url, address) {
             tracing::warn!("{warning}");
         }
     }

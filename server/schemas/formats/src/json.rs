@@ -1,14 +1,19 @@
 //! JSON that keeps the order of its keys and the digits of its numbers, since both are part of a schema's identity.
 //!
 //! serde_json does that only with cargo features that would change it for every crate of a program that embeds the
-//! broker. It still reads and writes the strings and checks the numbers here.
+//! broker. It still reads the strings and checks the numbers here.
+
+mod writer;
 
 use std::fmt::{self, Display, Formatter, Write as _};
+use std::str::FromStr;
 
 use indexmap::IndexMap;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use crate::Result;
+use crate::{Limit, Result};
+use writer::Quoted;
+pub(crate) use writer::Writer;
 
 /// How deeply arrays and objects may be nested.
 pub(crate) const MAX_DEPTH: usize = 400;
@@ -21,27 +26,45 @@ pub(crate) type Object = IndexMap<String, Json>;
 pub(crate) enum Json {
     Null,
     Bool(bool),
-    /// As it was written.
+    /// As it was written. Its value is a [`Number`](crate::Number).
     Number(String),
     String(String),
     Array(Vec<Json>),
     Object(Box<Object>),
 }
 
+/// The variant of a [`Json`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shape {
+    Null,
+    Boolean,
+    Number,
+    String,
+    Array,
+    Object,
+}
+
+impl Shape {
+    pub(crate) const COUNT: usize = Self::Object as usize + 1;
+}
+
 impl Json {
     /// Also accepts comments, as Avro's parser does.
     pub(crate) fn parse(text: &str) -> Result<Self> {
-        let mut parser = Parser { rest: text };
-        let parsed = parser.value(0).and_then(|value| match parser.peek() {
+        Self::parse_nested(text, MAX_DEPTH)
+    }
+
+    pub(crate) fn parse_nested(text: &str, max_depth: usize) -> Result<Self> {
+        let mut parser = Parser {
+            text,
+            rest: text,
+            max_depth,
+        };
+        let value = parser.value(0)?;
+        match parser.peek() {
             None => Ok(value),
-            Some(_) => Err("there is more text after the value".to_owned()),
-        });
-        parsed.map_err(|cause| {
-            let before = &text[..text.len() - parser.rest.len()];
-            let line = 1 + before.matches('\n').count();
-            let column = 1 + before.chars().rev().take_while(|it| *it != '\n').count();
-            format!("invalid JSON at line {line}, column {column}: {cause}")
-        })
+            Some(_) => Err(parser.error(Expected::End).into()),
+        }
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<&Json> {
@@ -66,6 +89,47 @@ impl Json {
         match self {
             Self::String(text) => Some(text),
             _ => None,
+        }
+    }
+
+    pub(crate) fn as_strings(&self) -> Option<Vec<&str>> {
+        self.as_array()?.iter().map(Self::as_str).collect()
+    }
+
+    /// A number, if `T` takes its spelling. So `1.0` is no `i32` here.
+    pub(crate) fn parse_number<T: FromStr>(&self) -> Option<T> {
+        match self {
+            Self::Number(digits) => digits.parse().ok(),
+            _ => None,
+        }
+    }
+
+    /// The content of a string, or the digits of a number.
+    pub(crate) fn text(&self) -> Option<&str> {
+        match self {
+            Self::String(text) | Self::Number(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn text_length(&self) -> usize {
+        self.text().map_or(0, str::len)
+    }
+
+    /// The items of an array, or the values of an object.
+    pub(crate) fn children(&self) -> impl Iterator<Item = &Self> {
+        let values = self.as_object().into_iter().flat_map(Object::values);
+        values.chain(self.as_array().unwrap_or_default())
+    }
+
+    pub(crate) fn shape(&self) -> Shape {
+        match self {
+            Self::Null => Shape::Null,
+            Self::Bool(_) => Shape::Boolean,
+            Self::Number(_) => Shape::Number,
+            Self::String(_) => Shape::String,
+            Self::Array(_) => Shape::Array,
+            Self::Object(_) => Shape::Object,
         }
     }
 
@@ -99,7 +163,7 @@ impl Display for Json {
             Self::Null => f.write_str("null"),
             Self::Bool(value) => value.fmt(f),
             Self::Number(digits) => f.write_str(digits),
-            Self::String(text) => f.write_str(&quoted(text)),
+            Self::String(text) => Quoted(text).fmt(f),
             Self::Array(items) => {
                 f.write_char('[')?;
                 for (index, item) in items.iter().enumerate() {
@@ -110,7 +174,7 @@ impl Display for Json {
             Self::Object(object) => {
                 f.write_char('{')?;
                 for (index, (key, value)) in object.iter().enumerate() {
-                    write!(f, "{}{}:{value}", comma(index), quoted(key))?;
+                    write!(f, "{}{}:{value}", comma(index), Quoted(key))?;
                 }
                 f.write_char('}')
             }
@@ -118,42 +182,55 @@ impl Display for Json {
     }
 }
 
-/// `text` as a JSON string. Confluent writes hexadecimal escapes in upper case, and the guid depends on that.
-pub(crate) fn quoted(text: &str) -> String {
-    let mut json = serde_json::to_string(text).expect("every string can be written as JSON");
-    let mut at = 0;
-    while let Some(offset) = json[at..].find('\\') {
-        at += offset + 2;
-        if json[..at].ends_with('u') {
-            json[at..at + 4].make_ascii_uppercase();
-        }
-    }
-    json
-}
-
 /// A printed float as JSON, which has no numbers for NaN and the infinities.
 pub(crate) fn float(text: &str) -> String {
     match text {
-        "NaN" | "inf" | "-inf" => quoted(&text.replace("inf", "Infinity")),
+        "NaN" | "inf" | "-inf" => Quoted(text.replace("inf", "Infinity")).to_string(),
         _ => text.to_owned(),
     }
 }
 
 pub(crate) fn check_depth(depth: usize) -> Result<()> {
     let fits = (depth <= MAX_DEPTH).then_some(());
-    fits.ok_or_else(|| format!("it is nested more than {MAX_DEPTH} levels deep"))
+    fits.ok_or_else(|| Limit::Depth(MAX_DEPTH).into())
 }
 
-pub(crate) fn check_length(json: &str, max_bytes: usize) -> Result<()> {
-    let fits = (json.len() <= max_bytes).then_some(());
-    fits.ok_or_else(|| format!("the JSON is longer than {max_bytes} bytes"))
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("invalid JSON at line {line}, column {column}: {expected}")]
+pub(crate) struct SyntaxError {
+    line: usize,
+    column: usize,
+    expected: Expected,
+}
+
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+enum Expected {
+    #[error("`{0}` is expected")]
+    Token(&'static str),
+    #[error("a valid string is expected")]
+    String,
+    #[error("a value is expected")]
+    Value,
+    #[error("there is more text after the value")]
+    End,
 }
 
 struct Parser<'a> {
+    text: &'a str,
     rest: &'a str,
+    max_depth: usize,
 }
 
 impl Parser<'_> {
+    fn error(&self, expected: Expected) -> SyntaxError {
+        let before = &self.text[..self.text.len() - self.rest.len()];
+        SyntaxError {
+            line: 1 + before.matches('\n').count(),
+            column: 1 + before.chars().rev().take_while(|it| *it != '\n').count(),
+            expected,
+        }
+    }
+
     /// Skips white space and comments, and returns the next byte.
     fn peek(&mut self) -> Option<u8> {
         loop {
@@ -176,27 +253,29 @@ impl Parser<'_> {
         rest.is_some()
     }
 
-    fn expect(&mut self, token: &str) -> Result<()> {
+    fn expect(&mut self, token: &'static str) -> Result<()> {
         let found = self.skip(token).then_some(());
-        found.ok_or_else(|| format!("`{token}` is expected"))
+        found.ok_or_else(|| self.error(Expected::Token(token)).into())
     }
 
     /// Reads a string or a number from the next `length` bytes.
-    fn scalar<T: DeserializeOwned>(&mut self, length: usize, what: &str) -> Result<T> {
+    fn scalar<T: DeserializeOwned>(&mut self, length: usize, what: Expected) -> Result<T> {
         let mut values = serde_json::Deserializer::from_str(&self.rest[..length]).into_iter();
         let value = values.next().and_then(|value| value.ok());
-        let value = value.ok_or_else(|| format!("{what} is expected"))?;
+        let value = value.ok_or_else(|| self.error(what))?;
         self.rest = &self.rest[values.byte_offset()..];
         Ok(value)
     }
 
     fn string(&mut self) -> Result<String> {
         self.peek();
-        self.scalar(self.rest.len(), "a valid string")
+        self.scalar(self.rest.len(), Expected::String)
     }
 
     fn value(&mut self, depth: usize) -> Result<Json> {
-        check_depth(depth)?;
+        if depth > self.max_depth {
+            return Err(Limit::Depth(self.max_depth).into());
+        }
         match self.peek() {
             Some(b'"') => self.string().map(Json::String),
             _ if self.skip("[") => {
@@ -226,7 +305,7 @@ impl Parser<'_> {
                 let is_numeric = |it: &u8| b"+-.0123456789eE".contains(it);
                 let length = self.rest.bytes().take_while(is_numeric).count();
                 let digits = self.rest[..length].to_owned();
-                self.scalar(length, "a value")
+                self.scalar(length, Expected::Value)
                     .map(|IgnoredAny| Json::Number(digits))
             }
         }

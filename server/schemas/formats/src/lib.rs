@@ -6,15 +6,51 @@
 //! recursion has a depth limit, and everything that can take more than linear time spends from a [`Work`] budget.
 
 mod avro;
+mod error;
 mod json;
 mod json_schema;
+mod number;
+mod output;
 mod protobuf;
 mod work;
 
+use error::{Cause, Excerpt};
+pub use error::{Error, Limit, Result};
+use number::Number;
+use output::Output;
 pub use work::Work;
 
-/// An error is a sentence for the client that names the cause.
-pub type Result<T> = std::result::Result<T, String>;
+/// A `schemaType`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Format {
+    Avro,
+    Json,
+    Protobuf,
+}
+
+impl std::str::FromStr for Format {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self> {
+        match name {
+            "AVRO" => Ok(Self::Avro),
+            "JSON" => Ok(Self::Json),
+            "PROTOBUF" => Ok(Self::Protobuf),
+            _ => Err(Cause::UnknownFormat(name.into()).into()),
+        }
+    }
+}
+
+/// A `compatibilityPolicy`. It matters only to JSON Schema.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Policy {
+    #[default]
+    Strict,
+    /// An object may also gain optional properties while open, lose properties while closed, and become closed.
+    Lenient,
+}
 
 /// A referenced schema: the reference's name, and the stored text of its target.
 pub type Import<'a> = (&'a str, &'a str);
@@ -40,18 +76,23 @@ enum Parsed {
 }
 
 impl Schema {
-    /// `kind` is the `schemaType`.
     /// `imports` has the direct and indirect references, each once, and each after those that it references itself.
     ///
     /// # Errors
     /// Why the schema is invalid.
-    pub fn parse(kind: &str, text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self> {
+    pub fn parse(
+        format: Format,
+        text: &str,
+        imports: &[Import<'_>],
+        origin: Origin,
+    ) -> Result<Self> {
         let text = text.trim_start_matches('\u{feff}');
-        Ok(Self(match kind {
-            "AVRO" => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
-            "JSON" => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
-            "PROTOBUF" => Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into()),
-            _ => return Err(format!("the type {kind} is not AVRO, JSON or PROTOBUF")),
+        Ok(Self(match format {
+            Format::Avro => Parsed::Avro(avro::Schema::parse(text, imports, origin)?.into()),
+            Format::Json => Parsed::Json(json_schema::Schema::parse(text, imports, origin)?.into()),
+            Format::Protobuf => {
+                Parsed::Protobuf(protobuf::Schema::parse(text, imports, origin)?.into())
+            }
         }))
     }
 
@@ -64,28 +105,71 @@ impl Schema {
     }
 
     /// The text that is stored for this schema. Spellings that print alike are the same schema.
-    pub fn text(&self, normalize: bool) -> String {
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn text(&self, normalize: bool, max_bytes: usize) -> Result<String> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.text(normalize),
-            Parsed::Json(schema) => schema.text(normalize),
-            Parsed::Protobuf(schema) => schema.text(normalize),
+            Parsed::Avro(schema) => schema.text(normalize, max_bytes),
+            Parsed::Json(schema) => schema.text(normalize, max_bytes),
+            Parsed::Protobuf(schema) => schema.text(normalize, max_bytes),
         }
     }
 
     /// The text of an Avro schema with the referenced types written out. `None` for other formats, or if that text
     /// would be nested too deeply.
-    pub fn resolved_text(&self, normalize: bool) -> Option<String> {
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn resolved_text(&self, normalize: bool, max_bytes: usize) -> Result<Option<String>> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.resolved_text(normalize),
-            _ => None,
+            Parsed::Avro(schema) => schema.resolved_text(normalize, max_bytes),
+            _ => Ok(None),
+        }
+    }
+
+    /// The texts besides `text(false)` by which a look-up finds this stored Protobuf schema.
+    ///
+    /// # Errors
+    /// When together they would be longer than `max_bytes`.
+    pub fn found_by(&self, max_bytes: usize) -> Result<Vec<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.found_by(max_bytes),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// The texts besides `text(normalize)` that Confluent's registry or an earlier release may have stored for this
+    /// Protobuf schema, the best match first. It must have been parsed from what the client sent.
+    ///
+    /// # Errors
+    /// When together with that text they would be longer than `max_bytes`.
+    pub fn stored_as(&self, normalize: bool, max_bytes: usize) -> Result<Vec<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.stored_as(normalize, max_bytes),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// The text of a Protobuf schema without its extensions and custom options. `None` for other formats.
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn text_without_extensions(&self, max_bytes: usize) -> Result<Option<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.text_without_extensions(max_bytes).map(Some),
+            _ => Ok(None),
         }
     }
 
     /// The `FileDescriptorProto` of a Protobuf schema, in Base64. `None` for other formats.
-    pub fn serialized(&self) -> Option<String> {
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn serialized(&self, max_bytes: usize) -> Result<Option<String>> {
         match &self.0 {
-            Parsed::Protobuf(schema) => Some(schema.serialized()),
-            _ => None,
+            Parsed::Protobuf(schema) => schema.serialized(max_bytes).map(Some),
+            _ => Ok(None),
         }
     }
 
@@ -93,10 +177,17 @@ impl Schema {
     ///
     /// # Errors
     /// When the comparison exceeds `work` or a depth limit, so that the answer is unknown.
-    pub fn incompatibilities(&self, writer: &Self, work: &mut Work) -> Result<Vec<String>> {
+    pub fn incompatibilities(
+        &self,
+        writer: &Self,
+        policy: Policy,
+        work: &mut Work,
+    ) -> Result<Vec<String>> {
         match (&self.0, &writer.0) {
             (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.incompatibilities(writer, work),
-            (Parsed::Json(reader), Parsed::Json(writer)) => reader.incompatibilities(writer, work),
+            (Parsed::Json(reader), Parsed::Json(writer)) => {
+                reader.incompatibilities(writer, policy, work)
+            }
             (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
                 reader.incompatibilities(writer, work)
             }
@@ -124,7 +215,7 @@ impl Schema {
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
         match (&self.0, message) {
             (Parsed::Protobuf(schema), _) => schema.encode(json, message),
-            (_, Some(_)) => Err("only a Protobuf schema has messages to choose from".to_owned()),
+            (_, Some(_)) => Err(Cause::NoMessages.into()),
             (Parsed::Avro(schema), None) => schema.encode(json),
             (Parsed::Json(schema), None) => schema.encode(json),
         }

@@ -9,14 +9,20 @@ fn order_and_digits_are_kept() {
 
 #[test]
 fn only_escapes_are_upper_case() {
-    assert_eq!(quoted("\u{1f}a\\u001f\n"), r#""\u001Fa\\u001f\n""#);
+    assert_eq!(
+        Quoted("\u{1f}a\\u001f\n").to_string(),
+        r#""\u001Fa\\u001f\n""#
+    );
 }
 
 #[test]
 fn nesting_is_limited() {
     let nested = |depth| Json::parse(&format!("{}1{}", "[".repeat(depth), "]".repeat(depth)));
     assert!(nested(MAX_DEPTH).is_ok());
-    assert!(nested(1_000_000).unwrap_err().contains("levels deep"));
+    assert_eq!(
+        nested(1_000_000).unwrap_err().limit(),
+        Some(Limit::Depth(MAX_DEPTH))
+    );
 }
 
 proptest::proptest! {
@@ -25,6 +31,11 @@ proptest::proptest! {
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
         ..Default::default()
     })]
+    #[test]
+    fn strings_are_escaped_as_by_serde_json(text in "[\\x00-\\xff]{0,8}") {
+        assert!(Quoted(&text).to_string().eq_ignore_ascii_case(&serde_json::to_string(&text).unwrap()));
+    }
+
     #[test]
     fn it_accepts_what_serde_json_accepts(text in r#"(\[|\]|\{|\}|,|:|"a"|"|1|0|-|\.|null| |ä){0,7}"#) {
         let theirs = serde_json::from_str::<serde_json::Value>(&text).ok();

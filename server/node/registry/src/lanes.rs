@@ -42,20 +42,20 @@ impl Lanes {
         }
     }
 
-    /// Runs `rule` with growing allowances until one is enough. The deadline limits only the waiting.
+    /// Runs `rule` with growing allowances until one is enough. Only the wait for a thread can time out: that for
+    /// the turn always moves on, and is mostly spent on the very check that this call needs.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         subject: &Arc<str>,
-        deadline: &Deadline,
         rule: impl Fn(Allowance) -> Result<T, Error> + Send + Sync + 'static,
     ) -> Result<T, ApiError> {
         let rule = Arc::new(rule);
         for (index, lane) in self.lanes.iter().enumerate() {
-            let turn = Arc::new(deadline.queue(lane.turns.take(subject)).await?);
+            let turn = Arc::new(lane.turns.take(subject).await);
             // The call before this one may have done its work.
             let first = if turn.has_waited { 0 } else { index };
             for lane in &self.lanes[first..=index] {
-                let thread = deadline
+                let thread = Deadline::begin()
                     .queue(Arc::clone(&lane.threads).acquire_owned())
                     .await?;
                 // The work goes on if its client leaves, so it keeps the thread and the turn.
@@ -117,13 +117,13 @@ mod tests {
 
     #[tokio::test]
     async fn a_cheap_call_passes_slow_ones_even_of_its_own_subject() {
-        let (lanes, deadline) = (Lanes::new(&NodeMemory::new(1 << 30)), Deadline::begin());
+        let lanes = Lanes::new(&NodeMemory::new(1 << 30));
         let subjects = Vec::from_iter((0..20).map(|it| Arc::from((it % 10).to_string())));
         let (gate, has_begun) = (Arc::new(Mutex::new(())), Arc::new(Notify::new()));
         let closed = gate.lock().await;
         let slow = subjects.iter().map(|subject| {
             let (gate, has_begun) = (Arc::clone(&gate), Arc::clone(&has_begun));
-            lanes.run(subject, &deadline, move |allowance| {
+            lanes.run(subject, move |allowance| {
                 if allowance.effort < Effort::Full {
                     return Err(Error::NeedsMoreEffort);
                 }
@@ -134,7 +134,7 @@ mod tests {
         });
         let cheap = async {
             has_begun.notified().await;
-            let outcome = lanes.run(&subjects[0], &deadline, |it| Ok(it.effort)).await;
+            let outcome = lanes.run(&subjects[0], |it| Ok(it.effort)).await;
             drop(closed);
             outcome
         };

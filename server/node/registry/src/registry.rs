@@ -55,7 +55,7 @@ impl Registry {
         let latest = self.replica.latest.load_full();
         let freshness = call.freshness(&latest.subjects);
         if freshness == Freshness::Timeless {
-            return self.decide(call, latest, deadline).await;
+            return self.decide(call, latest).await;
         }
         drop(latest);
         let mut current = pin!(async { self.current(&mut deadline.clone()).await });
@@ -64,32 +64,30 @@ impl Registry {
             match timeout(health.patience(), &mut current).await {
                 Ok(caught_up) => break caught_up,
                 Err(_) if freshness == Freshness::Current || !health.is_leader_silent() => {}
-                Err(_) => match self.answer_from_memory(call, deadline).await {
+                Err(_) => match self.answer_from_memory(call).await {
                     Some(body) => return Ok(Some(body)),
                     None => break current.await,
                 },
             }
         };
         match caught_up {
-            Ok(snapshot) => self.decide(call, snapshot, deadline).await,
+            Ok(snapshot) => self.decide(call, snapshot).await,
             // The topic may stay unusable for long. Applications go on with their schemas, and lists show the error.
-            Err(error) if freshness == Freshness::UntilDeleted => self
-                .answer_from_memory(call, deadline)
-                .await
-                .map(Some)
-                .ok_or(error),
+            Err(error) if freshness == Freshness::UntilDeleted => {
+                self.answer_from_memory(call).await.map(Some).ok_or(error)
+            }
             Err(error) => Err(error),
         }
     }
 
     /// Only a success, because a consumer skips a record whose schema is said not to exist.
-    async fn answer_from_memory(&self, call: &Arc<Call>, deadline: &Deadline) -> Option<String> {
+    async fn answer_from_memory(&self, call: &Arc<Call>) -> Option<String> {
         let latest = self.replica.latest.load_full();
         let topic_id = latest.position.map(|it| it.leader.topic_id);
         if !latest.is_replayed || topic_id != self.topic.id() {
             return None;
         }
-        let body = self.decide(call, latest, deadline).await.ok()??;
+        let body = self.decide(call, latest).await.ok()??;
         self.replica.health.count_stale_response();
         Some(body)
     }
@@ -98,7 +96,6 @@ impl Registry {
         &self,
         call: &Arc<Call>,
         snapshot: Arc<Snapshot>,
-        deadline: &Deadline,
     ) -> Result<Option<String>, ApiError> {
         if let Some(body) = call.answer_at_once(&snapshot.subjects, &self.context) {
             return Ok(Some(body));
@@ -121,6 +118,6 @@ impl Registry {
             }
             decided.map(|it| it.records.is_empty().then_some(it.body))
         };
-        self.lanes.run(subject, deadline, rule).await
+        self.lanes.run(subject, rule).await
     }
 }

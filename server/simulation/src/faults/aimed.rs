@@ -40,8 +40,8 @@ const LOG_FILES: &[&str] = &[
 pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
 /// The times of [`missed_removals`].
-pub(super) const BEFORE_ABSENCE_MS: u64 = 3000;
-pub(super) const ABSENCE_MS: u64 = 13_000;
+pub(super) const BEFORE_ABSENCE_MS: u64 = 4000;
+pub(super) const ABSENCE_MS: u64 = 18_000;
 pub(super) const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
 /// The clients do not reassign it, so they expect no order of its replicas.
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";

@@ -253,15 +253,7 @@ impl PartitionHistory {
             }
         }
         self.check_removals(node, before.as_ref(), &sample, metadata)?;
-        if sample.view.is_leader() {
-            let (log, committed) = (&sample.contents, sample.status.high_watermark);
-            self.tables.on_committed(log, committed);
-            let is_new =
-                sample.is_rewritten || before.is_none_or(|it| it.led_since() != sample.led_since());
-            if let Some(tables) = self.tables().filter(|_| is_new) {
-                tables.check(log, committed)?;
-            }
-        }
+        self.check_table(node, before.as_ref(), &sample)?;
         let replica = self.replicas.entry(node).or_default();
         (replica.sample, replica.tail) = (Some(sample), None);
         if was_cut {
@@ -271,6 +263,22 @@ impl PartitionHistory {
         }
         self.look_for_lack(disks);
         Ok(())
+    }
+
+    fn check_table(
+        &mut self,
+        node: i32,
+        before: Option<&ReplicaSample>,
+        now: &ReplicaSample,
+    ) -> Verdict {
+        let (log, committed) = (&now.contents, now.status.high_watermark);
+        if now.view.is_leader() {
+            self.tables.on_committed(log, committed);
+        }
+        let is_in_sync = now.view.isr.contains(&BrokerId(node)) && self.committed.ends_in(log);
+        let is_new = now.is_rewritten || before.is_none_or(|it| it.view != now.view);
+        let tables = self.tables().filter(|_| is_in_sync && is_new);
+        tables.map_or(Ok(()), |tables| tables.check(log, committed))
     }
 
     fn check_removals(

@@ -211,7 +211,7 @@ fn assert_consumer_protocol_resumes(broker: SocketAddr) {
 }
 
 /// The transactions of `books` wrote ten records to each partition of `ledger`, and every second one was aborted.
-fn assert_transactions_kept(broker: SocketAddr) {
+fn assert_transactions_kept(broker: SocketAddr, log_dir: &Path) {
     for partition in [0, 1] {
         let from = format!("--topic ledger --partition {partition}");
         let range = "--offset earliest --max-messages 50 --timeout-ms 60000";
@@ -223,10 +223,14 @@ fn assert_transactions_kept(broker: SocketAddr) {
         });
         assert_eq!(tool(broker, &line), kept.collect::<String>());
     }
+    let ledger =
+        std::fs::read(log_dir.join("ledger-0/00000000000000000000.log")).expect("the segment");
+    let (first, _) = Batches::new(&ledger).flatten().next().expect("a batch");
+    let producer = first.producer_id.to_string();
     let books = tool(broker, "transactions describe --transactional-id books");
     assert_eq!(
         last_row(&books)[1..6],
-        ["books", "1000", "0", "CompleteAbort", "60000"]
+        ["books", &producer, "0", "CompleteAbort", "60000"]
     );
 }
 
@@ -279,8 +283,13 @@ pub(super) fn last_row(table: &str) -> Vec<&str> {
 }
 
 /// What the archives of c3dabff hold beyond records, settings and offsets.
-pub(super) fn assert_additions_of_c3dabff(broker: SocketAddr, login: SocketAddr, dir: &TempDir) {
-    assert_transactions_kept(broker);
+pub(super) fn assert_additions_of_c3dabff(
+    broker: SocketAddr,
+    login: SocketAddr,
+    dir: &TempDir,
+    log_dir: &Path,
+) {
+    assert_transactions_kept(broker, log_dir);
     let listed = tool(broker, "groups --list --group-type consumer");
     assert_eq!(last_row(&listed), ["auditors", "Consumer", "consumer"]);
     assert_eq!(

@@ -23,7 +23,7 @@ fn assert_one_opens(archive: &str, expected: &Expected, check_more: fn(SocketAdd
     for is_first_start in [true, false] {
         let broker = start(&log_dir, &overrides);
         assert_served(address, expected, &segments);
-        assert_additions_of_c3dabff(address, login, &dir);
+        assert_additions_of_c3dabff(address, login, &dir, &log_dir);
         check_more(address);
         assert_metadata_grows(address, is_first_start);
         broker.stop();
@@ -40,7 +40,8 @@ fn assert_three_open(archive: &str, expected: &Expected, check_more: fn(SocketAd
         let running = three.start();
         let address = three.layout.broker(node + 1);
         assert_served(address, expected, &segments);
-        assert_additions_of_c3dabff(address, three.layout.login(node + 1), &dir);
+        let login = three.layout.login(node + 1);
+        assert_additions_of_c3dabff(address, login, &dir, &three.log_dirs[0]);
         check_more(address);
         assert_metadata_grows(address, node == 0);
         drop(running);

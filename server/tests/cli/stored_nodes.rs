@@ -76,10 +76,12 @@ impl Three {
             format!("controller.quorum.voters={}", self.layout.voters()),
             format!("listeners={}", self.layout.listeners(id)),
             format!("advertised.listeners={for_clients}"),
+            // The stored files may name a fixed port.
+            "schema.registry.listeners=".to_owned(),
         ];
         let mut command = highwater(&["start"]);
         command.arg(self.log_dirs[node].with_extension("properties"));
-        let overrides = [addresses.each_ref().map(String::as_str), SCRAM].concat();
+        let overrides = [&addresses.each_ref().map(String::as_str)[..], &SCRAM].concat();
         with_settings(command, &self.log_dirs[node], &overrides)
     }
 }

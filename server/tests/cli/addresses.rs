@@ -18,6 +18,7 @@ const DEBIAN: &str =
 const DOCKER: &str = "127.0.0.1 localhost\n::1 localhost ip6-localhost\n172.17.0.2 box\n172.18.0.2 box\n172.19.0.2 box\n";
 const MACOS: &str =
     "127.0.0.1 localhost\n255.255.255.255 broadcasthost\n::1 localhost\nfe80::1%lo0 localhost\n";
+const BY_NAME: &str = "listeners=PLAINTEXT://localhost:9092";
 const BOTH: [&str; 2] = ["127.0.0.1", "::1"];
 
 /// Returns `true` on a machine with these `hosts`, on which the shell command `setup` has run. Otherwise it runs the
@@ -188,7 +189,6 @@ fn the_local_cluster_and_the_playground_are_on_both_loopbacks() {
 
 #[test]
 fn only_a_port_in_use_for_ipv4_stops_the_start() {
-    const BY_NAME: &str = "listeners=PLAINTEXT://localhost:9092";
     if is_on_machine(DEBIAN, "") {
         for settings in ["", BY_NAME] {
             let other = TcpListener::bind("127.0.0.1:9092").unwrap();
@@ -220,34 +220,49 @@ fn an_address_that_the_user_wrote_is_bound_alone_and_our_tools_find_it_by_name()
     }
 }
 
-#[test]
-fn rules_for_127_0_0_1_hold_on_both_loopbacks_of_the_default_listener() {
-    if !is_on_machine(DEBIAN, "") {
-        return;
-    }
-    let limited = start("", "max.connections.per.ip.overrides=127.0.0.1:1");
-    let mut first = Client::to("[::1]:9092");
-    first.call(&ApiVersionsRequest::default(), 0);
-    assert!(BOTH.iter().all(|&ip| Client::to((ip, 9092)).is_closed()));
-    drop(limited);
-
+/// The topics that each loopback sees, where one is allowed only to `host` and one is denied only to it.
+fn assert_acls_show(listeners: &str, host: &str, expected: [&str; 2]) {
     let _node = start(
         "--topic allowed --topic denied",
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
-         allow.everyone.if.no.acl.found=true",
+        &format!(
+            "{listeners} authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+             allow.everyone.if.no.acl.found=true"
+        ),
     );
     for acl in [
-        "allowed --allow-host 127.0.0.1",
-        "denied --deny-principal User:* --deny-host 127.0.0.1",
+        "allowed --allow-host",
+        "denied --deny-principal User:* --deny-host",
     ] {
-        let add = format!("acls --add --allow-principal User:* --operation All --topic {acl}");
+        let add =
+            format!("acls --add --allow-principal User:* --operation All --topic {acl} {host}");
         tool("127.0.0.1:9092", &add).unwrap();
     }
     let seen = |ip| {
         let all = MetadataRequest::default().with_topics(None);
         let topics = Client::to((ip, 9092)).call(&all, 9).topics;
-        Vec::from_iter(topics.into_iter().map(|it| it.name.unwrap().to_string()))
+        String::from_iter(topics.into_iter().map(|it| it.name.unwrap().to_string()))
     };
-    until("the ACLs apply", || seen("127.0.0.1") == ["allowed"]);
-    assert_eq!(seen("::1"), ["allowed"]);
+    until("the ACLs apply", || BOTH.map(seen) == expected);
+}
+
+#[test]
+fn a_rule_for_one_loopback_holds_on_both_where_clients_do_not_choose() {
+    // As in Kafka, an ACL must spell it out.
+    const IPV6: &str = "0:0:0:0:0:0:0:1";
+    if !is_on_machine(DEBIAN, "") {
+        return;
+    }
+    for (listeners, host) in [("", "127.0.0.1"), (BY_NAME, "127.0.0.1"), (BY_NAME, IPV6)] {
+        let limited = start(
+            "",
+            &format!("{listeners} max.connections.per.ip.overrides={host}:1"),
+        );
+        let mut first = Client::to("[::1]:9092");
+        first.call(&ApiVersionsRequest::default(), 0);
+        assert!(BOTH.iter().all(|&ip| Client::to((ip, 9092)).is_closed()));
+        drop(limited);
+        assert_acls_show(listeners, host, ["allowed"; 2]);
+    }
+    let on_all = "listeners=PLAINTEXT://:9092 advertised.listeners=PLAINTEXT://localhost:9092";
+    assert_acls_show(on_all, IPV6, ["denied", "allowed"]);
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use highwater_cluster::acls::{Acls, Operation, ResourceType};
 use highwater_config::AuthorizerConfig;
 use highwater_metadata::MetadataPublisher;
-use highwater_network::RequestContext;
+use highwater_network::{Loopbacks, RequestContext};
 use kafka_protocol::ResponseError;
 
 use crate::audit::Audit;
@@ -25,6 +25,7 @@ pub struct Authorizer(Option<Arc<Enabled>>);
 
 struct Enabled {
     config: AuthorizerConfig,
+    loopbacks: Loopbacks,
     metadata: Arc<MetadataPublisher>,
     is_loaded: AtomicBool,
     audit: Audit,
@@ -40,9 +41,20 @@ enum Logged {
 impl Authorizer {
     /// One that judges by the ACLs in `metadata`, from [`on_metadata_loaded`](Self::on_metadata_loaded) on.
     pub fn new(config: Option<AuthorizerConfig>, metadata: Arc<MetadataPublisher>) -> Self {
+        Self::with_loopbacks(config, metadata, Loopbacks::Apart)
+    }
+
+    /// As [`new`](Self::new), with a choice of what an ACL for a loopback address covers.
+    #[doc(hidden)]
+    pub fn with_loopbacks(
+        config: Option<AuthorizerConfig>,
+        metadata: Arc<MetadataPublisher>,
+        loopbacks: Loopbacks,
+    ) -> Self {
         Self(config.map(|config| {
             Arc::new(Enabled {
                 config,
+                loopbacks,
                 metadata,
                 is_loaded: AtomicBool::new(false),
                 audit: Audit::default(),
@@ -255,15 +267,16 @@ impl Enabled {
             (right.or_on_cluster)
                 .is_some_and(|operation| self.allows(ctx, operation, cluster, logged))
         };
-        let on_a_topic = || {
+        let on_a_topic_from = |host| {
             self.metadata.peek().acls().allows_any(
                 ctx.session.principal(),
-                ctx.peer.ip(),
+                host,
                 right.operation,
                 right.resource_type,
                 self.config.allow_everyone_if_no_acl_found,
             )
         };
+        let on_a_topic = || self.loopbacks.hosts(ctx.peer.ip()).any(on_a_topic_from);
         on_cluster(Logged::No) || (self.is_loaded() && on_a_topic()) || on_cluster(Logged::Yes)
     }
 
@@ -298,6 +311,7 @@ impl Enabled {
             Some(rule) => conclude(rule),
             None => conclude(Rule::of_acls(
                 &self.config,
+                self.loopbacks,
                 self.metadata.peek().acls(),
                 &asked,
             )),

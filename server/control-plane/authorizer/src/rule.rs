@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use highwater_cluster::acls::{Acl, Acls, Decision, Operation, ResourceType};
 use highwater_config::AuthorizerConfig;
-use highwater_network::{Proof, RequestContext};
+use highwater_network::{Loopbacks, Proof, RequestContext};
 
 /// Who wants to do what, in which API.
 #[derive(Debug, Clone, Copy, Hash)]
@@ -66,18 +66,26 @@ impl<'a> Rule<'a> {
         (!is_loaded).then_some(Self::NotLoaded)
     }
 
-    pub(crate) fn of_acls(config: &AuthorizerConfig, acls: &'a Acls, asked: &Question<'_>) -> Self {
-        match acls.decide(
-            asked.principal,
-            asked.host,
-            asked.operation,
-            asked.resource_type,
-            asked.name,
-        ) {
-            Decision::Allowed(acl) => Self::AllowedBy(acl),
-            Decision::Denied(acl) => Self::DeniedBy(acl),
-            Decision::NoAcl if config.allow_everyone_if_no_acl_found => Self::DefaultAllow,
-            Decision::NoAcl | Decision::NoneApplies => Self::DefaultDeny,
+    pub(crate) fn of_acls(
+        config: &AuthorizerConfig,
+        loopbacks: Loopbacks,
+        acls: &'a Acls,
+        asked: &Question<'_>,
+    ) -> Self {
+        let decide = |host| {
+            acls.decide(
+                asked.principal,
+                host,
+                asked.operation,
+                asked.resource_type,
+                asked.name,
+            )
+        };
+        match (decide(asked.host), loopbacks.alias(asked.host).map(decide)) {
+            (Decision::Denied(acl), _) | (_, Some(Decision::Denied(acl))) => Self::DeniedBy(acl),
+            (Decision::Allowed(acl), _) | (_, Some(Decision::Allowed(acl))) => Self::AllowedBy(acl),
+            (Decision::NoAcl, _) if config.allow_everyone_if_no_acl_found => Self::DefaultAllow,
+            (Decision::NoAcl | Decision::NoneApplies, _) => Self::DefaultDeny,
         }
     }
 

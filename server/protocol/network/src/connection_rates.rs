@@ -8,6 +8,7 @@ use highwater_config::settings::NetworkConfig;
 use highwater_quotas::{Rate, Window};
 
 use crate::listener::Listener;
+use crate::loopbacks::Loopbacks;
 
 /// Idle addresses are swept out only when at least so many are remembered.
 const MIN_ADDRESSES_TO_SWEEP: usize = 1024;
@@ -33,6 +34,7 @@ pub(crate) enum Pace {
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionRates {
     pub(crate) limits: AddressRates,
+    loopbacks: Loopbacks,
     all: Rate,
     by_listener: BTreeMap<String, Rate>,
     by_address: BTreeMap<IpAddr, Rate>,
@@ -47,6 +49,13 @@ fn count(rate: &mut Rate, limit: f64, window: Window, now_ms: u64) -> Duration {
 }
 
 impl ConnectionRates {
+    pub(crate) fn new(loopbacks: Loopbacks) -> Self {
+        Self {
+            loopbacks,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn on_connection(
         &mut self,
         listener: &Listener,
@@ -55,7 +64,14 @@ impl ConnectionRates {
         now_ms: u64,
     ) -> Pace {
         let window = config.quota_window;
-        if let Some(limit) = (self.limits.by_address.get(&ip).copied()).or(self.limits.default) {
+        let ip = self.loopbacks.counted_as(ip);
+        let own_limit = |ip| self.limits.by_address.get(&ip).copied();
+        let limit = self
+            .loopbacks
+            .hosts(ip)
+            .filter_map(own_limit)
+            .reduce(f64::min);
+        if let Some(limit) = limit.or(self.limits.default) {
             self.sweep(window, now_ms);
             let rate = self.by_address.entry(ip).or_default();
             let wait = count(rate, limit, window, now_ms);
@@ -117,6 +133,22 @@ mod tests {
         assert_eq!(connect([10, 0, 0, 1], 0), Pace::Refuse(SECOND));
         assert_eq!(connect([10, 0, 0, 2], 0), AT_ONCE);
         assert_eq!(connect([10, 0, 0, 1], 11_000), AT_ONCE);
+    }
+
+    #[test]
+    fn loopbacks_that_are_one_host_share_the_rate_of_either() {
+        let (mut rates, config) = (
+            ConnectionRates::new(Loopbacks::OneHost),
+            NetworkConfig::default(),
+        );
+        let [v4, v6] = ["127.0.0.1", "::1"].map(|ip| ip.parse::<IpAddr>().unwrap());
+        rates.limits.by_address.insert(v6, 1.0);
+        let mut connect = |ip| rates.on_connection(&listener("A"), ip, &config, 0);
+        for ip in [v4, v6].repeat(5) {
+            assert_eq!(connect(ip), AT_ONCE);
+        }
+        assert_eq!(connect(v4), Pace::Refuse(SECOND));
+        assert_eq!(connect([127, 0, 0, 2].into()), AT_ONCE);
     }
 
     #[test]

@@ -14,6 +14,7 @@ mod handler;
 mod listener;
 mod listening;
 mod login;
+mod loopbacks;
 mod memory;
 mod metrics;
 mod opening;
@@ -33,6 +34,8 @@ pub use connection_rates::AddressRates;
 pub use context::RequestContext;
 pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
+#[doc(hidden)]
+pub use loopbacks::Loopbacks;
 #[doc(hidden)]
 pub use memory::Draft;
 #[doc(hidden)]

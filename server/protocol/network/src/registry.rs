@@ -25,6 +25,7 @@ use self::entry::StopSignal;
 pub(super) use self::room::{MAX_SILENCE, NoRoom};
 use super::connection_rates::{AddressRates, ConnectionRates, Pace};
 use super::listener::{Listener, ListenerConfig, ListenerKind};
+use super::loopbacks::Loopbacks;
 use super::memory::Memory;
 use super::metrics::NetworkMetrics;
 use super::security::ListenerSecurity;
@@ -37,6 +38,7 @@ pub(super) struct Shared {
     pub(super) wanted_listeners: watch::Sender<Option<Vec<ListenerConfig>>>,
     /// By the name of the listener.
     security: ArcSwap<BTreeMap<String, ListenerSecurity>>,
+    loopbacks: Loopbacks,
     rates: Mutex<ConnectionRates>,
     memory: Arc<Memory>,
     /// The most connections that have sent no request yet, on a listener without TLS and SASL: a quarter of the
@@ -99,9 +101,11 @@ impl Shared {
     ) -> Self {
         let memory = Arc::new(Memory::new(memory_bytes, &config));
         metrics.memory.get_or_init(|| Arc::clone(&memory));
+        let loopbacks = Loopbacks::of(&listeners);
         Shared {
             security: ArcSwap::default(),
-            rates: Mutex::default(),
+            loopbacks,
+            rates: Mutex::new(ConnectionRates::new(loopbacks)),
             memory,
             max_silent: highwater_host::system::descriptor_limit() / 4,
             began: clock::now(),
@@ -138,7 +142,7 @@ impl Shared {
     pub(super) fn pace(&self, listener: &Listener, ip: IpAddr) -> Pace {
         let (config, now_ms) = (self.config.load(), self.ms_at(clock::now()));
         let mut rates = self.rates.lock();
-        rates.on_connection(listener, ip.to_canonical(), &config, now_ms)
+        rates.on_connection(listener, ip, &config, now_ms)
     }
 
     fn ms_at(&self, instant: Instant) -> u64 {
@@ -175,9 +179,10 @@ impl Shared {
         ip: IpAddr,
         listener: &Arc<Listener>,
     ) -> Result<OpenConnection, TooManyFromAddress> {
-        let ip = ip.to_canonical();
+        let ip = self.loopbacks.counted_as(ip);
         let config = self.config.load();
-        let limit = config.max_connections_per_ip_overrides.get(&ip);
+        let own_limit = |ip| config.max_connections_per_ip_overrides.get(&ip);
+        let limit = self.loopbacks.hosts(ip).filter_map(own_limit).min();
         let limit = *limit.unwrap_or(&config.max_connections_per_ip);
         let id = self.next_connection_id.fetch_add(1, Ordering::Relaxed);
         let signal = Arc::new(StopSignal::new(listener, ip, self.ms_at(clock::now())));

@@ -125,7 +125,8 @@ pub(super) fn components(
     let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
     // The controller goes on deciding while this node's broker is stuck, and must not do so by revoked rights.
     let committed = Arc::clone(controller.committed());
-    let authorizer = Authorizer::new(current.authorizer.clone(), committed);
+    let loopbacks = highwater_network::Loopbacks::of(&current.network_listeners());
+    let authorizer = Authorizer::with_loopbacks(current.authorizer.clone(), committed, loopbacks);
     let records = Arc::new(RecordsPart {
         authorizer: authorizer.clone(),
         replicas: Arc::clone(&replicas),

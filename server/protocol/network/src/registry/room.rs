@@ -121,7 +121,7 @@ impl Shared {
         ip: IpAddr,
         flood: bool,
     ) -> Result<(), NoRoom> {
-        let (config, ip) = (self.config.load(), ip.to_canonical());
+        let (config, ip) = (self.config.load(), self.loopbacks.counted_as(ip));
         let max_logins = self.max_logins(listener, &config).filter(|_| !flood);
         let mut open = self.open.lock();
         if let Some(limit) = max_logins {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use highwater_config::BrokerConfig;
+use highwater_config::{BrokerConfig, HttpAddress};
 use highwater_host::net::{self, Stream};
 use highwater_tls::{ClientTls, Settings};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -88,7 +88,8 @@ pub(super) fn health(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
         loaded => loaded?,
     };
     let time_limit = Duration::from_millis(arguments.timeout_ms);
-    within(time_limit, ask_node(&config.current(), check))?;
+    let registry = config.static_config().schema_registry()?.listeners;
+    within(time_limit, ask_node(&config.current(), &registry, check))?;
     Ok(print("healthy\n"))
 }
 
@@ -103,7 +104,11 @@ fn within(
     asked.unwrap_or_else(|_| bail!("no answer within {} ms", time_limit.as_millis()))
 }
 
-async fn ask_node(config: &BrokerConfig, check: Check) -> anyhow::Result<()> {
+async fn ask_node(
+    config: &BrokerConfig,
+    registry: &[HttpAddress],
+    check: Check,
+) -> anyhow::Result<()> {
     let no_key = Settings::new();
     if let Some(http) = config.http_listeners.first() {
         ensure!(
@@ -148,12 +153,17 @@ async fn ask_node(config: &BrokerConfig, check: Check) -> anyhow::Result<()> {
     }
     // A health check does not see whether the node was started with --tls.
     let may_have_flag = tls.is_none() && secure::has_made_certificates(config);
-    if may_have_flag && ask_listener(host, port, Some(&no_key)).await.is_ok() {
-        return Ok(());
+    if !may_have_flag || ask_listener(host, port, Some(&no_key)).await.is_err() {
+        let asked = ask_listener(host, port, tls).await;
+        asked.with_context(|| format!("no good health of {host}:{port}"))?;
     }
-    ask_listener(host, port, tls)
-        .await
-        .with_context(|| format!("no good health of {host}:{port}"))
+    // The registry starts after the broker, and its ports refuse connections until then.
+    for address in registry.iter().filter(|address| address.port != 0) {
+        let (host, port) = (loopback_of(&address.host), address.port);
+        let connected = connect(host, port, None).await;
+        connected.with_context(|| format!("the schema registry is not open on {host}:{port}"))?;
+    }
+    Ok(())
 }
 
 /// The address of this machine that is sure to be among those that a listener on `host` is bound to.

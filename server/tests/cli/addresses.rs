@@ -266,3 +266,16 @@ fn a_rule_for_one_loopback_holds_on_both_where_clients_do_not_choose() {
     let on_all = "listeners=PLAINTEXT://:9092 advertised.listeners=PLAINTEXT://localhost:9092";
     assert_acls_show(on_all, IPV6, ["denied", "allowed"]);
 }
+
+#[test]
+fn a_node_without_an_http_port_is_ready_only_with_its_registry() {
+    if is_on_machine(DEBIAN, "") {
+        let node = start("", "");
+        let error = printed("health --schema-registry").unwrap_err();
+        assert!(error.contains("the schema registry is not open"), "{error}");
+        printed("health --schema-registry --live").unwrap();
+        drop(node);
+        let _node = start("--schema-registry", "");
+        printed("health --schema-registry").unwrap();
+    }
+}

@@ -234,10 +234,22 @@ def the_other_objects_are_accepted(api: ControlPlane, folder: Path) -> None:
     run("kubectl", "create", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f", rendered)
 
 
+def the_default_placement_warns_in_the_manifest() -> None:
+    def warns(**values: object) -> bool:
+        done = helm("template", "kafka", CHART, **values)
+        assert done.returncode == 0, done.stderr
+        return "The controllers may share a machine" in done.stdout
+
+    assert warns()
+    assert not warns(replicas=1)
+    assert not any(warns(spread={"nodes": rule}) for rule in ("Strict", "DoNotSchedule", "ScheduleAnyway"))
+
+
 def check_values(api: ControlPlane, folder: Path) -> None:
     step("the values")
     folder.mkdir()
     bad_values_are_refused()
+    the_default_placement_warns_in_the_manifest()
     the_usual_values_arrive(folder)
     the_pods_user_can_be_left_to_the_platform(folder)
     the_pause_is_in_the_readiness(folder)

@@ -7,10 +7,15 @@
 {{- $checksum := print $strategy $pod | sha256sum }}
 {{- include "highwater.refuseToLoseTheQuorum" . }}
 {{- if eq $strategy "RollingUpdate" }}{{ include "highwater.refuseToStopASecondPod" (list . $checksum) }}{{ end }}
+{{- $annotations := dict "checksum/pods" $checksum }}
+{{- /* `helm template` and Argo CD do not show the notes, but this appears in their diffs. */}}
+{{- if and (ne .Values.spread.nodes "ScheduleAnyway") (eq (include "highwater.nodeRule" .) "ScheduleAnyway") (ne (include "highwater.voters" .) "1") }}
+  {{- $_ := set $annotations "highwater/warning" "The controllers may share a machine, whose loss would stop the cluster. For production, set spread.nodes=Strict. See docs/kubernetes.md#machines" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "highwater.metadata" (dict "root" . "name" $name "annotations" (dict "checksum/pods" $checksum)) | nindent 2 }}
+  {{- include "highwater.metadata" (dict "root" . "name" $name "annotations" $annotations) | nindent 2 }}
 spec:
   replicas: {{ include "highwater.replicas" . }}
   serviceName: {{ $name }}-nodes

@@ -118,6 +118,7 @@ fn assert_every_port_is_on(name: &str, ips: &[&str]) {
     tool(&format!("{name}:9092"), &add).unwrap();
     node.until_logged("listener added");
     assert_served(ips, &[9094], &[]);
+    assert_eq!(node.log().contains(":9092 as well as"), name != "localhost");
     assert!(!node.log().contains("but not on"));
 }
 

@@ -150,6 +150,15 @@ impl BoundSocket for Bound {
                 }
             }
         }
+        // The listener reports only its main address, but an operator must know all that other machines can reach.
+        for socket in &sockets[1..] {
+            let (main, address) = (sockets[0].local_addr()?, socket.local_addr()?);
+            if !address.ip().is_loopback() {
+                tracing::info!(
+                    "listening on {address} as well as {main}, since the host name has both addresses"
+                );
+            }
+        }
         Ok(Box::new(Listening {
             sockets,
             turn: 0,

@@ -279,3 +279,24 @@ fn tables_agree_whenever_replicas_copy_and_whatever_they_remove() {
         );
     }
 }
+
+#[test]
+fn a_missed_marker_alone_makes_a_replica_copy_anew() {
+    let trio = Trio::new();
+    for (sequence, is_commit) in [(0, false), (1, true)] {
+        let batch = RecordBatchBuilder::new().producer(1, 0, sequence);
+        trio.commit(record(batch.transactional(), sequence as u8, true));
+        if !is_commit {
+            trio.catch_up(0);
+        }
+        let marker = EndTransactionMarker {
+            is_commit,
+            coordinator_epoch: 0,
+        };
+        trio.commit(RecordBatchBuilder::end_transaction(marker, 1, 0, NOW_MS));
+    }
+    (0..3).for_each(|_| trio.compact_without_waiting(1));
+    assert_eq!(trio.replicas[1].partition.log().removals().below, 2);
+    trio.catch_up(0);
+    assert_eq!(trio.table(0), [(1, 2), (u8::MAX, 6)].into());
+}

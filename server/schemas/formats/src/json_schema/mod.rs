@@ -6,6 +6,7 @@ mod error;
 mod graph;
 mod keywords;
 mod load;
+mod look_ahead;
 mod patterns;
 mod references;
 #[cfg(test)]

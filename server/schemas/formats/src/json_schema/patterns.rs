@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use regex::{Regex, RegexBuilder};
 
+use super::look_ahead;
 use crate::{Excerpt, Limit, Result, Work};
 
 /// The compiler recurses, on top of the stack that a deep schema has used.
@@ -54,6 +55,22 @@ pub(super) struct Patterns {
 
 impl Patterns {
     pub(super) fn is_match(&mut self, pattern: &str, text: &str, work: &mut Work) -> Result<bool> {
+        if self.compiled.contains_key(pattern) || pattern.len() > MAX_LENGTH {
+            return self.search(pattern, text, work);
+        }
+        work.spend(pattern.len() / 4)?;
+        let Some(conditions) = look_ahead::conditions(pattern) else {
+            return self.search(pattern, text, work);
+        };
+        for condition in conditions {
+            if self.search(&condition.pattern, text, work)? != condition.must_match {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn search(&mut self, pattern: &str, text: &str, work: &mut Work) -> Result<bool> {
         if !self.compiled.contains_key(pattern) {
             self.add(pattern, work)?;
         }

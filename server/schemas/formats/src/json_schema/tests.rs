@@ -124,6 +124,43 @@ fn records_are_validated() {
 }
 
 #[test]
+fn look_aheads_at_the_start_are_checked() {
+    let encode = |pattern: &str, text: &str| {
+        parse(json!({"pattern": pattern}))
+            .unwrap()
+            .encode(&json!(text).to_string())
+    };
+    for (pattern, good, bad) in [
+        (
+            r"^(?!\.)(?!.*\.\.)[a-z.]+@[a-z]+$",
+            "a.b@c",
+            &[".a@c", "a..b@c", "a"][..],
+        ),
+        (
+            r"^(?!^[-+.]*$)[+-]?0*\d*\.?\d*$",
+            "-1.50",
+            &["", "-.", "1x"],
+        ),
+        (r"^(?=a|(b))(.1|.2)", "b2", &["c1b", "a3"]),
+        (r"^(?![])]|\()[^]|]", "a", &["]", ")", "(", "|"]),
+    ] {
+        encode(pattern, good).expect(pattern);
+        for text in bad {
+            assert_refused(encode(pattern, text), "violates");
+        }
+    }
+    for pattern in [
+        "^(?!a)b|a",
+        "^(?!a)?a",
+        "(?!a)",
+        r"^(?!a)\Q(\E|a",
+        "^(?!a)(?x)#(\n|a",
+    ] {
+        assert_refused(encode(pattern, "a"), "look-around");
+    }
+}
+
+#[test]
 fn invalid_schemas_are_refused_with_the_place() {
     for row in rows(
         r"
@@ -147,6 +184,9 @@ fn invalid_schemas_are_refused_with_the_place() {
         {D20,items:[S]} | #/items: a schema must
         {pattern:'['} | unclosed
         {pattern:'*a'} | repetition
+        {pattern:'a{2,1}'} | repetition
+        {pattern:'a)'} | unopened
+        {pattern:'[b-a]'} | class range
         {patternProperties:{'(':S}} | unclosed
         {$ref:1} | `$ref` must
         {$ref:'#/definitions/absent'} | not in the schema

@@ -2,6 +2,9 @@
 //! differently. A stored text never changes, so a look-up compares two lists: the texts by which a stored schema is
 //! found, and those that may have been stored for the request.
 
+use std::collections::HashSet;
+use std::mem::take;
+
 use super::model::{self, File};
 use super::normalize::Dialect;
 use super::print::{self, Style};
@@ -50,13 +53,15 @@ impl Schema {
 
     /// `None` if Confluent reads the same file. Also if it reads an invalid one, since no usable version has that text.
     fn as_confluent_reads_it(&self) -> Option<File> {
-        match &self.descriptor {
-            Some(data) => descriptor::parse_as_confluent(data).ok(),
-            None if self.text.contains("\\x") => {
-                text::parse(OWN_FILE, &bytes_as_characters(&self.text)).ok()
+        let has_weak_imports = !self.files[0].weak_dependency.is_empty();
+        let file = match &self.descriptor {
+            Some(data) => descriptor::parse_as_confluent(data),
+            None if has_weak_imports || self.text.contains("\\x") => {
+                text::parse(OWN_FILE, &bytes_as_characters(&self.text))
             }
-            None => None,
-        }
+            None => return None,
+        };
+        file.ok().map(without_weak_imports)
     }
 
     fn is_sorted(&self) -> bool {
@@ -77,6 +82,21 @@ impl Schema {
         let file = descriptor::parse(OWN_FILE, &data, &self.files[1..])?;
         print::file(&file, Style::Written, max_bytes)
     }
+}
+
+/// Confluent does not print them.
+fn without_weak_imports(mut file: File) -> File {
+    let weak: HashSet<_> = file.weak_dependency.drain(..).collect();
+    let public: HashSet<_> = file.public_dependency.drain(..).collect();
+    for (index, path) in (0..).zip(take(&mut file.dependency)) {
+        if public.contains(&index) {
+            file.public_dependency.push(file.dependency.len() as i32);
+        }
+        if !weak.contains(&index) {
+            file.dependency.push(path);
+        }
+    }
+    file
 }
 
 /// Confluent has no strings of bytes, so it reads `"\x99"` as the character U+0099.

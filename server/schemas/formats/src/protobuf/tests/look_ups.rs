@@ -137,3 +137,15 @@ fn a_descriptor_finds_what_confluent_kept_of_it() {
         assert!(finds(&sent, true, &parse(stored).normalized()), "{source}");
     }
 }
+
+#[test]
+fn a_file_is_found_without_its_weak_imports() {
+    let stored = "import public 'google/protobuf/any.proto'; message M {}";
+    let source = format!("import weak 'google/protobuf/empty.proto'; {stored}");
+    for sent in [&source, &parse(&source).in_base64()] {
+        for normalize in [false, true] {
+            assert!(finds(sent, normalize, stored), "{sent}");
+            assert!(finds(sent, normalize, &source), "{sent}");
+        }
+    }
+}

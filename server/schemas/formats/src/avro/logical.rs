@@ -1,12 +1,12 @@
 //! Logical types, and the JSON of `bytes` and `fixed`, which depends on them.
 //!
-//! Each type has one form, so no text is taken for the bytes of a decimal or a UUID.
+//! No text is taken for the bytes of a decimal or a UUID.
 
 use std::fmt::{self, Write as _};
 
 use bigdecimal::num_bigint::{BigInt, Sign};
-use uuid::Uuid;
 use uuid::fmt::Hyphenated;
+use uuid::{Uuid, Variant};
 
 use super::binary::{Reader, write_bytes, write_long};
 use super::{Error, Kind, Node, Primitive};
@@ -66,9 +66,8 @@ pub(super) fn write_json(node: &Node, bytes: &[u8], json: &mut Writer) -> Result
     match node.logical {
         Some(Logical::Decimal { scale, .. }) => write_decimal(bytes, scale, json),
         Some(Logical::BigDecimal) => {
-            let mut reader = Reader(bytes);
-            write_decimal(reader.bytes()?, reader.int()?, json)?;
-            reader.finish()
+            let (unscaled, scale) = split_big_decimal(bytes)?;
+            write_decimal(unscaled, scale, json)
         }
         Some(Logical::Uuid) => json.string(Uuid::from_slice(bytes).map_err(|_| Error::CutOff)?),
         Some(Logical::Plain) | None => json.string(fmt::from_fn(|f| {
@@ -79,6 +78,13 @@ pub(super) fn write_json(node: &Node, bytes: &[u8], json: &mut Writer) -> Result
     }
 }
 
+fn split_big_decimal(bytes: &[u8]) -> Result<(&[u8], i32)> {
+    let mut reader = Reader(bytes);
+    let parts = (reader.bytes()?, reader.int()?);
+    reader.finish()?;
+    Ok(parts)
+}
+
 fn write_decimal(unscaled: &[u8], scale: i32, json: &mut Writer) -> Result<()> {
     let number = Number::from_unscaled(BigInt::from_signed_bytes_be(unscaled), scale)?;
     json.literal(number.to_plain_string())
@@ -86,6 +92,24 @@ fn write_decimal(unscaled: &[u8], scale: i32, json: &mut Writer) -> Result<()> {
 
 /// The reverse of [`write_json`]. A decimal may be in quotes, and is never rounded.
 pub(super) fn bytes_of(node: &Node, value: &Json) -> Option<Vec<u8>> {
+    from_printed_form(node, value).or_else(|| plain_bytes(value).filter(|it| is_encoded(node, it)))
+}
+
+/// Whether a string shows by its structure that it has the bytes of a value, as in Avro's own JSON. Those of a
+/// `decimal` have no structure.
+fn is_encoded(node: &Node, bytes: &[u8]) -> bool {
+    let is_binary = bytes
+        .iter()
+        .any(|it| char::from(*it).is_control() && !it.is_ascii_whitespace());
+    match node.logical {
+        Some(Logical::BigDecimal) => is_binary && split_big_decimal(bytes).is_ok(),
+        Some(Logical::Uuid) => Uuid::from_slice(bytes)
+            .is_ok_and(|it| is_binary || it.get_variant() == Variant::RFC4122),
+        _ => false,
+    }
+}
+
+fn from_printed_form(node: &Node, value: &Json) -> Option<Vec<u8>> {
     let number = || value.text()?.parse::<Number>().ok();
     match node.logical {
         Some(Logical::Decimal { precision, scale }) => {

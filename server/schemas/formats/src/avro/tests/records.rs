@@ -269,3 +269,17 @@ fn a_string_and_a_number_that_look_alike_keep_their_branches() {
         assert_eq!(round_trip(&parse(schema), json), q(json));
     }
 }
+
+#[test]
+fn big_decimals_and_uuids_are_also_read_from_avros_own_json() {
+    let (decimal, uuid) = (parse(BIG_DECIMAL), parse(UUID));
+    assert_eq!(round_trip(&decimal, r"'\u0002\u000f\u0002'"), "1.5");
+    assert_eq!(
+        round_trip(&uuid, r"'DDDDDDDD\u00aaDDDDDDD'"),
+        q("'44444444-4444-4444-aa44-444444444444'")
+    );
+    // The first is cut off, and the second is text that begins with its own length.
+    for text in [r"'\u0002\u000f'", "' no price is known'"] {
+        assert_has(&decimal.encode(&q(text)).unwrap_err(), "does not fit");
+    }
+}

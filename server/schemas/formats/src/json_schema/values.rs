@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
+use super::keywords::Type;
 use crate::json::Json;
 use crate::{Limit, Number, Work};
 
@@ -53,4 +54,27 @@ fn shortest(digits: &str) -> Option<String> {
             .without_trailing_zeros()
             .to_string(),
     )
+}
+
+pub(super) fn has_type(value: &Json, types: &[Type], work: &mut Work) -> crate::Result<bool> {
+    let own = match value {
+        Json::Null => Type::Null,
+        Json::Bool(_) => Type::Boolean,
+        Json::Number(digits)
+            if !types.contains(&Type::Number) && number(digits, work)?.is_integer() =>
+        {
+            Type::Integer
+        }
+        Json::Number(_) => Type::Number,
+        Json::String(_) => Type::String,
+        Json::Array(_) => Type::Array,
+        Json::Object(_) => Type::Object,
+    };
+    Ok(types.contains(&own))
+}
+
+pub(super) fn number(digits: &str, work: &mut Work) -> crate::Result<Number> {
+    let number: Number = digits.parse()?;
+    work.spend(number.steps())?;
+    Ok(number)
 }

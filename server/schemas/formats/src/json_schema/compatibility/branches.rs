@@ -8,10 +8,12 @@ use indexmap::IndexSet;
 use super::pairing::unpaired_row;
 use super::{Comparison, Difference, Outcome};
 use crate::Result;
+use crate::json::Json;
 use crate::json_schema::error::{Stop, failure};
-use crate::json_schema::graph::Part;
+use crate::json_schema::graph::{Operand, Part, Rule};
 use crate::json_schema::keywords::Combinator::{self, All, Any, One};
 use crate::json_schema::keywords::{Draft, Keyword, Kind};
+use crate::json_schema::values::has_type;
 
 /// A subschema as a combination. One that combines nothing is its own only branch.
 struct Combination<'a> {
@@ -102,6 +104,12 @@ impl<'a> Comparison<'a> {
                 (writer.branches[column], reader.branches[row])
             };
             let found = failure(self.visit(written, read))?;
+            if found.is_some()
+                && matches!(reader.combinator, Some(Any | One))
+                && self.only_gains_type(written.target(), read)?
+            {
+                return Ok(true);
+            }
             // The failure of a branch of the same kind is most likely what the user has changed.
             if written.kind == read.kind {
                 likely_causes[row] = likely_causes[row].or(found);
@@ -113,6 +121,35 @@ impl<'a> Comparison<'a> {
             Some(Some(cause)) => Err(Stop::Failed(cause)),
             Some(None) => self.report(reader.whole, unpaired),
         }
+    }
+
+    /// Whether a branch that [`dissolves`] has the writer's `enum` or `const`, and besides only a `type` that its
+    /// values have anyway.
+    fn only_gains_type(&mut self, writer: Part<'a>, branch: Part<'a>) -> Result<bool> {
+        let keyword = match writer.kind {
+            Kind::Enum => Keyword::Enum,
+            Kind::Const => Keyword::Const,
+            _ => return Ok(false),
+        };
+        let (Some(Operand::Set(written)), Some(Operand::Set(read))) =
+            (writer.node.get(keyword), branch.node.get(keyword))
+        else {
+            return Ok(false);
+        };
+        let is_harmless =
+            |it: &Rule| it.kind() == Kind::Any || [keyword, Keyword::Type].contains(&it.keyword);
+        if !dissolves(&branch) || !branch.node.rules.iter().all(is_harmless) {
+            return Ok(false);
+        }
+        for text in written {
+            self.work.spend(text.len())?;
+            if !read.contains(text)
+                || !has_type(&Json::parse(text)?, branch.node.types(), self.work)?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The widenings that Confluent accepts because a branch [`dissolves`], such as an enum that becomes nullable.

@@ -7,7 +7,7 @@ use crate::json::Json;
 use crate::json_schema::error::{Error, Fault, Violation};
 use crate::json_schema::graph::{Operand, Part, Rule};
 use crate::json_schema::keywords::{Keyword, Kind, Measure, Type};
-use crate::json_schema::values::canonical;
+use crate::json_schema::values::{canonical, has_type, number};
 use crate::{Number, Result};
 
 impl Validator<'_> {
@@ -33,7 +33,7 @@ impl Validator<'_> {
                 let missing = names.iter().find(|name| !object.contains_key(*name));
                 return Ok(missing.map(|name| Violation::MissingProperty(name.into())));
             }
-            (Keyword::Type, ..) => self.has_type(value, schema.node.types())?,
+            (Keyword::Type, ..) => has_type(value, schema.node.types(), &mut self.work)?,
             (Keyword::Enum | Keyword::Const, Operand::Set(allowed), _) => {
                 allowed.contains(&canonical(value, &mut self.work)?)
             }
@@ -46,7 +46,7 @@ impl Validator<'_> {
             }
             (_, _, Json::Number(digits)) if keyword.kind() == Kind::Type(Type::Number) => {
                 self.work.spend(schema.node.cost)?;
-                number_holds(schema, rule, &self.number(digits)?)
+                number_holds(schema, rule, &number(digits, &mut self.work)?)
             }
             (Keyword::Bound(side, measure), Operand::Number(bound), _) => {
                 size(measure, value).is_none_or(|size| side.admits(&size.into(), bound))
@@ -54,29 +54,6 @@ impl Validator<'_> {
             _ => true,
         };
         Ok((!holds).then_some(Violation::Keyword(keyword)))
-    }
-
-    fn has_type(&mut self, value: &Json, types: &[Type]) -> Result<bool> {
-        let own = match value {
-            Json::Null => Type::Null,
-            Json::Bool(_) => Type::Boolean,
-            Json::Number(digits)
-                if !types.contains(&Type::Number) && self.number(digits)?.is_integer() =>
-            {
-                Type::Integer
-            }
-            Json::Number(_) => Type::Number,
-            Json::String(_) => Type::String,
-            Json::Array(_) => Type::Array,
-            Json::Object(_) => Type::Object,
-        };
-        Ok(types.contains(&own))
-    }
-
-    fn number(&mut self, digits: &str) -> Result<Number> {
-        let number: Number = digits.parse()?;
-        self.work.spend(number.steps())?;
-        Ok(number)
     }
 }
 

@@ -151,6 +151,17 @@ impl Schema {
         }
     }
 
+    /// What release 0.1.17 stored for this Protobuf schema with `normalize`. `None` for other formats.
+    ///
+    /// # Errors
+    /// When it would be longer than `max_bytes`.
+    pub fn former_normal_form(&self, max_bytes: usize) -> Result<Option<String>> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.former_normal_form(max_bytes).map(Some),
+            _ => Ok(None),
+        }
+    }
+
     /// The text of a Protobuf schema without its extensions and custom options. `None` for other formats.
     ///
     /// # Errors

@@ -34,18 +34,37 @@ impl<'a> Request<'a> {
     ) -> Result<Option<&'a Version>> {
         self.parser.budget.visit(among.len())?;
         for content in wanted {
+            // Release 0.1.17 gave versions of their own to spellings that now have one normal form.
+            if let Some(former) =
+                self.find_spelling(printed.former.as_slice(), content, printed, among)?
+            {
+                return Ok(Some(former));
+            }
             let guid = content.guid();
             let is_exact = |it: &&Version| it.guid == guid && *it.content == **content;
             if let Some(exact) = among.iter().copied().rfind(is_exact) {
                 return Ok(Some(exact));
             }
-            for digest in &printed.digests {
-                for version in among.iter().rev() {
-                    if self.may_be_spelling(version, content, printed)?
-                        && spellings(&mut self.parser, version)?.contains(digest)
-                    {
-                        return Ok(Some(version));
-                    }
+            if let Some(other) = self.find_spelling(&printed.digests, content, printed, among)? {
+                return Ok(Some(other));
+            }
+        }
+        Ok(None)
+    }
+
+    fn find_spelling(
+        &mut self,
+        digests: &[Digest],
+        content: &Content,
+        printed: &Printed,
+        among: &[&'a Version],
+    ) -> Result<Option<&'a Version>> {
+        for digest in digests {
+            for version in among.iter().rev() {
+                if self.may_be_spelling(version, content, printed)?
+                    && spellings(&mut self.parser, version)?.contains(digest)
+                {
+                    return Ok(Some(version));
                 }
             }
         }

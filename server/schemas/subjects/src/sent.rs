@@ -30,6 +30,8 @@ pub(crate) struct Printed {
     /// Of the same texts, and lastly of the text as it was sent.
     pub words: Vec<u64>,
     pub outlines: Vec<Outline>,
+    /// Of the text that release 0.1.17 stored, if that is another one.
+    pub former: Option<Digest>,
 }
 
 impl Printed {
@@ -40,6 +42,14 @@ impl Printed {
             .budget
             .print(bytes, |max| schema.text(normalize, max))?;
         text.shrink_to_fit();
+        let former = if normalize {
+            let former = parser
+                .budget
+                .print(bytes, |max| schema.former_normal_form(max))?;
+            former.filter(|it| *it != text).as_deref().map(digest)
+        } else {
+            None
+        };
         let others = parser
             .budget
             .print(bytes, |max| schema.stored_as(normalize, max))?;
@@ -49,6 +59,7 @@ impl Printed {
             digests: stored.map(digest).collect(),
             words: all.clone().map(words).collect(),
             outlines: all.map(|it| Outline::of(&sent.schema_type, it)).collect(),
+            former,
             text,
         })
     }

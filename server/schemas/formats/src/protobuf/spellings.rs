@@ -64,8 +64,12 @@ impl Schema {
         file.ok().map(without_weak_imports)
     }
 
+    pub(crate) fn former_normal_form(&self, max_bytes: usize) -> Result<String> {
+        print::normalized(&self.files, Dialect::SortedOnly, max_bytes)
+    }
+
     fn is_sorted(&self) -> bool {
-        let sorted = print::normalized(&self.files, Dialect::SortedOnly, self.text.len());
+        let sorted = self.former_normal_form(self.text.len());
         sorted.is_ok_and(|sorted| sorted == self.text)
     }
 

@@ -305,6 +305,24 @@ fn only_what_cannot_change_is_answered_from_memory() {
 }
 
 #[test]
+fn spellings_that_0_1_17_kept_apart_keep_their_versions() {
+    let mut it = Registry::default();
+    let options = [".doc = 'a'", " = {doc: 'a'}"];
+    let bodies = options.map(|option| {
+        let text = format!("message M {{ option (confluent.message_meta){option}; }}");
+        json!({"schemaType": "PROTOBUF", "schema": text})
+    });
+    for (number, body) in (1..).zip(&bodies) {
+        it.store("a", number, number, body.clone());
+    }
+    for (number, body) in (1..).zip(&bodies) {
+        for path in ["a?normalize=true", "a/versions?normalize=true"] {
+            assert_eq!(it.post(path, body), Ok((number, number)));
+        }
+    }
+}
+
+#[test]
 fn records_round_trip_with_a_prefix_or_a_header() {
     let mut it = Registry::default();
     let text = "syntax = \"proto3\"; message M {} message N { int32 a = 1; }";

@@ -73,8 +73,7 @@ impl Schemas for Shown {
     fn decoder(&self) -> Decode {
         let mut decoder = Decoder::new(self.cached());
         // The console runs two decoders at once.
-        let share =
-            |it: Arc<Registry>| memory::for_work(&it.replica.account.memory, Effort::Full) / 2;
+        let share = |it: Arc<Registry>| memory::for_work(&it.replica.account, Effort::Full) / 2;
         decoder.max_memory = self.0.upgrade().map(share);
         Box::new(move |data, header, max_bytes| {
             let decoded = decoder.decode(data, header, max_bytes)?;

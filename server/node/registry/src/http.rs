@@ -55,18 +55,17 @@ impl Api {
         let config = &registry.topic.broker.config;
         let needs_login = settings.login.is_some() || config.current().http_security.needs_login();
         let principal = settings.principal.as_deref();
-        // By default, uploads and responses together fit into the margin that the schemas leave.
         let limit = config
             .static_config()
-            .budget(Budget::HTTP, registry.replica.account.memory.limit)
-            / 4;
+            .budget(Budget::HTTP, registry.replica.account.memory.limit);
         Self(Arc::new(Shared {
             registry,
             writer,
             session: Arc::new(Session::new(principal.unwrap_or(ANONYMOUS), Proof::None)),
             needs_login,
             uploads: SizeClasses::new(limit, Uploads::new),
-            responses: SizeClasses::new(limit, ResponseBudget::new),
+            // By default, these fit into the margin that the schemas leave.
+            responses: SizeClasses::new(limit / 2, ResponseBudget::new),
         }))
     }
 }

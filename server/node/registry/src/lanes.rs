@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use highwater_host::memory::NodeMemory;
+use highwater_host::memory::Account;
 use highwater_host::task;
 use highwater_subjects::{Allowance, Effort, Error};
 use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore};
@@ -20,7 +20,7 @@ const THREADS: [(Effort, usize); 3] = [(Effort::Light, 4), (Effort::Medium, 1), 
 
 pub(crate) struct Lanes {
     lanes: [Lane; 3],
-    memory: Arc<NodeMemory>,
+    account: Account,
 }
 
 struct Lane {
@@ -30,7 +30,7 @@ struct Lane {
 }
 
 impl Lanes {
-    pub(crate) fn new(memory: &Arc<NodeMemory>) -> Self {
+    pub(crate) fn new(account: &Account) -> Self {
         let lanes = THREADS.map(|(effort, threads)| Lane {
             effort,
             threads: Semaphore::new(threads).into(),
@@ -38,7 +38,7 @@ impl Lanes {
         });
         Self {
             lanes,
-            memory: Arc::clone(memory),
+            account: account.clone(),
         }
     }
 
@@ -60,11 +60,11 @@ impl Lanes {
                     .await?;
                 // The work goes on if its client leaves, so it keeps the thread and the turn.
                 let held = (thread, Arc::clone(&turn));
-                let (rule, memory, effort) =
-                    (Arc::clone(&rule), Arc::clone(&self.memory), lane.effort);
+                let (rule, account, effort) =
+                    (Arc::clone(&rule), self.account.clone(), lane.effort);
                 let decided = task::spawn_blocking(move || {
                     let _held = held;
-                    rule(Allowance::new(effort, memory::for_work(&memory, effort)))
+                    rule(Allowance::new(effort, memory::for_work(&account, effort)))
                 });
                 match decided.await.map_err(ApiError::internal)? {
                     Err(Error::NeedsMoreEffort) => {}
@@ -117,7 +117,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_cheap_call_passes_slow_ones_even_of_its_own_subject() {
-        let lanes = Lanes::new(&NodeMemory::new(1 << 30));
+        let lanes = Lanes::new(&memory::tests::account(1 << 30));
         let subjects = Vec::from_iter((0..20).map(|it| Arc::from((it % 10).to_string())));
         let (gate, has_begun) = (Arc::new(Mutex::new(())), Arc::new(Notify::new()));
         let closed = gate.lock().await;

@@ -41,11 +41,15 @@ pub(crate) fn for_cache(memory: &NodeMemory) -> usize {
 }
 
 /// The memory for one decision that begins now.
-pub(crate) fn for_work(memory: &NodeMemory, effort: Effort) -> usize {
+pub(crate) fn for_work(account: &Account, effort: Effort) -> usize {
+    let memory = &account.memory;
     let light = (memory.limit / 128).min(8 << 20);
     let medium = (memory.limit / 32).min(64 << 20);
+    // Replayed schemas may have taken the margin. Kafka's state is then small, and has a later mark.
+    let is_mostly_schemas = account.used() > memory.limit / 2;
     match effort {
         Effort::Light => light,
+        Effort::Medium if is_mostly_schemas && memory.has_room(2 * medium, Growth::Minor) => medium,
         Effort::Medium => spare(memory).clamp(light, medium),
         Effort::Full => {
             let spare = spare(memory);
@@ -155,13 +159,13 @@ impl Overflow {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use highwater_host::memory::Bound;
     use serde_json::json;
 
     use super::*;
 
-    fn account(limit: usize) -> Account {
+    pub(crate) fn account(limit: usize) -> Account {
         let bound = Bound {
             key: "schema.registry.max.bytes",
             limit: None,
@@ -193,10 +197,12 @@ mod tests {
         let (memory, mut state) = (&account.memory, Tally::new(&account));
         while admit(&account, PERCENT).is_ok() {
             state.set(Count::new(account.used() + PERCENT, 0));
-            let work = for_work(memory, Effort::Full) + for_work(memory, Effort::Medium);
+            let work = for_work(&account, Effort::Full) + for_work(&account, Effort::Medium);
             assert!(memory.has_room(work, Growth::New));
         }
         assert!(account.used() > 50 * PERCENT);
+        state.set(Count::new(60 * PERCENT, 0));
+        assert!(for_work(&account, Effort::Medium) > for_work(&account, Effort::Light));
     }
 
     #[test]

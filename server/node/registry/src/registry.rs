@@ -32,7 +32,7 @@ impl Registry {
             replica: Replica::new(broker, account),
             topic: Topic::new(broker),
             context,
-            lanes: Lanes::new(&account.memory),
+            lanes: Lanes::new(account),
         }
     }
 

@@ -153,7 +153,7 @@ impl Plan {
             ..Self::default()
         };
         let mut subjects = snapshot.subjects.clone();
-        let allowance = Allowance::for_repeat(memory::for_work(&account.memory, Effort::Light));
+        let allowance = Allowance::for_repeat(memory::for_work(account, Effort::Light));
         let (began, mut shared_bytes, mut added_bytes) = (clock::now(), 0, 0);
         for call in calls {
             let is_full = shared_bytes > MAX_SHARED_BYTES || clock::now() - began > MAX_PLANNING;

@@ -260,10 +260,12 @@ impl Admitted {
     }
 
     /// Serves the connection when its turn has come; `None` when it took too long.
-    async fn serve(&self, stream: Stream, peer: SocketAddr, site: Arc<Site>) -> Option<()> {
+    async fn serve(&self, mut stream: Stream, peer: SocketAddr, site: Arc<Site>) -> Option<()> {
         let _place = match self {
             Self::OneRequest(_) => None,
             Self::KeptAlive(connection) => {
+                // An accepted socket counts as readable until a read finds nothing. An error shows again later.
+                let _ = stream.try_read(&mut []);
                 let has_sent = poll_fn(|cx| stream.poll_read_ready(cx));
                 timeout(IDLE_TIMEOUT, has_sent).await.ok()?.ok()?;
                 Some(connection.take_place().await)

@@ -414,3 +414,30 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
             .starts_with("HTTP/1.1 401")
     );
 }
+
+#[tokio::test]
+#[cfg_attr(
+    not(target_os = "linux"),
+    ignore = "elsewhere, an empty read may not show that nothing has arrived"
+)]
+async fn a_kept_alive_connection_takes_no_place_until_it_sends() {
+    const REQUEST: &str = "GET /health HTTP/1.1\r\nConnection: close\r\n\r\n";
+    let address = HttpAddress {
+        host: "127.0.0.1".to_owned(),
+        port: 0,
+    };
+    let sockets = WebSockets::bind(&[address]).unwrap();
+    let site = BrokerSite::new(Arc::new(TestPages::default()));
+    let limits = ConnectionLimits { open: 2, served: 1 };
+    let server =
+        WebServer::start_kept_alive(sockets, site, WebSecurity::default(), limits).unwrap();
+    let mut silent = TcpStream::connect(server.addresses()[0]).await.unwrap();
+    assert!(ask(&server, REQUEST).await.starts_with("HTTP/1.1 200"));
+
+    silent.write_all(REQUEST.as_bytes()).await.unwrap();
+    let mut response = String::new();
+    finish("a response", silent.read_to_string(&mut response))
+        .await
+        .unwrap();
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+}

@@ -20,8 +20,9 @@ use super::{
 use crate::error::log_failure;
 use crate::handle::{ControllerHandle, Decision};
 
-/// The start of a feature's name, which continues with a metadata offset and with digests, all separated by commas.
-/// Kafka's registrations have no other place for them. The feature is never finalized, so any controller accepts it.
+/// The start of a feature's name, which continues with a metadata offset, the digest of the [`listener_settings`] at that
+/// offset and those of users, all separated by commas. Kafka's registrations have no other place for them. The feature
+/// is never finalized, so any controller accepts it.
 const FEATURE: &str = "highwater.jaas.users:";
 /// A name has at most 32,767 bytes.
 const USERS_PER_FEATURE: usize = 1000;
@@ -30,20 +31,34 @@ const MAX_RECORDS: usize = 5000;
 /// The pause between sweeps, each of which reads all marks.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The features by which a node says that its JAAS entries have these SCRAM `users`, under the dynamic settings up to
-/// `metadata_offset`.
+/// The features by which `node` says that its JAAS entries have these SCRAM `users`, under the dynamic settings of
+/// `image`.
 #[doc(hidden)]
-pub fn jaas_users_features(users: &BTreeSet<String>, metadata_offset: i64) -> Vec<FeatureRange> {
+pub fn jaas_users_features(
+    users: &BTreeSet<String>,
+    image: &ClusterImage,
+    node: BrokerId,
+) -> Vec<FeatureRange> {
+    let (offset, settings) = (image.offset(), digest(&listener_settings(image, node)));
     let digests = Vec::from_iter(users.iter().map(|user| digest(user)));
     let lists = digests.chunks(USERS_PER_FEATURE).map(|list| list.join(","));
     let feature = |list| FeatureRange {
-        name: format!("{FEATURE}{metadata_offset},{list}"),
+        name: format!("{FEATURE}{offset},{settings},{list}"),
         min_supported_version: 0,
         max_supported_version: 1,
     };
     lists
         .chain(users.is_empty().then(String::new))
         .map(feature)
+        .collect()
+}
+
+/// The dynamic settings that decide which JAAS entries `node` reads.
+fn listener_settings(image: &ClusterImage, node: BrokerId) -> String {
+    let all = image.configs(&ConfigResource::broker(node));
+    (all.iter().flat_map(|all| all.iter()))
+        .filter(|(key, _)| may_add_jaas_users(key))
+        .flat_map(|(key, value)| [key.as_str(), "=", value.as_str(), "\n"])
         .collect()
 }
 
@@ -59,46 +74,51 @@ impl<'a> JaasUsers<'a> {
     /// `own` are the features of the active controller, which does not register if it is the only one.
     fn of(image: &'a ClusterImage, own: &'a [FeatureRange], other_voters: &[i32]) -> Self {
         let (mut users, notes) = (Self::default(), ScramNotes::of(image));
-        users.add(own, &[], None);
+        users.add(own);
         for (id, broker) in image.brokers() {
-            let settings = image.configs(&ConfigResource::broker(*id));
-            let is_changed =
-                settings.is_some_and(|all| all.keys().any(|key| may_add_jaas_users(key)));
-            // Earlier releases noted no offset.
+            let settings = listener_settings(image, *id);
             let changed_at = (notes.get(&format!("{LISTENERS_CHANGED}{id}")))
-                .map(|offset| offset.parse().unwrap_or(i64::MAX))
-                .or(is_changed.then_some(0));
-            if !users.add(&broker.features, &broker.end_points, changed_at) {
+                .map(|offset| offset.parse().unwrap_or(i64::MAX));
+            let is_known = match users.add(&broker.features) {
+                // A controller of an earlier release notes no offset, and a listener that was removed and added again
+                // has the same settings.
+                Some((offset, under)) => Some(offset) >= changed_at && under == digest(&settings),
+                None => {
+                    settings.is_empty()
+                        && changed_at.is_none()
+                        && !broker.end_points.iter().any(has_sasl)
+                }
+            };
+            if !is_known {
                 users.unknown_nodes.insert(id.0);
             }
         }
         for id in other_voters {
             let voter = image.controllers().get(id);
-            if !voter.is_some_and(|it| users.add(&it.features, &it.end_points, None)) {
+            if !voter.is_some_and(|it| {
+                users.add(&it.features).is_some() || !it.end_points.iter().any(has_sasl)
+            }) {
                 users.unknown_nodes.insert(*id);
             }
         }
         users
     }
 
-    /// Adds the users of one node, whose listeners were last changed at the offset `changed_at`. Returns whether
-    /// these are all that it has.
-    fn add(
-        &mut self,
-        features: &'a [FeatureRange],
-        end_points: &[Endpoint],
-        changed_at: Option<i64>,
-    ) -> bool {
+    /// Adds the users that one node lists. Returns the offset and the digest of the settings under which it has them.
+    fn add(&mut self, features: &'a [FeatureRange]) -> Option<(i64, &'a str)> {
         let mut listed_at = None;
         for list in features
             .iter()
             .filter_map(|it| it.name.strip_prefix(FEATURE))
         {
             let mut items = list.split(',');
-            listed_at = items.next().and_then(|offset| offset.parse::<i64>().ok());
+            listed_at = items
+                .next()
+                .and_then(|offset| offset.parse().ok())
+                .zip(items.next());
             self.digests.extend(items);
         }
-        listed_at >= changed_at && (listed_at.is_some() || !end_points.iter().any(has_sasl))
+        listed_at
     }
 }
 
@@ -190,11 +210,21 @@ mod tests {
 
     struct Cluster(ClusterImage);
 
-    fn features(users: &[&str], offset: i64) -> Vec<FeatureRange> {
-        jaas_users_features(&users.iter().map(|it| (*it).to_owned()).collect(), offset)
+    fn listeners(value: Option<&str>) -> MetadataRecord {
+        MetadataRecord::from(ConfigRecord {
+            resource_type: 4,
+            resource_name: "1".to_owned(),
+            name: "listeners".to_owned(),
+            value: value.map(str::to_owned),
+        })
     }
 
     impl Cluster {
+        fn features(&self, users: &[&str]) -> Vec<FeatureRange> {
+            let users = users.iter().map(|it| (*it).to_owned()).collect();
+            jaas_users_features(&users, &self.0, BrokerId(1))
+        }
+
         /// An earlier release has deleted `old`, and this one the users `0` to `299`.
         fn new() -> Self {
             let mut cluster = Self(ClusterImage::empty("c"));
@@ -229,7 +259,7 @@ mod tests {
 
         /// Returns the number of marks that are left, and the nodes that are waited for.
         fn sweep(&mut self, own: &[&str], other_voters: &[i32]) -> (usize, Vec<i32>) {
-            let (records, nodes) = decide(&self.0, &features(own, 0), other_voters);
+            let (records, nodes) = decide(&self.0, &self.features(own), other_voters);
             self.write(records);
             (
                 ScramNotes::of(&self.0).with_prefix(DELETED).count(),
@@ -241,9 +271,9 @@ mod tests {
     #[test]
     fn only_the_newest_marks_stay_and_those_that_a_node_has_ever_needed() {
         let mut cluster = Cluster::new();
-        cluster.register(features(&["old", "5", "alive"], 0));
+        cluster.register(cluster.features(&["old", "5", "alive"]));
         assert_eq!(cluster.sweep(&["6"], &[]), (103, vec![]));
-        cluster.register(features(&[], 0));
+        cluster.register(cluster.features(&[]));
         assert_eq!(cluster.sweep(&[], &[]), (103, vec![]));
         let notes = ScramNotes::of(&cluster.0);
         assert!(
@@ -255,23 +285,29 @@ mod tests {
     }
 
     #[test]
+    fn a_listener_that_an_earlier_controller_has_added_may_have_users() {
+        let mut cluster = Cluster::new();
+        cluster.register(cluster.features(&[]));
+        let without_note = [listeners(Some("NEW://:1"))];
+        let applied = cluster.0.apply(&without_note, cluster.0.offset() + 1, 1);
+        cluster.0 = applied.expect("applied").0;
+        assert_eq!(cluster.sweep(&[], &[]), (301, vec![1]));
+        cluster.register(cluster.features(&["5"]));
+        assert_eq!(cluster.sweep(&[], &[]), (101, vec![]));
+    }
+
+    #[test]
     fn no_mark_goes_while_the_users_of_a_node_are_unknown() {
         let mut cluster = Cluster::new();
         assert_eq!(cluster.sweep(&[], &[9]), (301, vec![9]));
         cluster.register(Vec::new());
         assert_eq!(cluster.sweep(&[], &[]), (301, vec![1]));
 
-        let before_change = features(&[], cluster.0.offset());
-        let listeners = ConfigRecord {
-            resource_type: 4,
-            resource_name: "1".to_owned(),
-            name: "listeners".to_owned(),
-            value: None,
-        };
-        cluster.write(vec![listeners.into()]);
+        let before_change = cluster.features(&[]);
+        cluster.write(vec![listeners(None)]);
         cluster.register(before_change);
         assert_eq!(cluster.sweep(&[], &[]), (301, vec![1]));
-        cluster.register(features(&[], cluster.0.offset()));
+        cluster.register(cluster.features(&[]));
         assert_eq!(cluster.sweep(&[], &[]), (100, vec![]));
         assert!(!ScramNotes::of(&cluster.0).was_deleted("old"));
     }

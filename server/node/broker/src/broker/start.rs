@@ -106,7 +106,7 @@ impl RunningBroker {
         let security = NodeSecurity::start(&config, &configured.security, server.settings())
             .await
             .map_err(|error| not_started(&logs, StartError::Security(error)))?;
-        let jaas_users = jaas_users_features(&security.jaas_users(), image.offset());
+        let jaas_users = jaas_users_features(&security.jaas_users(), &image, id);
 
         let own = own_voter(id, server.listeners());
         let directory_id = metadata_directory_id.0;

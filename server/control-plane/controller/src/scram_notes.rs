@@ -26,11 +26,11 @@ use crate::error::log_failure;
 use crate::handle::{ControllerHandle, Decision};
 
 const SALT_SECRET: &str = "scram.salt.secret";
-/// With the [digest] of a name, the key of a mark. Its value is the offset of the deletion, [`PERMANENT`], or `true`
-/// if an earlier release wrote it.
+/// With the [digest] of a name, the key of a mark. Its value is the offset of the deletion, or `true` if an earlier
+/// release wrote it.
 const DELETED: &str = "scram.deleted.";
-/// The value of a mark whose user was found in a JAAS entry.
-const PERMANENT: &str = "jaas";
+/// With the [digest] of a name, the key of a note that a JAAS entry has, or once had, a password for this user.
+const IN_JAAS: &str = "scram.jaas.";
 /// With a broker's id, the key of the offset at which its [listeners were last changed](may_add_jaas_users).
 const LISTENERS_CHANGED: &str = "scram.listeners.changed.";
 
@@ -74,11 +74,8 @@ impl ScramNotes {
 
     /// The notes that have to be written together with `records`, which change `image`.
     pub fn for_change(image: &ClusterImage, records: &[MetadataRecord]) -> Vec<MetadataRecord> {
-        let notes = Self::of(image);
         let keys = records.iter().filter_map(|record| match record {
-            MetadataRecord::RemoveUserScramCredential(removed) => {
-                Some(deletion_key(&removed.name)).filter(|key| notes.get(key) != Some(PERMANENT))
-            }
+            MetadataRecord::RemoveUserScramCredential(removed) => Some(deletion_key(&removed.name)),
             MetadataRecord::Config(config)
                 if config.resource_type == ResourceType::Broker.id()
                     && may_add_jaas_users(&config.name) =>

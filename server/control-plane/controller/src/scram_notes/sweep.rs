@@ -2,7 +2,7 @@
 //!
 //! Each node lists the users of its JAAS entries in its registration, which stays while the node is down.
 //!
-//! - The mark of a listed user becomes permanent, so that it outlasts the return of an old configuration file.
+//! - The mark of a user that was ever listed stays, so that it outlasts the return of an old configuration file.
 //! - Of the other marks the [newest](RECENT_MARKS) stay, for a node that is about to join.
 //! - No mark is cleared while the users of some node are unknown: it is of an earlier release, or its listeners were
 //!   changed after its start.
@@ -15,7 +15,7 @@ use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecor
 use highwater_storage::BrokerId;
 
 use super::{
-    DELETED, LISTENERS_CHANGED, PERMANENT, ScramNotes, digest, has_sasl, may_add_jaas_users, record,
+    DELETED, IN_JAAS, LISTENERS_CHANGED, ScramNotes, digest, has_sasl, may_add_jaas_users, record,
 };
 use crate::error::log_failure;
 use crate::handle::{ControllerHandle, Decision};
@@ -116,7 +116,7 @@ impl<'a> JaasUsers<'a> {
                 .next()
                 .and_then(|offset| offset.parse().ok())
                 .zip(items.next());
-            self.digests.extend(items);
+            self.digests.extend(items.filter(|it| !it.is_empty()));
         }
         listed_at
     }
@@ -132,9 +132,9 @@ fn decide(
         ScramNotes::of(image),
         JaasUsers::of(image, own, other_voters),
     );
-    let (needed, mut spare): (Vec<_>, Vec<_>) = (notes.with_prefix(DELETED))
-        .filter(|(_, value)| *value != PERMANENT)
-        .partition(|(digest, _)| users.digests.contains(digest));
+    let noted = BTreeSet::from_iter(notes.with_prefix(IN_JAAS).map(|(digest, _)| digest));
+    let mut spare = Vec::from_iter(notes.with_prefix(DELETED));
+    spare.retain(|(digest, _)| !noted.contains(digest) && !users.digests.contains(digest));
     spare.sort_by_cached_key(|(_, offset)| offset.parse::<i64>().ok());
     spare.truncate(spare.len().saturating_sub(RECENT_MARKS));
     if spare.is_empty() {
@@ -145,12 +145,11 @@ fn decide(
     let is_registered = |id| image.broker(BrokerId(id)).is_some();
     let of_former_brokers = (notes.with_prefix(LISTENERS_CHANGED))
         .filter(|(id, _)| !id.parse().is_ok_and(is_registered));
-    let records = (needed
-        .iter()
-        .map(|(digest, _)| (DELETED, *digest, Some(PERMANENT))))
-    .chain(spare.iter().map(|(digest, _)| (DELETED, *digest, None)))
-    .chain(of_former_brokers.map(|(id, _)| (LISTENERS_CHANGED, id, None)))
-    .map(|(prefix, rest, value)| record(format!("{prefix}{rest}"), value.map(str::to_owned)));
+    let records = (users.digests.difference(&noted))
+        .map(|digest| (IN_JAAS, *digest, Some("true")))
+        .chain(spare.iter().map(|(digest, _)| (DELETED, *digest, None)))
+        .chain(of_former_brokers.map(|(id, _)| (LISTENERS_CHANGED, id, None)))
+        .map(|(prefix, rest, value)| record(format!("{prefix}{rest}"), value.map(str::to_owned)));
     (records.take(MAX_RECORDS).collect(), users.unknown_nodes)
 }
 
@@ -229,12 +228,16 @@ mod tests {
         fn new() -> Self {
             let mut cluster = Self(ClusterImage::empty("c"));
             cluster.write(vec![record(deletion_key("old"), Some("true".to_owned()))]);
-            for name in (0..300).map(|number| number.to_string()) {
-                cluster.write(vec![
+            cluster.delete(0..300);
+            cluster
+        }
+
+        fn delete(&mut self, users: std::ops::Range<i32>) {
+            for name in users.map(|number| number.to_string()) {
+                self.write(vec![
                     RemoveUserScramCredentialRecord { name, mechanism: 1 }.into(),
                 ]);
             }
-            cluster
         }
 
         fn write(&mut self, mut records: Vec<MetadataRecord>) {
@@ -294,6 +297,19 @@ mod tests {
         assert_eq!(cluster.sweep(&[], &[]), (301, vec![1]));
         cluster.register(cluster.features(&["5"]));
         assert_eq!(cluster.sweep(&[], &[]), (101, vec![]));
+    }
+
+    #[test]
+    fn the_mark_of_a_user_that_left_the_jaas_entry_before_its_deletion_stays() {
+        let mut cluster = Cluster::new();
+        cluster.register(cluster.features(&["300"]));
+        cluster.sweep(&[], &[]);
+        cluster.register(cluster.features(&[]));
+        cluster.delete(300..500);
+        assert_eq!(cluster.sweep(&[], &[]), (101, vec![]));
+        let notes = ScramNotes::of(&cluster.0);
+        assert!(notes.was_deleted("300"));
+        assert_eq!(notes.with_prefix(IN_JAAS).count(), 1);
     }
 
     #[test]

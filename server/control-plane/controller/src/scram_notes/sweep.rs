@@ -4,13 +4,14 @@
 //!
 //! - The mark of a user that was ever listed stays, so that it outlasts the return of an old configuration file.
 //! - Of the other marks the [newest](RECENT_MARKS) stay, for a node that is about to join.
-//! - No mark is cleared while the users of some node are unknown: it is of an earlier release, or its listeners were
-//!   changed after its start.
+//! - No mark is cleared while the users of some node are unknown: it is of an earlier release, its listeners were
+//!   changed after its start, or it is a controller without a vote, which cannot register.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use highwater_replication::cluster::records::{Endpoint, FeatureRange};
+use highwater_replication::cluster::records::FeatureRange;
+use highwater_replication::cluster::registration::ControllerRegistrationRequest;
 use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
 use highwater_storage::BrokerId;
 
@@ -19,6 +20,7 @@ use super::{
 };
 use crate::error::log_failure;
 use crate::handle::{ControllerHandle, Decision};
+use crate::voter_set::VoterSet;
 
 /// The start of a feature's name, which continues with a metadata offset, the digest of the [`listener_settings`] at that
 /// offset and those of users, all separated by commas. Kafka's registrations have no other place for them. The feature
@@ -71,10 +73,14 @@ struct JaasUsers<'a> {
 }
 
 impl<'a> JaasUsers<'a> {
-    /// `own` are the features of the active controller, which does not register if it is the only one.
-    fn of(image: &'a ClusterImage, own: &'a [FeatureRange], other_voters: &[i32]) -> Self {
+    /// `own` is of the active controller, which does not register if it is the only one.
+    fn of(
+        image: &'a ClusterImage,
+        own: &'a ControllerRegistrationRequest,
+        quorum: &VoterSet,
+    ) -> Self {
         let (mut users, notes) = (Self::default(), ScramNotes::of(image));
-        users.add(own);
+        users.add(&own.features);
         for (id, broker) in image.brokers() {
             let settings = listener_settings(image, *id);
             let changed_at = (notes.get(&format!("{LISTENERS_CHANGED}{id}")))
@@ -93,13 +99,25 @@ impl<'a> JaasUsers<'a> {
                 users.unknown_nodes.insert(id.0);
             }
         }
-        for id in other_voters {
+        for id in quorum
+            .voters
+            .iter()
+            .map(|it| &it.id)
+            .filter(|id| **id != own.id)
+        {
             let voter = image.controllers().get(id);
             if !voter.is_some_and(|it| {
                 users.add(&it.features).is_some() || !it.end_points.iter().any(has_sasl)
             }) {
                 users.unknown_nodes.insert(*id);
             }
+        }
+        // All controllers serve the same listener. One that is a broker too has listed its users as such.
+        if own.end_points.iter().any(has_sasl) {
+            let is_no_broker = |id: &&i32| image.broker(BrokerId(**id)).is_none();
+            users
+                .unknown_nodes
+                .extend(quorum.learners.iter().filter(is_no_broker));
         }
         users
     }
@@ -125,13 +143,10 @@ impl<'a> JaasUsers<'a> {
 /// The records of one sweep, and the nodes because of which marks stay that would otherwise go.
 fn decide(
     image: &ClusterImage,
-    own: &[FeatureRange],
-    other_voters: &[i32],
+    own: &ControllerRegistrationRequest,
+    quorum: &VoterSet,
 ) -> (Vec<MetadataRecord>, BTreeSet<i32>) {
-    let (notes, mut users) = (
-        ScramNotes::of(image),
-        JaasUsers::of(image, own, other_voters),
-    );
+    let (notes, mut users) = (ScramNotes::of(image), JaasUsers::of(image, own, quorum));
     let noted = BTreeSet::from_iter(notes.with_prefix(IN_JAAS).map(|(digest, _)| digest));
     let mut spare = Vec::from_iter(notes.with_prefix(DELETED));
     spare.retain(|(digest, _)| !noted.contains(digest) && !users.digests.contains(digest));
@@ -153,31 +168,31 @@ fn decide(
     (records.take(MAX_RECORDS).collect(), users.unknown_nodes)
 }
 
-/// Sweeps after changes of the metadata while this node, which has the features `own`, is the active controller. Runs
+/// Sweeps after changes of the metadata while this node, which registers as `own`, is the active controller. Runs
 /// until the controller stops.
 #[doc(hidden)]
-pub async fn sweep_deleted_users(controller: ControllerHandle, own: Vec<FeatureRange>) {
+pub async fn sweep_deleted_users(controller: ControllerHandle, own: ControllerRegistrationRequest) {
     let mut published = controller.committed().published_offset();
     let mut active = controller.active_controller();
     let mut warned_of = BTreeSet::new();
     loop {
         let image = controller.committed().image();
         if controller.is_active() && ScramNotes::of(&image).0.is_some() {
-            let mut voters = controller.quorum().voter_ids();
-            voters.retain(|id| *id != controller.quorum().node_id());
-            let (due, nodes) = decide(&image, &own, &voters);
+            let quorum = controller.quorum().voter_set().borrow().clone();
+            let (due, nodes) = decide(&image, &own, &quorum);
             if !nodes.is_subset(&warned_of) {
                 tracing::warn!(
                     ?nodes,
                     "deleted SCRAM users stay in the metadata until these nodes have reported the users of their JAAS \
-                     entries: restart them with this release, or unregister them if they are gone"
+                     entries: restart them with this release, or unregister them if they are gone; a controller reports \
+                     only as a voter"
                 );
             }
             warned_of = nodes;
             if !due.is_empty() {
                 let own = own.clone();
                 let submitted = controller.commit(move |image, _| Decision {
-                    records: decide(image, &own, &voters).0,
+                    records: decide(image, &own, &quorum).0,
                     response: (),
                 });
                 match submitted.await {
@@ -199,9 +214,9 @@ pub async fn sweep_deleted_users(controller: ControllerHandle, own: Vec<FeatureR
 
 #[cfg(test)]
 mod tests {
-    use highwater_config::SecurityProtocol;
+    use highwater_config::{QuorumVoter, SecurityProtocol};
     use highwater_replication::cluster::records::{
-        ConfigRecord, RegisterBrokerRecord, RemoveUserScramCredentialRecord,
+        ConfigRecord, Endpoint, RegisterBrokerRecord, RemoveUserScramCredentialRecord,
     };
 
     use super::super::deletion_key;
@@ -218,7 +233,27 @@ mod tests {
         })
     }
 
+    fn end_points(protocol: SecurityProtocol) -> Vec<Endpoint> {
+        vec![Endpoint {
+            security_protocol: protocol.id(),
+            ..Default::default()
+        }]
+    }
+
     impl Cluster {
+        fn controller(
+            &self,
+            users: &[&str],
+            protocol: SecurityProtocol,
+        ) -> ControllerRegistrationRequest {
+            ControllerRegistrationRequest {
+                id: 0,
+                incarnation_id: uuid::Uuid::nil(),
+                end_points: end_points(protocol),
+                features: self.features(users),
+            }
+        }
+
         fn features(&self, users: &[&str]) -> Vec<FeatureRange> {
             let users = users.iter().map(|it| (*it).to_owned()).collect();
             jaas_users_features(&users, &self.0, BrokerId(1))
@@ -247,14 +282,10 @@ mod tests {
         }
 
         fn register(&mut self, features: Vec<FeatureRange>) {
-            let end_points = vec![Endpoint {
-                security_protocol: SecurityProtocol::SaslSsl.id(),
-                ..Default::default()
-            }];
             let broker = RegisterBrokerRecord {
                 broker_id: 1,
                 features,
-                end_points,
+                end_points: end_points(SecurityProtocol::SaslSsl),
                 ..Default::default()
             };
             self.write(vec![broker.into()]);
@@ -262,7 +293,17 @@ mod tests {
 
         /// Returns the number of marks that are left, and the nodes that are waited for.
         fn sweep(&mut self, own: &[&str], other_voters: &[i32]) -> (usize, Vec<i32>) {
-            let (records, nodes) = decide(&self.0, &self.features(own), other_voters);
+            let own = self.controller(own, SecurityProtocol::SaslSsl);
+            let voter = |id: &i32| QuorumVoter {
+                id: *id,
+                host: String::new(),
+                port: 0,
+            };
+            let quorum = VoterSet {
+                voters: other_voters.iter().chain([&own.id]).map(voter).collect(),
+                ..VoterSet::default()
+            };
+            let (records, nodes) = decide(&self.0, &own, &quorum);
             self.write(records);
             (
                 ScramNotes::of(&self.0).with_prefix(DELETED).count(),
@@ -310,6 +351,22 @@ mod tests {
         let notes = ScramNotes::of(&cluster.0);
         assert!(notes.was_deleted("300"));
         assert_eq!(notes.with_prefix(IN_JAAS).count(), 1);
+    }
+
+    #[test]
+    fn a_controller_without_a_vote_may_have_users_if_controllers_serve_sasl() {
+        let mut cluster = Cluster::new();
+        cluster.register(cluster.features(&[]));
+        let quorum = VoterSet {
+            learners: vec![1, 7],
+            ..VoterSet::default()
+        };
+        let sweep = |protocol| {
+            let (records, nodes) = decide(&cluster.0, &cluster.controller(&[], protocol), &quorum);
+            (records.len(), Vec::from_iter(nodes))
+        };
+        assert_eq!(sweep(SecurityProtocol::SaslSsl), (0, vec![7]));
+        assert_eq!(sweep(SecurityProtocol::Ssl), (201, vec![]));
     }
 
     #[test]

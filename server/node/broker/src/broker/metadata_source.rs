@@ -138,7 +138,7 @@ impl MetadataSource {
                 .controllers
                 .channel("registration", REGISTRATION_TIMEOUT);
             let handle = controller.handle().clone();
-            let sweep = sweep_deleted_users(handle.clone(), registration.features.clone());
+            let sweep = sweep_deleted_users(handle.clone(), registration.clone());
             self.registering.spawn(task::boxed(sweep));
             self.registering.spawn(task::boxed(on_caught_up(
                 Arc::clone(broker),

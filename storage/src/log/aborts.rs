@@ -3,12 +3,17 @@
 use std::io;
 use std::ops::Range;
 
+use highwater_host::aside;
+
 use crate::errors::StorageError;
 use crate::index::AbortedTxn;
 use crate::segment::list::SegmentList;
 
 /// The abort markers in one [`AbortWindow`]. The tests' small logs have to span several windows too.
 const WINDOW_MARKERS: usize = if cfg!(test) { 2 } else { 8192 };
+/// A search reads every abort that happened while a transaction of its range was open, which can be millions. A network
+/// thread steps [aside] after so many.
+const BRIEF_SEARCH_ENTRIES: usize = if cfg!(test) { 3 } else { 16_384 };
 
 /// The aborted transactions that overlap `offsets`, in order of their markers, and the end of that range. The range is
 /// cut short behind its first `max_markers` abort markers.
@@ -18,6 +23,7 @@ pub(super) fn find_aborted(
     max_markers: usize,
 ) -> Result<(Vec<AbortedTxn>, i64), StorageError> {
     let mut found = Vec::new();
+    let mut brief_entries = BRIEF_SEARCH_ENTRIES;
     for segment in &segments.as_slice()[segments.index_for(offsets.start)..] {
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::InvalidData => StorageError::corrupt(
@@ -28,19 +34,30 @@ pub(super) fn find_aborted(
         };
         let mut entries = segment.txn_index.entries().map_err(failed)?;
         let ended_before = entries.count_below(offsets.start).map_err(failed)?;
-        for entry in entries.starting_at(ended_before) {
-            let entry = entry.map_err(failed)?;
-            if entry.first_offset < offsets.end {
-                found.push(entry);
-                if found.len() == max_markers {
-                    offsets.end = offsets.end.min(entry.last_offset.saturating_add(1));
+        let count = entries.len() - ended_before;
+        let mut entries = entries.starting_at(ended_before);
+        let mut ends_within = |count| -> Result<bool, StorageError> {
+            for entry in entries.by_ref().take(count) {
+                let entry = entry.map_err(failed)?;
+                if entry.first_offset < offsets.end {
+                    found.push(entry);
+                    if found.len() == max_markers {
+                        offsets.end = offsets.end.min(entry.last_offset.saturating_add(1));
+                    }
+                }
+                // No later marker ends a transaction that began before this offset.
+                if entry.last_stable_offset >= offsets.end {
+                    return Ok(true);
                 }
             }
-            // No later marker ends a transaction that began before this offset.
-            if entry.last_stable_offset >= offsets.end {
-                return Ok((found, offsets.end));
-            }
+            Ok(false)
+        };
+        if ends_within(brief_entries)?
+            || (count > brief_entries && aside::run(|| ends_within(count))?)
+        {
+            break;
         }
+        brief_entries = brief_entries.saturating_sub(count);
     }
     Ok((found, offsets.end))
 }

@@ -9,7 +9,7 @@ use super::{AbortedTxn, BLOCK_ENTRIES, ENTRY_BYTES, State, out_of_order};
 use crate::mapped_file::{FileMap, MappedFile, is_resident, prefault};
 
 /// The entries that an index had at one moment, numbered from 0. A network thread may read them: it steps
-/// [aside] for those that are not in the page cache.
+/// [aside] to open the file, and for those that are not in the page cache.
 pub(crate) struct Entries<'a> {
     file: &'a MappedFile,
     state: State,
@@ -72,7 +72,14 @@ impl<'a> Entries<'a> {
         let len = self.state.written * ENTRY_BYTES;
         let map = match &mut self.map {
             Some(map) => map,
-            unmapped => unmapped.insert(self.file.map(len as u64, 2 * len as u64)?),
+            unmapped => {
+                let map = || self.file.map(len as u64, 2 * len as u64);
+                unmapped.insert(if self.file.is_open() {
+                    map()
+                } else {
+                    aside::run(map)
+                }?)
+            }
         };
         let block = number / BLOCK_ENTRIES;
         let bytes = map.get(block * BLOCK_BYTES..len.min((block + 1) * BLOCK_BYTES));

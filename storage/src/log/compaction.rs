@@ -214,7 +214,7 @@ impl Log {
             transactions: TransactionFilter::default(),
             aborts: AbortWindow::new(&segments),
             map,
-            retriable: self.retriable_batches()?,
+            retriable: self.retriable_batches(throttle)?,
             throttle,
         };
         let before = self.size_in_bytes();

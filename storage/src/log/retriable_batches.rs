@@ -6,9 +6,10 @@
 use std::collections::HashMap;
 
 use super::Log;
-use crate::errors::StorageError;
+use super::compaction_types::CompactionError;
+use super::throttle::Throttle;
 use crate::producer_state::HistoryScan;
-use crate::record_batch::BatchHeader;
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
 
 /// For each known producer, the offset of the oldest of its last five batches.
 pub(super) struct RetriableBatches(HashMap<i64, i64>);
@@ -24,7 +25,10 @@ impl RetriableBatches {
 impl Log {
     /// The batches that may be retried now. Reads the log once if producers are known only from a snapshot, which has
     /// just their last batch.
-    pub(super) fn retriable_batches(&self) -> Result<RetriableBatches, StorageError> {
+    pub(super) fn retriable_batches(
+        &self,
+        throttle: &Throttle,
+    ) -> Result<RetriableBatches, CompactionError> {
         let (mut oldest, mut scans) = (HashMap::new(), HashMap::new());
         for (id, entry) in self.writer.lock().producers.entries() {
             oldest.extend(entry.batches().first().map(|it| (id, it.first_offset())));
@@ -36,11 +40,14 @@ impl Log {
         let segments = self.segments.load_full();
         let searched = segments.as_slice().iter();
         for segment in searched.take_while(|it| Some(it.base_offset()) < end_offset) {
+            let mut paid = Ok(());
             segment.scan_readable_until(0, segment.size(), |header, _| {
+                paid = throttle.pay(BATCH_HEADER_BYTES);
                 if let Some(scan) = scans.get_mut(&header.producer_id) {
                     scan.observe(header);
                 }
             })?;
+            paid?;
         }
         for (id, mut scan) in scans {
             scan.end_segment();

@@ -2,6 +2,8 @@
 
 use super::compaction::{compacted, keyed, pass};
 use super::*;
+use crate::log::compaction_types::CompactionError;
+use crate::log::throttle::Throttle;
 
 fn numbered(sequence: i32) -> Bytes {
     let mut builder = RecordBatchBuilder::new().producer(7, 0, sequence);
@@ -39,4 +41,19 @@ fn the_last_five_batches_are_recognised_after_compaction_and_a_restart() {
             assert_eq!(original.last_offset, i64::from(sequence));
         }
     }
+}
+
+#[test]
+fn the_search_for_retriable_batches_obeys_the_throttle() {
+    let fixture = Fixture::new(compacted());
+    let log = fixture.open();
+    for batch in (0..8).map(numbered) {
+        append(&log, &batch).expect("appended");
+    }
+    log.close().expect("closed");
+    drop(log);
+    let throttle = Throttle::new(f64::MAX);
+    throttle.stop();
+    let searched = fixture.open().retriable_batches(&throttle);
+    assert!(matches!(searched, Err(CompactionError::Stopped)));
 }

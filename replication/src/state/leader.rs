@@ -54,6 +54,8 @@ pub struct LeaderState {
     isr: IsrState,
     /// All assigned replicas but this one, in the order of the assignment.
     followers: Vec<(BrokerId, ReplicaProgress)>,
+    /// The log start offset that each caught-up follower must report to join the ISR, and the broker epoch of its fetch.
+    join_log_starts: Vec<((BrokerId, Option<BrokerEpoch>), i64)>,
     config: LeaderConfig,
     last_proposal: u64,
 }
@@ -76,6 +78,7 @@ impl LeaderState {
             epoch_start_offset: log.log_end_offset,
             isr: IsrState::committed_as(leadership.isr.clone()),
             followers: Vec::new(),
+            join_log_starts: Vec::new(),
             config,
             last_proposal: 0,
         };
@@ -432,6 +435,7 @@ impl LeaderState {
     /// Updates the list of followers to the assigned replicas. Followers that stay keep their
     /// progress.
     fn assign(&mut self, leadership: &Leadership) {
+        self.join_log_starts.clear();
         let followers = leadership.replicas.iter().copied();
         self.followers = followers
             .filter(|broker| *broker != self.local_broker)
@@ -501,11 +505,10 @@ impl LeaderState {
         let progress = self.follower(candidate)?;
         let has_all = progress.log_end_offset >= log.high_watermark
             && progress.log_end_offset >= self.epoch_start_offset;
-        // A follower that names no log start sends -1.
-        if (0..log.log_start_offset).contains(&progress.log_start_offset) {
+        if !has_all || !self.is_isr_eligible(candidate, progress, moment) {
             return None;
         }
-        if !has_all || !self.is_isr_eligible(candidate, progress, moment) {
+        if !self.has_log_start_to_join(candidate, *progress, log) {
             return None;
         }
         let mut isr = self.isr.committed().to_vec();
@@ -513,6 +516,26 @@ impl LeaderState {
         let proposal = self.propose(isr, moment);
         self.isr.expand(candidate, proposal.clone());
         Some(proposal)
+    }
+
+    /// Whether a follower has stored the log start that the leader had when the follower caught up. It might never reach
+    /// the current one, which can move in every round trip. A later DeleteRecords covers this follower by itself.
+    fn has_log_start_to_join(
+        &mut self,
+        follower: BrokerId,
+        progress: ReplicaProgress,
+        log: LogOffsets,
+    ) -> bool {
+        let run = (follower, progress.broker_epoch);
+        let known = self.join_log_starts.iter().find(|(of, _)| *of == run);
+        let required = known.map_or(log.log_start_offset, |(_, offset)| *offset);
+        self.join_log_starts.retain(|((id, _), _)| *id != follower);
+        // A follower that names no log start sends -1.
+        let is_behind = (0..required).contains(&progress.log_start_offset);
+        if is_behind {
+            self.join_log_starts.push((run, required));
+        }
+        !is_behind
     }
 
     /// Builds the next proposal, for the members `isr`. Each follower is named with the broker

@@ -100,6 +100,17 @@ fn a_follower_with_deleted_records_stays_out_of_the_isr() {
 }
 
 #[test]
+fn a_follower_joins_the_isr_while_the_log_start_keeps_moving() {
+    let fixture = leader();
+    for (deleted, reported) in [(2, 0), (3, 1), (4, 2)] {
+        assert_eq!(fixture.proposal(), None);
+        fixture.partition.delete_records(deleted).expect("deleted");
+        report(&fixture, B2, reported);
+    }
+    assert!(fixture.proposal().is_some());
+}
+
+#[test]
 fn a_deletion_that_all_replicas_have_stored_needs_no_controller() {
     let fixture = leader();
     let wait = fixture

@@ -1,12 +1,14 @@
 //! What all partitions of a broker share: the latest metadata, the settings, the clock, the
 //! throttles, and the queues for the controller and for flushes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
 use highwater_storage::{BrokerEpoch, BrokerId};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
@@ -28,6 +30,8 @@ pub struct ReplicaContext {
     settings: ArcSwap<ReplicaSettings>,
     /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
+    /// For each leader, when the last fetch that it has answered was sent. Updated only without a session.
+    fetched_ms: Mutex<BTreeMap<BrokerId, i64>>,
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
     started: Instant,
     proposals: AlterPartitionQueue,
@@ -53,6 +57,7 @@ impl ReplicaContext {
             image: ArcSwap::from_pointee(ClusterImage::empty("")),
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
+            fetched_ms: Mutex::default(),
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
             proposals: AlterPartitionQueue::default(),
@@ -109,6 +114,23 @@ impl ReplicaContext {
     /// anything.
     pub fn is_session_expired(&self) -> bool {
         self.now_ms() >= self.session_end_ms.load(Ordering::Acquire)
+    }
+
+    /// Notes that `leader` has answered a fetch that was sent at `sent_ms`.
+    pub(super) fn on_fetch_answered(&self, leader: BrokerId, sent_ms: i64) {
+        if self.is_session_expired() {
+            self.fetched_ms.lock().insert(leader, sent_ms);
+        }
+    }
+
+    /// Whether this broker hears from neither a controller nor `leader`, so that it may have missed a DeleteRecords.
+    /// A fetch from before the session's end does not count: the process may have been frozen since.
+    pub(super) fn is_cut_off_from(&self, leader: Option<BrokerId>) -> bool {
+        self.is_session_expired() && {
+            let fetched_ms = leader.and_then(|it| self.fetched_ms.lock().get(&it).copied());
+            let recent_ms = self.now_ms() - self.settings().replica_lag_time_max_ms;
+            fetched_ms < Some(recent_ms.max(self.session_end_ms.load(Ordering::Acquire)))
+        }
     }
 
     /// Sets the broker epoch with which this broker has registered. Fetchers wait for it, because a

@@ -111,7 +111,7 @@ impl Partition {
         client_rack: &str,
     ) -> Result<PartitionRead, PartitionError> {
         let view = self.check_readable(request.current_leader_epoch, request.leader_only)?;
-        if !view.is_leader() && !self.may_followers_serve() {
+        if !view.is_leader() && self.context.is_cut_off_from(view.leader) {
             self.check_leader(request.current_leader_epoch)?;
         }
         if !request.leader_only

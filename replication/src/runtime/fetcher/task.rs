@@ -105,12 +105,14 @@ impl Fetcher {
                 self.sleep_until_ready().await;
                 continue;
             };
+            let sent_ms = self.context.now_ms();
             match self.fetch(request).await {
                 Ok((response, removals)) => {
                     failures = Failures::default();
                     session.on_response(response.session_id);
                     self.on_answers(&session, response.partitions, &removals)
                         .await;
+                    self.context.on_fetch_answered(self.leader, sent_ms);
                 }
                 Err(error) => self.on_failure(&mut session, &mut failures, error).await,
             }

@@ -79,10 +79,4 @@ impl Partition {
             }
         }
     }
-
-    /// Whether consumers may read from followers, as far as this broker can tell. Without a session it may be fenced,
-    /// and DeleteRecords does not wait for a fenced follower.
-    pub(in crate::runtime) fn may_followers_serve(&self) -> bool {
-        !self.context.is_session_expired()
-    }
 }

@@ -17,9 +17,10 @@ impl Partition {
     /// Candidates are live members of the in-sync replicas, and observers that are caught up.
     pub fn preferred_read_replica(&self, client_rack: &str, fetch_offset: i64) -> Option<BrokerId> {
         let selector = self.context.settings().replica_selector;
+        // Without a session, this broker cannot tell which followers are alive.
         if selector == ReplicaSelector::Leader
             || client_rack.is_empty()
-            || !self.may_followers_serve()
+            || self.context.is_session_expired()
         {
             return None;
         }

@@ -31,7 +31,7 @@ use crate::state::truncation::FollowerLog;
 pub struct Partition {
     pub(super) topic_partition: TopicPartition,
     pub(super) topic_id: TopicId,
-    pub(super) context: Arc<ReplicaContext>,
+    pub(in crate::runtime) context: Arc<ReplicaContext>,
     pub(super) traffic: Arc<TopicTraffic>,
     pub(super) log: Arc<Log>,
     pub(super) role: Mutex<Role>,

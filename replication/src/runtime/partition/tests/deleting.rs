@@ -180,8 +180,8 @@ fn a_recorded_deletion_takes_the_records_up_to_its_offset_and_epoch() {
     }
 }
 
-#[test]
-fn a_follower_that_may_be_fenced_serves_no_consumer() {
+#[tokio::test(start_paused = true)]
+async fn a_follower_without_a_session_serves_consumers_only_while_its_leader_answers() {
     let fixture = follower(10, 0);
     let request = PartitionReadRequest {
         leader_only: false,
@@ -191,4 +191,16 @@ fn a_follower_that_may_be_fenced_serves_no_consumer() {
     fixture.context.set_session_end(clock::now());
     let refused = fixture.partition.read(request, "");
     assert!(matches!(refused, Err(PartitionError::NotLeader { .. })));
+
+    let (context, now_ms) = (&fixture.context, fixture.context.now_ms());
+    for (leader, sent_ms, serves) in [
+        (B3, now_ms, false),
+        (B2, now_ms - 1, false),
+        (B2, now_ms, true),
+    ] {
+        context.on_fetch_answered(leader, sent_ms);
+        assert_eq!(fixture.partition.read(request, "").is_ok(), serves);
+    }
+    tokio::time::advance(std::time::Duration::from_secs(60)).await;
+    assert!(fixture.partition.read(request, "").is_err());
 }

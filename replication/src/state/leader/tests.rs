@@ -65,6 +65,7 @@ impl Leading {
     fn new(isr: &[BrokerId], min_insync_replicas: usize, log: LogOffsets) -> Self {
         let mut leading = Self {
             state: LeaderState {
+                join_log_starts: Vec::new(),
                 local_broker: B1,
                 led_since: LeaderEpoch(0),
                 leader_epoch: LeaderEpoch(0),

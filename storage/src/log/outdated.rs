@@ -138,6 +138,20 @@ impl Log {
             .inspect_err(|error| self.set_failed(error.clone()))
     }
 
+    /// Keeps the [outdated log](Self::outdated_log), if there is one, at least until the new copy reaches `offset`.
+    ///
+    /// # Errors
+    /// When its description cannot be written.
+    #[doc(hidden)]
+    pub fn keep_outdated_log_until(&self, offset: i64) -> Result<(), StorageError> {
+        let _rewriting = self.rewriting.lock();
+        self.check_open()?;
+        if let Some(old) = self.outdated_log().filter(|old| old.needed_below < offset) {
+            self.update_outdated_log(&old, offset)?;
+        }
+        Ok(())
+    }
+
     /// Renames the segments' `.log` files to those of the outdated log. The caller holds the rewriting lock.
     fn outdate_segments(&self, needed_below: i64) -> Result<(), StorageError> {
         let (dir, segments) = (&self.location().dir, self.segments.load_full());

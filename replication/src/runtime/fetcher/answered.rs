@@ -27,8 +27,8 @@ pub(super) enum SlowStep {
     /// Act on this answer to a fetch at the start of a hole in the log.
     ResolveHole(FetchedRecords),
     /// Ask where the epochs in the gaps of these records begin, and append the records. The log may
-    /// have to start afresh for them.
-    Append(FetchedRecords, Vec<EpochGap>),
+    /// have to start afresh for them, or need a preparation that keeps the answer.
+    Append(FetchedRecords, Vec<EpochGap>, Option<Preparation>),
     /// Make the log fit for a leader that has removed tombstones or markers.
     Prepare(Preparation),
     /// Truncate the log to this offset.
@@ -42,7 +42,7 @@ impl SlowStep {
     /// keep the whole Fetch response in memory. Returns their size in bytes; 0 for a step without
     /// records.
     pub(super) fn own_records(&mut self) -> usize {
-        let (Self::ResolveHole(fetched) | Self::Append(fetched, _)) = self else {
+        let (Self::ResolveHole(fetched) | Self::Append(fetched, ..)) = self else {
             return 0;
         };
         fetched.records = Bytes::copy_from_slice(&fetched.records);

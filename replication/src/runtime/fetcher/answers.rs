@@ -119,15 +119,21 @@ impl Fetcher {
             FollowerStep::Append { .. } => {
                 let fetched = answer.ok()?;
                 let (partition, sent) = (&answered.followed.partition, answered.sent);
-                if let Some(preparation) = partition.on_leader_removals(sent, &fetched, removals) {
+                let preparation = partition.on_leader_removals(sent, &fetched, removals);
+                if let Some(preparation) =
+                    preparation.filter(|it| !it.keeps_answer() || log.hole.is_some())
+                {
                     return Some(SlowStep::Prepare(preparation));
                 }
                 if log.hole.is_some() {
                     return Some(SlowStep::ResolveHole(fetched));
                 }
                 let gaps = epoch_gaps(sent, &fetched.records);
-                if !gaps.is_empty() || partition.has_to_restart_for(sent.leader_epoch, &fetched) {
-                    return Some(SlowStep::Append(fetched, gaps));
+                if preparation.is_some()
+                    || !gaps.is_empty()
+                    || partition.has_to_restart_for(sent.leader_epoch, &fetched)
+                {
+                    return Some(SlowStep::Append(fetched, gaps, preparation));
                 }
                 self.on_appended(answered, &fetched, append(partition, sent, &fetched, &[]));
             }

@@ -53,11 +53,14 @@ impl Fetcher {
                 })
                 .await;
             }
-            SlowStep::Append(fetched, gaps) => {
+            SlowStep::Append(fetched, gaps, preparation) => {
                 let partition = &answered.followed.partition;
                 let starts = self.starts_in_gaps(partition, sent.leader_epoch, gaps);
                 let (starts, records) = (starts.await?, fetched.clone());
                 let appended = self.on_disk(answered, move |partition| {
+                    if let Some(preparation) = preparation {
+                        partition.prepare(sent, preparation)?;
+                    }
                     append(partition, sent, &records, &starts)
                 });
                 self.on_appended(answered, &fetched, appended.await);

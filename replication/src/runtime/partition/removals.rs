@@ -24,6 +24,13 @@ pub(in crate::runtime) struct Preparation {
     leader_start_offset: i64,
 }
 
+impl Preparation {
+    /// Whether the answer's records can be appended afterwards. Otherwise they are fetched again.
+    pub(in crate::runtime) fn keeps_answer(&self) -> bool {
+        self.step.is_none()
+    }
+}
+
 impl Partition {
     /// Calls `read`, which reads records for a follower. Also returns what that follower has to be told with them,
     /// unless the log is not compacted and lacks nothing.
@@ -121,10 +128,12 @@ impl Partition {
             None => removal_step(own, leader),
         };
         let committed = answer.high_watermark.max(leader.compacted_below());
-        let ends_outdated_log = log
-            .outdated_log()
-            .is_some_and(|old| committed < old.needed_below);
-        (step.is_some() || ends_outdated_log).then_some(Preparation {
+        let needed_below = log.outdated_log().map(|old| old.needed_below);
+        let ends_outdated_log = needed_below.is_some_and(|offset| committed < offset);
+        // The leader has compacted on, so more keys have their only records ahead of the copy.
+        let prolongs_outdated_log =
+            needed_below.is_some_and(|offset| offset < leader.compacted_below());
+        (step.is_some() || ends_outdated_log || prolongs_outdated_log).then_some(Preparation {
             step,
             ends_outdated_log,
             leader,
@@ -143,6 +152,8 @@ impl Partition {
         if preparation.ends_outdated_log {
             self.log.set_aside_outdated_log(clock::now_ms())?;
         }
+        self.log
+            .keep_outdated_log_until(preparation.leader.compacted_below())?;
         match preparation.step {
             None => {}
             Some(RemovalStep::Note { below, source }) => self.log.set_removals(below, source)?,

@@ -115,13 +115,12 @@ impl Trio {
             diverging_epoch: None,
             records: read.unwrap().records,
         };
-        match follower.on_leader_removals(sent, &answer, told.unwrap()) {
-            Some(preparation) => assert!(follower.prepare(sent, preparation).unwrap()),
-            None => {
-                _ = follower
-                    .append_as_follower(sent, &answer.records, answer.high_watermark, 0, NOW_MS)
-                    .unwrap()
-            }
+        let preparation = follower.on_leader_removals(sent, &answer, told.unwrap());
+        assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));
+        if preparation.is_none_or(|it| it.keeps_answer()) {
+            follower
+                .append_as_follower(sent, &answer.records, answer.high_watermark, 0, NOW_MS)
+                .unwrap();
         }
         fetch_offset < log.log_end_offset()
     }
@@ -223,6 +222,24 @@ fn a_replica_that_is_elected_in_mid_copy_leads_with_its_old_log_and_the_others_a
         .unwrap();
     trio.catch_up(1);
     assert_eq!(trio.table(1), before);
+}
+
+#[test]
+fn the_old_log_stays_while_the_leader_compacts_ahead_of_the_copy() {
+    let mut trio = Trio::with_missed_tombstone();
+    let before = trio.table(0);
+    (0..2).for_each(|_| _ = trio.fetch(0));
+    for _ in 0..3 {
+        let end_offset = trio.replicas[1].log_end_offset();
+        (1..5).for_each(|key| trio.put(key, true));
+        trio.compact(1, |_| {});
+        trio.fetch(0);
+        assert!(trio.replicas[0].log_end_offset() > end_offset);
+        assert_eq!((trio.table(0).len(), trio.has_outdated_files()), (1, true));
+    }
+    trio.restart_first();
+    trio.elect(0);
+    assert_eq!(trio.table(0), before);
 }
 
 #[test]

@@ -230,7 +230,7 @@ impl Log {
         self.set_removals(old.removed_below, None)?;
         for base_offset in &old.base_offsets {
             let path = segment_path(&self.location().dir, *base_offset);
-            self.append_file(&path, &old.epochs, now_ms)?;
+            self.append_file(&path, &old, now_ms)?;
         }
         self.flush()?;
         self.set_high_watermark(old.end_offset);
@@ -239,17 +239,14 @@ impl Log {
         self.delete_outdated_log()
     }
 
-    /// Appends all batches of the segment file at `path`, whose log had `epochs`.
-    fn append_file(
-        &self,
-        path: &Path,
-        epochs: &[(LeaderEpoch, i64)],
-        now_ms: i64,
-    ) -> Result<(), StorageError> {
+    /// Appends all batches of the segment file at `path`, which belongs to `old`.
+    fn append_file(&self, path: &Path, old: &OutdatedLog, now_ms: i64) -> Result<(), StorageError> {
         let failed = |error| StorageError::io("read", path, error);
         let file = fs::open(path).map_err(failed)?;
         let (size, mut position) = (file.metadata().map_err(failed)?.len(), 0);
-        while position < size {
+        let epochs = &old.epochs;
+        // An append that failed, as on a full disk, may have left bytes behind the log's end.
+        while position < size && self.log_end_offset() < old.end_offset {
             let read = |length: usize| {
                 let mut bytes = vec![0; length.min((size - position) as usize)];
                 fs::read_exact_at(&file, &mut bytes, position).map_err(failed)?;

@@ -243,6 +243,20 @@ fn the_old_log_stays_while_the_leader_compacts_ahead_of_the_copy() {
 }
 
 #[test]
+fn an_old_log_is_restored_without_the_bytes_of_a_failed_append() {
+    let mut trio = Trio::with_missed_tombstone();
+    let before = trio.table(0);
+    trio.fetch(0);
+    let dir = trio.replicas[0].partition.log().dir();
+    let path = dir.join("00000000000000000000.log.outdated");
+    let mut bytes = std::fs::read(&path).unwrap();
+    bytes.extend_from_within(..65);
+    std::fs::write(path, bytes).unwrap();
+    trio.elect(0);
+    assert_eq!(trio.table(0), before);
+}
+
+#[test]
 fn a_copy_knows_what_its_source_had_removed_even_with_a_damaged_file() {
     let mut trio = Trio::with_missed_tombstone();
     trio.catch_up(0);

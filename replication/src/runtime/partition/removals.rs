@@ -168,7 +168,8 @@ impl Partition {
                 tracing::warn!(
                     topic_partition = %self.topic_partition, log_end_offset = sent.fetch_offset, removed_below = leader.below,
                     "the leader has removed tombstones or transaction markers that this replica has not seen; copying \
-                     the log anew, and keeping the outdated log until then"
+                     the log anew, and keeping the outdated log until then. If the disk has no room for both, stop the \
+                     broker and delete the partition's .outdated files"
                 );
                 // An outdated log has no hole, so that it can be ranked and restored.
                 if let Some(hole) = self.log.first_hole() {

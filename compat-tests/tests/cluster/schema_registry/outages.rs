@@ -77,3 +77,22 @@ fn the_metrics_and_the_console_show_a_registry_that_fails() {
         shows("available 1");
     });
 }
+
+#[test]
+fn the_ids_of_a_deleted_topic_are_not_served_while_its_successor_cannot_be_read() {
+    for_highwater_cluster(&three_brokers().with_controller_apart(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1]], &ALONE);
+        let frozen = Registry::of(cluster, 2);
+        assert_eq!(frozen.register("old"), 1);
+        cluster.pause(2).unwrap();
+        cluster.delete_topic(TOPIC).unwrap();
+        cluster.create_topic(TOPIC, &[&[1]], &[]);
+        cluster.resume(2).unwrap();
+        frozen.wait_for_status(500, "GET /subjects", "");
+        assert_refused(
+            &frozen.call("GET /schemas/ids/1", ""),
+            50001,
+            "cleanup.policy",
+        );
+    });
+}

@@ -16,8 +16,8 @@ pub(crate) struct Shown(pub(crate) Weak<Registry>);
 
 impl Shown {
     fn cached(&self) -> Subjects {
-        let latest = |it: Arc<Registry>| it.replica.latest.load().subjects.clone();
-        self.0.upgrade().map(latest).unwrap_or_default()
+        let latest = |it: Arc<Registry>| Some(it.remembered()?.subjects.clone());
+        self.0.upgrade().and_then(latest).unwrap_or_default()
     }
 }
 

@@ -45,6 +45,13 @@ impl Registry {
         }
     }
 
+    /// The state that was read last, unless its topic is gone: a new topic gives the same ids to other schemas.
+    pub(crate) fn remembered(&self) -> Option<Arc<Snapshot>> {
+        let latest = self.replica.latest.load_full();
+        let topic_id = latest.position.map(|it| it.leader.topic_id);
+        (latest.is_replayed && topic_id == self.topic.id()).then_some(latest)
+    }
+
     /// The body of the response to `call`, or `None` if records have to be written for it. So a producer that registers
     /// a known schema never waits for the writer.
     pub(crate) async fn answer(
@@ -52,7 +59,7 @@ impl Registry {
         call: &Arc<Call>,
         deadline: &Deadline,
     ) -> Result<Option<String>, ApiError> {
-        let latest = self.replica.latest.load_full();
+        let latest = self.remembered().unwrap_or_default();
         let freshness = call.freshness(&latest.subjects);
         if freshness == Freshness::Timeless {
             return self.decide(call, latest).await;
@@ -82,11 +89,7 @@ impl Registry {
 
     /// Only a success, because a consumer skips a record whose schema is said not to exist.
     async fn answer_from_memory(&self, call: &Arc<Call>) -> Option<String> {
-        let latest = self.replica.latest.load_full();
-        let topic_id = latest.position.map(|it| it.leader.topic_id);
-        if !latest.is_replayed || topic_id != self.topic.id() {
-            return None;
-        }
+        let latest = self.remembered()?;
         let body = self.decide(call, latest).await.ok()??;
         self.replica.health.count_stale_response();
         Some(body)

@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::faults::{ALONE, compact_away};
 use super::support::{
-    Registry, TOPIC, assert_refused, free_address, labelled, one_broker, registration,
-    three_brokers,
+    Registry, TOPIC, assert_refused, free_address, labelled, labelled_text, one_broker,
+    registration, three_brokers,
 };
 use crate::support::set_topic_config;
 
@@ -91,6 +91,24 @@ fn the_ids_of_a_deleted_topic_are_not_served_while_its_successor_cannot_be_read(
         frozen.wait_for_status(500, "GET /subjects", "");
         assert_refused(
             &frozen.call("GET /schemas/ids/1", ""),
+            50001,
+            "cleanup.policy",
+        );
+    });
+}
+
+#[test]
+fn a_request_to_become_the_latest_version_is_not_acknowledged_from_memory() {
+    for_highwater_cluster(&one_broker(), |cluster| {
+        let registry = Registry::of(cluster, 1);
+        let as_latest = json!({"schema": labelled_text("a"), "version": -1}).to_string();
+        assert_eq!(registry.register("a"), 1);
+        assert_eq!(registry.ok(&registration("a"), &as_latest)["version"], 1);
+        set_topic_config(cluster, TOPIC, "cleanup.policy", "delete");
+        registry.wait_for_status(500, "GET /subjects", "");
+        assert_eq!(registry.register("a"), 1);
+        assert_refused(
+            &registry.call(&registration("a"), &as_latest),
             50001,
             "cleanup.policy",
         );

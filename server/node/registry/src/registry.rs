@@ -21,6 +21,13 @@ pub(crate) struct Registry {
     lanes: Lanes,
 }
 
+/// Whether a state is known to have every acknowledged change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Basis {
+    Current,
+    Remembered,
+}
+
 impl Registry {
     pub(crate) fn new(broker: &Arc<Broker>, account: &Account, default_level: Level) -> Self {
         let context = Arc::new(Context {
@@ -62,7 +69,7 @@ impl Registry {
         let latest = self.remembered().unwrap_or_default();
         let freshness = call.freshness(&latest.subjects);
         if freshness == Freshness::Timeless {
-            return self.decide(call, latest).await;
+            return self.decide(call, latest, Basis::Remembered).await;
         }
         drop(latest);
         let mut current = pin!(async { self.current(&mut deadline.clone()).await });
@@ -78,7 +85,7 @@ impl Registry {
             }
         };
         match caught_up {
-            Ok(snapshot) => self.decide(call, snapshot).await,
+            Ok(snapshot) => self.decide(call, snapshot, Basis::Current).await,
             // The topic may stay unusable for long. Applications go on with their schemas, and lists show the error.
             Err(error) if freshness == Freshness::UntilDeleted => {
                 self.answer_from_memory(call).await.map(Some).ok_or(error)
@@ -90,7 +97,7 @@ impl Registry {
     /// Only a success, because a consumer skips a record whose schema is said not to exist.
     async fn answer_from_memory(&self, call: &Arc<Call>) -> Option<String> {
         let latest = self.remembered()?;
-        let body = self.decide(call, latest).await.ok()??;
+        let body = self.decide(call, latest, Basis::Remembered).await.ok()??;
         self.replica.health.count_stale_response();
         Some(body)
     }
@@ -99,6 +106,7 @@ impl Registry {
         &self,
         call: &Arc<Call>,
         snapshot: Arc<Snapshot>,
+        basis: Basis,
     ) -> Result<Option<String>, ApiError> {
         if let Some(body) = call.answer_at_once(&snapshot.subjects, &self.context) {
             return Ok(Some(body));
@@ -119,7 +127,9 @@ impl Registry {
             if memory::is_short(&memory) {
                 context.cache.shrink();
             }
-            decided.map(|it| it.records.is_empty().then_some(it.body))
+            let decision = decided?;
+            let holds = basis == Basis::Current || !decision.needs_current_state;
+            Ok((holds && decision.records.is_empty()).then_some(decision.body))
         };
         self.lanes.run(subject, rule).await
     }

@@ -12,6 +12,7 @@ use crate::json;
 use crate::parser::Parser;
 use crate::query::Query;
 use crate::routes::{Freshness, Kind, Route};
+use crate::sent::LATEST;
 use crate::state::{Link, Subjects};
 use crate::topic::{Change, Record, highest_id_record};
 
@@ -46,6 +47,9 @@ pub struct Decision {
     pub after: Subjects,
     /// How much [`Subjects::bytes`] grows; 0 for deletes, which must work when memory is full.
     pub added_bytes: usize,
+    /// The call asks for a schema to become the latest version, so even an answer without records is
+    /// [`Freshness::Current`].
+    pub needs_current_state: bool,
 }
 
 /// One attempt to decide a call.
@@ -125,6 +129,8 @@ impl Call {
             body,
             after,
             added_bytes,
+            needs_current_state: matches!(self.route.kind, Kind::Register)
+                && json::field(&request.body, "version")? == Some(LATEST),
         })
     }
 

@@ -1,5 +1,7 @@
 //! A registry that cannot read its topic: what it still serves, what it forgets afterwards, and what operators see.
 
+use std::time::Duration;
+
 use compat_tests::cluster::{Cluster, for_highwater_cluster};
 use compat_tests::process::eventually;
 use serde_json::json;
@@ -112,5 +114,31 @@ fn a_request_to_become_the_latest_version_is_not_acknowledged_from_memory() {
             50001,
             "cleanup.policy",
         );
+    });
+}
+
+#[test]
+fn a_registry_without_a_topic_notices_the_end_of_an_outage_unasked() {
+    /// For so long, a broker tries to reach the controller.
+    const FORWARDING: Duration = Duration::from_secs(60);
+    let http = Registry(free_address());
+    let options = three_brokers()
+        .with_controller_apart()
+        .set_on(1, "http.listeners", http.0);
+    for_highwater_cluster(&options, |cluster| {
+        let (registry, controller) = (Registry::of(cluster, 1), cluster.shape().controllers()[0]);
+        let shows = |text: &str| http.call("POST /console/health", "{}").body.contains(text);
+        assert_eq!(registry.get("/subjects"), json!([]));
+        cluster.kill(controller).unwrap();
+        assert_eq!(registry.get("/subjects"), json!([]));
+        eventually(
+            FORWARDING + Cluster::PATIENCE,
+            "the read has failed",
+            || shows("did not answer CreateTopics").then_some(()),
+        );
+        cluster.start_again(controller).unwrap();
+        eventually(Cluster::PATIENCE, "the outage is over", || {
+            (!shows("The schema registry")).then_some(())
+        });
     });
 }

@@ -139,7 +139,15 @@ impl Replica {
     async fn until_changed(&self) -> Result<()> {
         match self.catch_up().await?.position {
             Some(position) => _ = self.watcher.fetch(position, WATCH_TIME).await?,
-            None => self.watcher.until_replaced(None).await,
+            None => {
+                // A request's failed round would otherwise count as an outage until the next request.
+                let mut rounds = self.last_round.subscribe();
+                tokio::select! {
+                    biased;
+                    () = self.watcher.until_replaced(None) => {}
+                    _ = rounds.wait_for(|(_, outcome)| outcome.is_err()) => {}
+                }
+            }
         }
         Ok(())
     }

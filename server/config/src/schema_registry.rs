@@ -32,6 +32,8 @@ pub struct SchemaRegistryConfig {
     pub login: Option<String>,
     /// The name of the default compatibility level, if one is set.
     pub compatibility_level: Option<String>,
+    /// The keys of the login that have a value although the registry is off.
+    idle_login: Vec<&'static str>,
 }
 
 impl fmt::Debug for SchemaRegistryConfig {
@@ -45,12 +47,24 @@ impl fmt::Debug for SchemaRegistryConfig {
 impl SchemaRegistryConfig {
     pub(crate) fn from_layers(layers: &Layers<'_>) -> Result<Self, ConfigError> {
         let principal: Option<String> = layers.get(PRINCIPAL)?;
+        let listeners = http_addresses(layers, REGISTRY_LISTENERS)?;
+        // A broker without a registry may share these variables with the clients of another one.
+        let (login, idle_login) = if listeners.is_empty() {
+            let is_set = |key: &&str| layers.text(key).is_some_and(|it| !it.trim().is_empty());
+            (
+                None,
+                [USERNAME, PASSWORD].into_iter().filter(is_set).collect(),
+            )
+        } else {
+            (basic_login(layers, USERNAME, PASSWORD)?, Vec::new())
+        };
         Ok(Self {
-            listeners: http_addresses(layers, REGISTRY_LISTENERS)?,
+            listeners,
             https: https_places(layers, REGISTRY_LISTENERS)?,
             principal: principal.filter(|text| !text.is_empty()),
             max_bytes: usize::try_from(layers.get::<i64>(MAX_BYTES)?).ok(),
-            login: basic_login(layers, USERNAME, PASSWORD)?,
+            login,
+            idle_login,
             compatibility_level: layers.text(LEVEL).map(|_| layers.get(LEVEL)).transpose()?,
         })
     }
@@ -71,7 +85,7 @@ impl SchemaRegistryConfig {
             let warnings = &mut findings.warnings;
             warnings.extend(principal.map(|_| idle(PRINCIPAL)));
             warnings.extend(self.max_bytes.map(|_| idle(MAX_BYTES)));
-            warnings.extend(self.login.as_ref().map(|_| idle(PASSWORD)));
+            warnings.extend(self.idle_login.iter().copied().map(idle));
             warnings.extend(self.compatibility_level.as_ref().map(|_| idle(LEVEL)));
         } else if config.quorum.roles.broker {
             let refusal =

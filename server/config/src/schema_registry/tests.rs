@@ -14,12 +14,21 @@ fn start(given: &str) -> Result<(SchemaRegistryConfig, Vec<String>), ConfigError
 
 #[test]
 fn it_is_off_by_default_and_with_empty_values() {
-    for given in ["", "schema.registry.listeners= schema.registry.principal="] {
+    for given in [
+        "",
+        "schema.registry.listeners= schema.registry.principal=",
+        "schema.registry.password=",
+    ] {
         let (registry, warnings) = start(&format!("{AUTHORIZER} {given}")).unwrap();
         assert_eq!((registry.listeners, warnings), (vec![], vec![]));
         assert_eq!((registry.principal, registry.max_bytes), (None, None));
     }
-    for idle in ["principal=User:r", "max.bytes=7"] {
+    for idle in [
+        "principal=User:r",
+        "max.bytes=7",
+        "username=u",
+        "password=p",
+    ] {
         let (_, warnings) = start(&format!("schema.registry.{idle}")).unwrap();
         assert!(warnings[0].contains("no effect without schema.registry.listeners"));
     }

@@ -51,7 +51,7 @@ fn is_for_clients(setting: &str, value: &str) -> bool {
 fn counterpart(setting: &str) -> String {
     match setting.split('_').next() {
         Some("LISTENERS" | "PORT") => format!("the registry listens on {REGISTRY_LISTENERS}"),
-        Some("AUTHENTICATION") => format!("for a login, set {PASSWORD}"),
+        Some("AUTHENTICATION" | "USERNAME" | "PASSWORD") => format!("for a login, set {PASSWORD}"),
         Some("SSL") => format!("for TLS, use https:// in {REGISTRY_LISTENERS}"),
         Some("KAFKASTORE") => "the schemas are in the topic _schemas of this cluster".to_owned(),
         _ => "the built-in schema registry has no such setting".to_owned(),

@@ -14,7 +14,7 @@ use std::time::Duration;
 use highwater_host::clock;
 use hyper::header::HeaderValue;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore, SemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::admission::{DISPLACED, MAX_CONNECTIONS};
@@ -39,8 +39,8 @@ pub struct ConnectionLimits {
 pub(crate) struct KeptAlive {
     open: Arc<Room>,
     served: Arc<Room>,
-    logins: Semaphore,
-    logins_by_address: [Semaphore; ADDRESS_GROUPS],
+    logins: Arc<Semaphore>,
+    logins_by_address: [Arc<Semaphore>; ADDRESS_GROUPS],
 }
 
 impl KeptAlive {
@@ -48,8 +48,8 @@ impl KeptAlive {
         Arc::new(Self {
             open: Room::new(limits.open),
             served: Room::new(limits.served),
-            logins: Semaphore::new(MAX_CONNECTIONS),
-            logins_by_address: std::array::from_fn(|_| Semaphore::new(LOGINS_PER_GROUP)),
+            logins: Semaphore::new(MAX_CONNECTIONS).into(),
+            logins_by_address: std::array::from_fn(|_| Semaphore::new(LOGINS_PER_GROUP).into()),
         })
     }
 
@@ -109,7 +109,7 @@ impl Connection {
         address: IpAddr,
         shown: &HeaderValue,
         is_right: bool,
-    ) -> Option<[SemaphorePermit<'_>; 2]> {
+    ) -> Option<[OwnedSemaphorePermit; 2]> {
         let login = is_right.then(|| shown.as_bytes().to_vec());
         let last = std::mem::replace(&mut *self.last_login.lock(), login);
         if is_right && last.as_deref() == Some(shown.as_bytes()) {
@@ -118,8 +118,9 @@ impl Connection {
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(address);
         let group = &self.server.logins_by_address[hash as usize % ADDRESS_GROUPS];
         // The semaphores are never closed.
-        let of_group = group.acquire().await.ok()?;
-        Some([of_group, self.server.logins.acquire().await.ok()?])
+        let of_group = Arc::clone(group).acquire_owned().await.ok()?;
+        let of_server = Arc::clone(&self.server.logins).acquire_owned().await.ok()?;
+        Some([of_group, of_server])
     }
 }
 

@@ -329,7 +329,7 @@ async fn answer(
     }
     if verdict == Verdict::Wrong {
         tracing::info!(%peer, "authentication failed on the HTTP port");
-        sleep(FAILED_LOGIN_DELAY).await;
+        delay_failed_login((admitted.clone(), place_for_login.take())).await;
     }
     drop(place_for_login);
     match verdict {
@@ -342,6 +342,16 @@ async fn answer(
         },
         _ => login.challenge(&*site.handler),
     }
+}
+
+/// Keeps `places` even if the client hangs up, which it can do as soon as the delay has told it the verdict.
+async fn delay_failed_login(places: impl Send + 'static) {
+    let delay = task::spawn(async move {
+        sleep(FAILED_LOGIN_DELAY).await;
+        drop(places);
+    });
+    // It fails only when the runtime shuts down.
+    let _ = delay.await;
 }
 
 fn end_request(connection: &Connection, response: &mut Response<Body>) {

@@ -441,3 +441,12 @@ async fn a_kept_alive_connection_takes_no_place_until_it_sends() {
         .unwrap();
     assert!(response.starts_with("HTTP/1.1 200"), "{response}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_login_keeps_its_place_when_its_client_hangs_up() {
+    let places = Arc::new(tokio::sync::Semaphore::new(1));
+    let delay = delay_failed_login(Arc::clone(&places).try_acquire_owned().unwrap());
+    assert!(timeout(FAILED_LOGIN_DELAY / 2, delay).await.is_err());
+    assert_eq!(places.available_permits(), 0);
+    assert!(timeout(FAILED_LOGIN_DELAY, places.acquire()).await.is_ok());
+}

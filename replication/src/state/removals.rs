@@ -135,6 +135,43 @@ pub(crate) fn removal_step(own: OwnLog, leader: LeaderRemovals) -> Option<Remova
         .then_some(RemovalStep::Note { below, source })
 }
 
+/// A new copy of a log, beside which the outdated log is kept, and the leader's answer that continues it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NewCopy {
+    pub(crate) end_offset: i64,
+    /// Where it will end with the answer's records.
+    pub(crate) next_end_offset: i64,
+    /// The leader has committed the records below this offset.
+    pub(crate) committed: i64,
+    pub(crate) outdated_end_offset: i64,
+    /// The copy replaces the outdated log on reaching this offset.
+    pub(crate) needed_below: i64,
+}
+
+/// What a follower has to do with its outdated log before it appends an answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OutdatedStep {
+    /// Store that the copy replaces it on reaching this offset.
+    KeepUntil(i64),
+    /// The leader may lack some of its records, as after an unclean election.
+    SetAside,
+}
+
+/// Keeps the outdated log until the `copy` has all that is committed: any such record may have displaced one that the
+/// copy has passed. It must not be kept longer, or a member of the ISR would restore it when it is elected.
+pub(crate) fn outdated_step(copy: NewCopy) -> Option<OutdatedStep> {
+    let is_too_far = copy.committed < copy.needed_below;
+    if is_too_far
+        && (copy.committed < copy.outdated_end_offset || copy.committed <= copy.end_offset)
+    {
+        return Some(OutdatedStep::SetAside);
+    }
+    // Each change is synced, so the offset rises only when the copy is about to reach it.
+    let is_too_near =
+        copy.needed_below < copy.committed && copy.needed_below <= copy.next_end_offset;
+    (is_too_far || is_too_near).then_some(OutdatedStep::KeepUntil(copy.committed))
+}
+
 /// A follower outside the ISR, as its leader sees it. Members need no wait: they have all that is committed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Outsider {

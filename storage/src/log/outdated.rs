@@ -138,7 +138,7 @@ impl Log {
             .inspect_err(|error| self.set_failed(error.clone()))
     }
 
-    /// Keeps the [outdated log](Self::outdated_log), if there is one, at least until the new copy reaches `offset`.
+    /// Keeps the [outdated log](Self::outdated_log), if there is one, until the new copy reaches `offset`.
     ///
     /// # Errors
     /// When its description cannot be written.
@@ -146,7 +146,7 @@ impl Log {
     pub fn keep_outdated_log_until(&self, offset: i64) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
-        if let Some(old) = self.outdated_log().filter(|old| old.needed_below < offset) {
+        if let Some(old) = self.outdated_log() {
             self.update_outdated_log(&old, offset)?;
         }
         Ok(())

@@ -3,6 +3,7 @@
 use highwater_host::clock;
 use highwater_storage::StorageError;
 use highwater_storage::log::Removals;
+use highwater_storage::record_batch::Batches;
 
 use super::follow::FollowError;
 use super::role::{Partition, Role};
@@ -10,16 +11,15 @@ use crate::runtime::leader_endpoint::FetchedRecords;
 use crate::state::follower::FetchPosition;
 use crate::state::leader::LeaderState;
 use crate::state::removals::{
-    LeaderRemovals, Outsider, OwnLog, RemovalStep, RemovalWait, WaitInput, removal_step,
+    LeaderRemovals, NewCopy, OutdatedStep, Outsider, OwnLog, RemovalStep, RemovalWait, WaitInput,
+    outdated_step, removal_step,
 };
 
 /// What a follower has to do to its log before it can use an answer of its leader.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::runtime) struct Preparation {
     step: Option<RemovalStep>,
-    /// The leader may end before the offset up to which the outdated log is needed, as after an unclean election. This
-    /// replica could then join the ISR with it, and must not restore it when it is elected.
-    ends_outdated_log: bool,
+    outdated: Option<OutdatedStep>,
     leader: LeaderRemovals,
     leader_start_offset: i64,
 }
@@ -127,15 +127,19 @@ impl Partition {
             Some(hole) => (hole.start < leader.below).then_some(RemovalStep::CopyAnew),
             None => removal_step(own, leader),
         };
-        let committed = answer.high_watermark.max(leader.compacted_below());
-        let needed_below = log.outdated_log().map(|old| old.needed_below);
-        let ends_outdated_log = needed_below.is_some_and(|offset| committed < offset);
-        // The leader has compacted on, so more keys have their only records ahead of the copy.
-        let prolongs_outdated_log =
-            needed_below.is_some_and(|offset| offset < leader.compacted_below());
-        (step.is_some() || ends_outdated_log || prolongs_outdated_log).then_some(Preparation {
+        let outdated = log.outdated_log().and_then(|old| {
+            let last = Batches::new(&answer.records).map_while(Result::ok).last();
+            outdated_step(NewCopy {
+                end_offset: sent.fetch_offset,
+                next_end_offset: last.map_or(sent.fetch_offset, |(header, _)| header.next_offset()),
+                committed: answer.high_watermark.max(leader.compacted_below()),
+                outdated_end_offset: old.end_offset,
+                needed_below: old.needed_below,
+            })
+        });
+        (step.is_some() || outdated.is_some()).then_some(Preparation {
             step,
-            ends_outdated_log,
+            outdated,
             leader,
             leader_start_offset: answer.log_start_offset,
         })
@@ -149,11 +153,11 @@ impl Partition {
         preparation: Preparation,
     ) -> Result<bool, FollowError> {
         let role = self.follow_in(sent.leader_epoch)?;
-        if preparation.ends_outdated_log {
-            self.log.set_aside_outdated_log(clock::now_ms())?;
+        match preparation.outdated {
+            None => {}
+            Some(OutdatedStep::KeepUntil(offset)) => self.log.keep_outdated_log_until(offset)?,
+            Some(OutdatedStep::SetAside) => self.log.set_aside_outdated_log(clock::now_ms())?,
         }
-        self.log
-            .keep_outdated_log_until(preparation.leader.compacted_below())?;
         match preparation.step {
             None => {}
             Some(RemovalStep::Note { below, source }) => self.log.set_removals(below, source)?,

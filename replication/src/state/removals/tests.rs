@@ -136,3 +136,33 @@ fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
     play(true, 1000, &[(0, 50, 50), (99, 50, 50), (100, 50, NONE)]);
     play(true, 0, &[(0, -1, NONE)]);
 }
+
+const COPY: NewCopy = NewCopy {
+    end_offset: 5,
+    next_end_offset: 8,
+    committed: 50,
+    outdated_end_offset: 10,
+    needed_below: 30,
+};
+
+#[test]
+fn the_outdated_log_is_needed_up_to_what_the_present_leader_has_committed() {
+    use OutdatedStep::{KeepUntil, SetAside};
+    for (end_offset, next_end_offset, committed, step) in [
+        (5, 29, 50, None),
+        (5, 30, 50, Some(KeepUntil(50))),
+        (5, 30, 30, None),
+        // The high watermark of a new leader lags.
+        (5, 8, 29, Some(KeepUntil(29))),
+        (5, 8, 9, Some(SetAside)),
+        (20, 20, 20, Some(SetAside)),
+    ] {
+        let copy = NewCopy {
+            end_offset,
+            next_end_offset,
+            committed,
+            ..COPY
+        };
+        assert_eq!(outdated_step(copy), step, "{copy:?}");
+    }
+}

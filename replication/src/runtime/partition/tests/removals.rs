@@ -242,6 +242,19 @@ fn the_old_log_stays_while_the_leader_compacts_ahead_of_the_copy() {
     assert_eq!(trio.table(0), before);
 }
 
+/// A pass of the leader's cleaner may be under way, of which its checkpoint says nothing yet.
+#[test]
+fn the_old_log_stays_until_the_copy_has_all_that_is_committed() {
+    let mut trio = Trio::with_missed_tombstone();
+    trio.fetch(0);
+    (1..5).for_each(|key| trio.put(key, true));
+    while trio.replicas[0].log_end_offset() < trio.replicas[1].log_end_offset() {
+        trio.restart_first();
+        assert!(trio.has_outdated_files() && trio.fetch(0));
+    }
+    assert!(!trio.has_outdated_files());
+}
+
 #[test]
 fn an_old_log_is_restored_without_the_bytes_of_a_failed_append() {
     let mut trio = Trio::with_missed_tombstone();

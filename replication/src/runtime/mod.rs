@@ -43,6 +43,7 @@ pub mod alter_partition;
 pub mod commit_wait;
 pub mod context;
 mod deletion_queue;
+mod disk_space;
 pub mod error;
 pub mod fetcher;
 mod flush_queues;

@@ -146,6 +146,7 @@ pub(crate) struct NewCopy {
     pub(crate) outdated_end_offset: i64,
     /// The copy replaces the outdated log on reaching this offset.
     pub(crate) needed_below: i64,
+    pub(crate) is_short_of_space: bool,
 }
 
 /// What a follower has to do with its outdated log before it appends an answer.
@@ -155,6 +156,8 @@ pub(crate) enum OutdatedStep {
     KeepUntil(i64),
     /// The leader may lack some of its records, as after an unclean election.
     SetAside,
+    /// The disk has no room for both logs, and the leader has committed all offsets of the outdated one.
+    GiveUp,
 }
 
 /// Keeps the outdated log until the `copy` has all that is committed: any such record may have displaced one that the
@@ -165,6 +168,9 @@ pub(crate) fn outdated_step(copy: NewCopy) -> Option<OutdatedStep> {
         && (copy.committed < copy.outdated_end_offset || copy.committed <= copy.end_offset)
     {
         return Some(OutdatedStep::SetAside);
+    }
+    if copy.is_short_of_space && copy.outdated_end_offset <= copy.committed {
+        return Some(OutdatedStep::GiveUp);
     }
     // Each change is synced, so the offset rises only when the copy is about to reach it.
     let is_too_near =

@@ -8,6 +8,7 @@ use highwater_storage::StorageError;
 use super::answered::{Answered, SlowStep, append};
 use super::session::FetchSession;
 use super::task::Fetcher;
+use crate::runtime::disk_space::is_short_of_space;
 use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords, FetchedRemovals};
 use crate::runtime::partition::{FollowError, FollowerAppend};
 use crate::state::epoch_gaps::epoch_gaps;
@@ -119,7 +120,8 @@ impl Fetcher {
             FollowerStep::Append { .. } => {
                 let fetched = answer.ok()?;
                 let (partition, sent) = (&answered.followed.partition, answered.sent);
-                let preparation = partition.on_leader_removals(sent, &fetched, removals);
+                let preparation =
+                    partition.on_leader_removals(sent, &fetched, removals, is_short_of_space);
                 if let Some(preparation) =
                     preparation.filter(|it| !it.keeps_answer() || log.hole.is_some())
                 {

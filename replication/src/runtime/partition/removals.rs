@@ -2,7 +2,7 @@
 
 use highwater_host::clock;
 use highwater_storage::StorageError;
-use highwater_storage::log::Removals;
+use highwater_storage::log::{Log, Removals};
 use highwater_storage::record_batch::Batches;
 
 use super::follow::FollowError;
@@ -107,6 +107,7 @@ impl Partition {
         sent: FetchPosition,
         answer: &FetchedRecords,
         leader: LeaderRemovals,
+        is_short_of_space: impl FnOnce(&Log) -> bool,
     ) -> Option<Preparation> {
         let log = &self.log;
         if log.removal_limit() != leader.limit {
@@ -135,6 +136,7 @@ impl Partition {
                 committed: answer.high_watermark.max(leader.compacted_below()),
                 outdated_end_offset: old.end_offset,
                 needed_below: old.needed_below,
+                is_short_of_space: is_short_of_space(log),
             })
         });
         (step.is_some() || outdated.is_some()).then_some(Preparation {
@@ -156,6 +158,15 @@ impl Partition {
         match preparation.outdated {
             None => {}
             Some(OutdatedStep::KeepUntil(offset)) => self.log.keep_outdated_log_until(offset)?,
+            Some(OutdatedStep::GiveUp) => {
+                tracing::warn!(
+                    topic_partition = %self.topic_partition, copied_to = sent.fetch_offset,
+                    "the disk is nearly full, so the outdated log is given up before the new copy is complete; an \
+                     unclean election of this replica would lose the keys that it has not copied yet"
+                );
+                // Truncated records are deleted as their space is needed.
+                self.log.set_aside_outdated_log(clock::now_ms())?;
+            }
             Some(OutdatedStep::SetAside) => self.log.set_aside_outdated_log(clock::now_ms())?,
         }
         match preparation.step {
@@ -172,8 +183,7 @@ impl Partition {
                 tracing::warn!(
                     topic_partition = %self.topic_partition, log_end_offset = sent.fetch_offset, removed_below = leader.below,
                     "the leader has removed tombstones or transaction markers that this replica has not seen; copying \
-                     the log anew, and keeping the outdated log until then. If the disk has no room for both, stop the \
-                     broker and delete the partition's .outdated files"
+                     the log anew, and keeping the outdated log until then if the disk has room for both"
                 );
                 // An outdated log has no hole, so that it can be ranked and restored.
                 if let Some(hole) = self.log.first_hole() {

@@ -27,13 +27,9 @@ use crate::cluster::directories::{
 };
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
+use crate::runtime::disk_space::has_room;
 use crate::runtime::partition::Partition;
 use crate::state::missing_log::{Cause, Role, Verdict, decide};
-
-/// A disk that was full counts as having space again when one part in `FREE_SHARE` of it is free,
-/// or `FREE_BYTES`.
-const FREE_SHARE: u64 = 20;
-const FREE_BYTES: u64 = 1 << 30;
 
 impl ReplicaManager {
     /// Sets the ids of the log directories, by their paths. Only the first call has an effect.
@@ -275,10 +271,7 @@ impl ReplicaManager {
             .logs
             .log_dirs()
             .into_iter()
-            .map(|dir| {
-                let enough = (dir.total_bytes / FREE_SHARE).min(FREE_BYTES);
-                (dir.path, dir.usable_bytes >= enough)
-            })
+            .map(|dir| (dir.path, has_room(dir.total_bytes, dir.usable_bytes)))
             .collect();
         for partition in waiting {
             if has_space.get(&partition.log().log_dir()) == Some(&true) {

@@ -143,6 +143,7 @@ const COPY: NewCopy = NewCopy {
     committed: 50,
     outdated_end_offset: 10,
     needed_below: 30,
+    is_short_of_space: false,
 };
 
 #[test]

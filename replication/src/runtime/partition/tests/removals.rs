@@ -17,6 +17,7 @@ struct Trio {
     replicas: Vec<Fixture>,
     leader: usize,
     epoch: i32,
+    is_short_of_space: bool,
 }
 
 fn compacted(fixture: Fixture) -> Fixture {
@@ -36,6 +37,7 @@ impl Trio {
             replicas,
             leader: 1,
             epoch: 0,
+            is_short_of_space: false,
         };
         trio.elect(1);
         trio
@@ -115,7 +117,8 @@ impl Trio {
             diverging_epoch: None,
             records: read.unwrap().records,
         };
-        let preparation = follower.on_leader_removals(sent, &answer, told.unwrap());
+        let preparation =
+            follower.on_leader_removals(sent, &answer, told.unwrap(), |_| self.is_short_of_space);
         assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));
         if preparation.is_none_or(|it| it.keeps_answer()) {
             follower
@@ -253,6 +256,19 @@ fn the_old_log_stays_until_the_copy_has_all_that_is_committed() {
         assert!(trio.has_outdated_files() && trio.fetch(0));
     }
     assert!(!trio.has_outdated_files());
+}
+
+#[test]
+fn the_old_log_makes_way_for_the_copy_on_a_disk_that_is_nearly_full() {
+    let mut trio = Trio::with_missed_tombstone();
+    (0..3).for_each(|_| _ = trio.fetch(0));
+    assert!(trio.has_outdated_files());
+    trio.is_short_of_space = true;
+    trio.fetch(0);
+    assert_eq!((trio.table(0).len(), trio.has_outdated_files()), (2, false));
+    trio.restart_first();
+    trio.catch_up(0);
+    assert_eq!(trio.table(0), trio.table(1));
 }
 
 #[test]

@@ -1,0 +1,18 @@
+//! When a disk counts as nearly full.
+
+use highwater_host::{aside, fs};
+use highwater_storage::log::Log;
+
+/// A disk has room when one part in `FREE_SHARE` of it is free, or `FREE_BYTES`.
+const FREE_SHARE: u64 = 20;
+const FREE_BYTES: u64 = 1 << 30;
+
+pub(super) fn has_room(total_bytes: u64, usable_bytes: u64) -> bool {
+    usable_bytes >= (total_bytes / FREE_SHARE).min(FREE_BYTES)
+}
+
+/// Whether the disk of `log` is known to be nearly full.
+pub(super) fn is_short_of_space(log: &Log) -> bool {
+    aside::run(|| fs::space(log.log_dir()))
+        .is_ok_and(|it| !has_room(it.total_bytes, it.usable_bytes))
+}

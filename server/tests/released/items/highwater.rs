@@ -1941,3 +1941,16 @@ const _: () = { fn f(x: Box<kafka_protocol::messages::elect_leaders_request::Ele
 const _: () = { fn f() { let _: fn(&highwater::EmbeddedBroker) -> std::option::Option<&str> = <highwater::EmbeddedBroker>::schema_registry_url; } };
 const _: () = { fn f() { let _: fn(&highwater::EmbeddedCluster) -> &[std::string::String] = <highwater::EmbeddedCluster>::schema_registry_urls; } };
 const _: () = { fn f(x: &highwater::test_cluster::ClusterState) { let _: Is<std::vec::Vec<std::string::String>> = type_of(&x.schema_registry_urls); } };
+const _: () = { fn f<'this>() { let _: fn(&'this highwater::EmbeddedBroker) -> std::option::Option<&'this str> = <highwater::EmbeddedBroker>::http_url; } };
+const _: () = { fn f<'this>() { let _: fn(&'this highwater::EmbeddedBroker) -> std::option::Option<&'this str> = <highwater::EmbeddedBroker>::failure; } };
+const _: () = { fn f<'this>() { let _: fn(&'this highwater::EmbeddedBroker) -> std::option::Option<&'this str> = <highwater::EmbeddedBroker>::schema_registry_url; } };
+const _: () = { fn f() { let _: fn(i32, &[(&str, &str)]) -> anyhow::Result<highwater::EmbeddedCluster> = <highwater::EmbeddedCluster>::start_strict; } };
+const _: () = { fn f() { let _: fn(i32, &[(&str, &str)], highwater::test_cluster::ClusterOptions) -> anyhow::Result<highwater::EmbeddedCluster> = <highwater::EmbeddedCluster>::start_with_options; } };
+const _: () = { fn f<'this>() { let _: fn(&'this highwater::EmbeddedCluster) -> &'this [std::string::String] = <highwater::EmbeddedCluster>::schema_registry_urls; } };
+const _: () = { fn f() { let _: fn(&highwater::EmbeddedCluster) -> std::result::Result<(), highwater::test_cluster::CallError> = <highwater::EmbeddedCluster>::wait_for_failover; } };
+use highwater::test_cluster::ClusterOptions as _;
+const _: () = { fn f() { let _: fn(highwater::test_cluster::ClusterOptions) -> highwater::test_cluster::ClusterOptions = <highwater::test_cluster::ClusterOptions>::strict; } };
+const _: () = { fn f() { let _: fn(highwater::test_cluster::ClusterOptions) -> highwater::test_cluster::ClusterOptions = <highwater::test_cluster::ClusterOptions>::kafka_timing; } };
+const _: () = { fn f(x: Box<highwater::test_cluster::ClusterOptions>) -> Box<impl ?Sized + std::clone::Clone + std::default::Default + std::fmt::Debug + std::marker::Copy + std::marker::Send + std::marker::Sync + std::marker::Unpin> { x } };
+const _: () = { fn f(x: &highwater::test_cluster::ClusterState) { if let highwater::test_cluster::ClusterState { brokers: f0, partitions: f1, request_faults: f2, schema_registry_urls: f3, .. } = x { let _: Is<std::vec::Vec<highwater::test_cluster::BrokerInfo>> = type_of(f0); let _: Is<std::vec::Vec<highwater::test_cluster::PartitionInfo>> = type_of(f1); let _: Is<std::vec::Vec<highwater::test_cluster::RequestFaultInfo>> = type_of(f2); let _: Is<std::vec::Vec<std::string::String>> = type_of(f3); } } };
+const _: () = { fn f() { let _: fn(highwater::test_cluster::Requests) -> highwater::test_cluster::Requests = <highwater::test_cluster::Requests>::optional; } };

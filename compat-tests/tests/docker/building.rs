@@ -92,7 +92,7 @@ fn old_and_current_compose_build_once_whichever_services_are_named() {
                 compose
                     .env("HIGHWATER_PROFILE", "dist")
                     .env("HIGHWATER_JOBS", "17");
-                expected = "cargo build --profile dist --jobs 17 ";
+                expected = "cargo build --profile dist --jobs 17 --locked -p highwater";
             }
             let arguments = arguments.replace("up", "up --build --no-start");
             let output = compose

@@ -216,7 +216,14 @@ impl Copies {
         if may_be_cleaned && copy.log.end_offset > 0 {
             known.start_offset = known.start_offset.max(copy.log.start_offset);
         }
-        let Some(left) = known.left_in(&copy.log, may_be_cleaned && self.is_compacted) else {
+        let is_restored = is_after_fault && self.exposure.loss_of(node) == Some(Loss::Synced);
+        let left = known.left_in(&copy.log, may_be_cleaned && self.is_compacted);
+        let restored = || {
+            copy.log
+                .restored_apart_from(&before)
+                .filter(|_| is_restored)
+        };
+        let Some(left) = left.or_else(restored) else {
             return;
         };
         let Some(loss) = self.exposure.loss_of(node) else {
@@ -372,7 +379,7 @@ impl Copies {
             let first_gone = damage.before.reaching(damage.left.end_offset).first();
             first_gone.is_some_and(|batch| {
                 batch.last_offset() < log.end_offset && log.overlapping(batch).is_none()
-            })
+            }) || log.restored_apart_from(&damage.before).is_some()
         });
         open.next()
             .map_or_else(|| log.clone(), |damage| damage.left.clone())

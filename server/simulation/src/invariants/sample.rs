@@ -134,6 +134,19 @@ impl Contents {
         after_gaps.map(|batch| batch.base_offset).max()
     }
 
+    /// The old batches that a backup has put in front of what this log was `before`, if a hole lies between the two.
+    pub(super) fn restored_apart_from(&self, before: &Self) -> Option<Self> {
+        let first = before.batches.first()?.base_offset;
+        let visible = self.visible().iter();
+        let old = Vec::from_iter(visible.take_while(|it| it.base_offset < first).cloned());
+        let end_offset = old.last()?.next_offset();
+        (end_offset < first.min(before.start_offset)).then(|| Self {
+            start_offset: self.start_offset,
+            end_offset,
+            batches: Arc::new(old),
+        })
+    }
+
     /// The visible batches other than markers, the newest first.
     pub(super) fn decisions(&self) -> impl Iterator<Item = (&Batch, Decision)> {
         let mut markers = BTreeMap::new();

@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 39] = [
+    const READ_BY_HAND: [&str; 40] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -69,6 +69,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "log.dir",
         "log.dirs",
         "max.connections.per.ip.overrides",
+        "process.memory.max.bytes",
         "process.roles",
         "sasl.enabled.mechanisms",
         "sasl.mechanism.controller.protocol",

@@ -96,10 +96,11 @@ impl<'a> Decoding<'a> {
         Ok(ids)
     }
 
-    /// A record's own fault is a `String`. A client that may not find out whether there is a registry gets bytes.
+    /// A record's own fault is not fatal. A client that may not find out whether there is a registry gets bytes.
     fn is_fatal(&self, error: &Error) -> bool {
         let is_usual = self.is_topic_missing || self.is_on == Some(false) && is_denial(error);
-        !error.is::<String>() && (self.is_demanded || self.search.is_some() && !is_usual)
+        let is_of_record = error.is::<highwater_subjects::Error>();
+        !is_of_record && (self.is_demanded || self.search.is_some() && !is_usual)
     }
 
     async fn json(&mut self, data: &[u8], id: Option<&[u8]>) -> Result<Option<Decoded>> {
@@ -132,7 +133,7 @@ impl<'a> Decoding<'a> {
                 decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
             }
         }
-        decoded.transpose().map_err(|it| Error::msg(it.reason))
+        decoded.transpose().map_err(|it| it.reason.into())
     }
 }
 

@@ -12,7 +12,8 @@ parts=(clients loads optimised memory simulation docker chart browser install py
 
 # Filters of test names. Each divides a test program in two.
 gate_clients=(confluent ::librdkafka durability::{full_disk,members_go_on,topics_configs} java_tools::topics::)
-long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::)
+long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::
+  schema_registry::{connections::stalled_uploads_and,topic::a_topic_that_exceeds_the_memory})
 
 suite=(cargo test -p compat-tests --no-fail-fast)
 # With test-features, the program is the one that `cargo test` has built.

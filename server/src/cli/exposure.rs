@@ -136,7 +136,9 @@ mod tests {
     #[test]
     fn a_registry_for_other_machines_needs_a_login_and_tls() {
         let warning = |given: &str, url: &str| {
-            let given = StaticConfig::from_entries(given.split_once('=')).unwrap();
+            let listener = [("schema.registry.listeners", "0.0.0.0:1")];
+            let entries = listener.into_iter().chain(given.split_once('='));
+            let given = StaticConfig::from_entries(entries).unwrap();
             let config = DynamicConfig::new(given).unwrap();
             let (_, address) = url.split_once("://").unwrap();
             of_registry(&config, url, &address.parse().unwrap()).unwrap_or_default()

@@ -69,9 +69,13 @@ fn is_paused_between_turns(product: Product, setup: Setup) -> bool {
 fn properties(product: Product, setup: Setup) -> Vec<(&'static str, &'static str)> {
     let mut properties = vec![
         ("auto.create.topics.enable", "false"),
+        // The defaults of both products, in place of the test harness's timeouts.
         ("broker.heartbeat.interval.ms", "2000"),
         ("broker.session.timeout.ms", "9000"),
+        ("controller.quorum.election.timeout.ms", "1000"),
+        ("controller.quorum.fetch.timeout.ms", "2000"),
         ("replica.lag.time.max.ms", "30000"),
+        // Long enough for the members of a group to join together.
         ("group.initial.rebalance.delay.ms", "1000"),
         // With the default of 20 ms, back-to-back transactions would measure this pause.
         ("add.partitions.to.txn.retry.backoff.ms", "1"),

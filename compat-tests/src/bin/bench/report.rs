@@ -150,9 +150,12 @@ impl Report {
     }
 
     /// The median of a figure over its rounds. `None` if some rounds lack the figure, since only lucky rounds reach the
-    /// highest rates of a curve.
+    /// highest rates of a curve. Also `None` for an Apache Kafka that was not warm.
     pub(crate) fn median(&self, workload: &str, figure: &str, product: Product) -> Option<f64> {
         let section = self.sections.iter().find(|it| it.name == workload)?;
+        if product == Product::Kafka && section.warmth == Warmth::Rising {
+            return None;
+        }
         let rounds = section.row(figure)?.of(product);
         let all_rounds = section.rows.first()?.of(product).0.len();
         rounds.median().filter(|_| rounds.0.len() >= all_rounds)
@@ -310,12 +313,14 @@ mod tests {
     }
 
     #[test]
-    fn a_kafka_that_is_not_warm_gives_no_ratio_and_no_verdict() {
+    fn a_kafka_that_is_not_warm_gives_no_ratio_no_verdict_and_no_curve() {
         let mut section = section("a", &[at_most("p99", 1.0, Base::Kafka)], &[100.0], &[400.0]);
         section.warmth = Warmth::Rising;
         let mut report = Report::default();
         report.push(section);
         let line = "| a | p99, µs | 100 | 400 | not warm | – | – | ratio ≤ 1 | – |";
+        let drawn = [Product::Highwater, Product::Kafka].map(|it| report.median("a", "p99", it));
+        assert_eq!(drawn, [Some(100.0), None]);
         assert_eq!(report.table(None, true).lines().nth(2), Some(line));
     }
 

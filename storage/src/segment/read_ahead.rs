@@ -28,14 +28,16 @@ const SCAN_BYTES: usize = 16 << 20;
 const EXTRA_BYTES: usize = SENDFILE_MARGIN_BYTES;
 /// A consumer that takes more at a time gets no further read-ahead than one that takes this much.
 const MAX_STEP_BYTES: usize = 2 << 20;
+/// The furthest that is read ahead, before the [`EXTRA_BYTES`].
+const MAX_AHEAD_BYTES: usize = 8 << 20;
 
 /// Plans the read-ahead for a consumer that was just given the byte range `read` of a segment. Returns two positions:
 /// up to the first the segment should be cached, and if it is not, it is loaded up to the second. `None` if the
 /// consumer takes too little at a time to outrun the [`EXTRA_BYTES`] that a read from disk loads anyway.
 fn plan_read_ahead(read: Range<usize>) -> Option<(usize, usize)> {
     let step = read.len().min(MAX_STEP_BYTES);
-    let after = |fetches| read.end + fetches * step;
-    (step >= MIN_SENDFILE_BYTES).then(|| (after(2), after(4)))
+    let after = |fetches| read.end + MAX_AHEAD_BYTES.min(fetches * step);
+    (step >= MIN_SENDFILE_BYTES).then(|| (after(2), after(8)))
 }
 
 /// The right to read ahead in a segment, which one job has at a time. Dropping it allows the next job.
@@ -180,7 +182,7 @@ mod tests {
     fn read_ahead_grows_with_a_consumer_s_fetches_up_to_a_limit() {
         const MIB: usize = 1 << 20;
         assert_eq!(plan_read_ahead(MIB..MIB + 1000), None);
-        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some((4 * MIB, 6 * MIB)));
+        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some((4 * MIB, 10 * MIB)));
         assert_eq!(plan_read_ahead(0..50 * MIB), Some((54 * MIB, 58 * MIB)));
     }
 }

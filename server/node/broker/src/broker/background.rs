@@ -19,13 +19,16 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
+use tokio::time::{MissedTickBehavior, interval_at, sleep, timeout, timeout_at};
 
 use super::memory_watch::MemoryWatch;
 use crate::node::Broker;
 
 /// How often files of closed and deleted logs are looked through, and segments that were rolled are forced to disk.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(5);
+/// The pause after each run of an upkeep queue. A fast log asks every millisecond, and each run wakes a thread and makes
+/// the same system calls however little has been appended.
+const UPKEEP_PAUSE: Duration = Duration::from_millis(20);
 /// How long stopping waits for work that is running; compaction of a large log is cut off safely by the next start.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the watchdog looks at the unfinished calls of each log directory.
@@ -154,7 +157,10 @@ impl Background {
             queue.watch(Box::new(move || notify.notify_one()));
             let asked = move |_| {
                 let due = Arc::clone(&due);
-                async move { due.notified().await }
+                async move {
+                    sleep(UPKEEP_PAUSE).await;
+                    due.notified().await;
+                }
             };
             self.every_and_on("upkeep", YEAR, YEAR, asked, move |replicas| {
                 replicas.logs().run_upkeep(&queue)

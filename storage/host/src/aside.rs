@@ -11,6 +11,7 @@
 //! Writes of batches and index entries into the page cache stay on the network thread, since a handover costs more than
 //! they do. The kernel can still delay those writes.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -25,8 +26,28 @@ thread_local! {
     pub(crate) static IS_OF_OWN_RUNTIME: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
+/// The threads of this process that are in [`run`].
+static WAITING_THREADS: AtomicUsize = AtomicUsize::new(0);
+
+/// Counts a thread in [`WAITING_THREADS`] until it is dropped.
+struct Waiting;
+
+impl Waiting {
+    fn begin() -> Self {
+        WAITING_THREADS.fetch_add(1, Relaxed);
+        Self
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        WAITING_THREADS.fetch_sub(1, Relaxed);
+    }
+}
+
 /// Does `work`, which may wait for the disk, without holding up the other tasks of this thread.
 pub fn run<T>(work: impl FnOnce() -> T) -> T {
+    let _waiting = Waiting::begin();
     #[cfg(feature = "tokio")]
     {
         use tokio::runtime::{Handle, RuntimeFlavor};
@@ -45,6 +66,18 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     soon.unwrap_or_else(|| run(|| mutex.lock()))
 }
 
+/// Whether `mutex` stays taken for [`BRIEF_HOLD`], which this waits to see.
+///
+/// While no thread is in [`run`], the answer is no without that wait, because callers would queue twice for a lock that
+/// is merely busy. If its holder waits for the disk unannounced, the first caller of [`lock`] reveals that.
+#[doc(hidden)]
+#[inline]
+pub fn is_held_up<T>(mutex: &Mutex<T>) -> bool {
+    WAITING_THREADS.load(Relaxed) > 0
+        && mutex.is_locked()
+        && mutex.try_lock_for(BRIEF_HOLD).is_none()
+}
+
 #[cfg(all(test, feature = "tokio"))]
 mod tests {
     use std::sync::{Arc, mpsc};
@@ -55,6 +88,22 @@ mod tests {
     use crate::task::build_runtime;
 
     const PATIENCE: Duration = Duration::from_secs(60);
+
+    #[test]
+    fn a_lock_is_held_up_once_its_holder_or_a_waiter_has_stepped_aside() {
+        let mutex = Mutex::new(());
+        assert!(!run(|| is_held_up(&mutex)));
+        std::thread::scope(|scope| {
+            let _held = mutex.lock();
+            assert!(run(|| is_held_up(&mutex)));
+            scope.spawn(|| drop(lock(&mutex)));
+            let began = crate::clock::now();
+            while !is_held_up(&mutex) {
+                assert!(began.elapsed() < PATIENCE, "the waiter is not noticed");
+                std::thread::yield_now();
+            }
+        });
+    }
 
     #[test]
     fn the_only_worker_serves_other_tasks_while_one_waits_and_one_wants_its_lock() {

@@ -182,7 +182,7 @@ impl Partition {
     /// [`until_free`](Self::until_free) first.
     #[doc(hidden)]
     pub fn is_held_up(&self) -> bool {
-        self.role.is_locked() && self.role.try_lock_for(aside::BRIEF_HOLD).is_none()
+        aside::is_held_up(&self.role)
     }
 
     /// Waits, without blocking the calling thread, until the role lock has been released. All

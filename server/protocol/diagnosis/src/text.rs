@@ -76,7 +76,7 @@ pub(crate) fn api_name(api_key: i16) -> &'static str {
 
 /// The one of `known` of which `name` is most likely a misspelling.
 pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let (name, most) = (name.to_ascii_lowercase(), (name.len() / 3).clamp(1, 4));
+    let (name, most) = (name.to_ascii_lowercase(), (name.len() / 3).min(4));
     let alike = known.filter(|known| known.len().abs_diff(name.len()) <= most);
     let distance = |known: &str| strsim::osa_distance(&name, &known.to_ascii_lowercase());
     let (distance, nearest) = alike.map(|known| (distance(known), known)).min()?;
@@ -107,5 +107,20 @@ pub fn is_slip(name: &str, other: &str) -> bool {
             a.len().max(b.len()) >= MIN_LETTERS && !is_lettered && strsim::osa_distance(a, b) == 1
         }
         _ => ours.concat() == theirs.concat(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_third_of_a_name_may_be_misspelt() {
+        let meant = |name| nearest(name, ["a", "orders", "payment-events"].into_iter());
+        assert_eq!(meant("odrers"), Some("orders"));
+        assert_eq!(meant("payments_event"), Some("payment-events"));
+        assert_eq!(meant("A"), Some("a"));
+        assert_eq!(meant("b"), None);
+        assert_eq!(meant("users"), None);
     }
 }

@@ -1,5 +1,7 @@
 //! Words for findings, and the handling of text that a client chose.
 
+use std::borrow::Cow;
+
 use highwater_wire::Api;
 
 /// What to do about a request that is too old.
@@ -23,18 +25,30 @@ pub fn is_clipped(text: &str) -> bool {
     text.len() > MAX_BYTES
 }
 
-/// `text` with escapes for whatever could begin a line or steer a terminal.
-pub fn printable(text: &str) -> String {
-    let mut printable = String::with_capacity(text.len());
-    for each in text.chars() {
-        let steers_layout = matches!(each, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if each.is_control() || steers_layout {
-            printable.extend(each.escape_default());
+/// Whether a terminal acts on the character, or it changes the direction or the line of the text behind it.
+pub fn is_unprintable(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// `text` with the chosen characters written as `\u001b`, which is also valid inside a JSON string.
+pub fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
+    if !text.contains(&is_escaped) {
+        return Cow::Borrowed(text);
+    }
+    let mut shown = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_escaped(character) {
+            shown.push_str(&format!("\\u{:04x}", u32::from(character)));
         } else {
-            printable.push(each);
+            shown.push(character);
         }
     }
-    printable
+    Cow::Owned(shown)
+}
+
+/// `text` with escapes for whatever could begin a line or steer a terminal.
+pub fn printable(text: &str) -> Cow<'_, str> {
+    escaped(text, is_unprintable)
 }
 
 /// A name in a sentence.
@@ -113,6 +127,11 @@ pub fn is_slip(name: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_quoted_name_stays_on_its_line() {
+        assert_eq!(quoted("é\"\n\u{1b}"), r#""é\"\u000a\u001b""#);
+    }
 
     #[test]
     fn a_third_of_a_name_may_be_misspelt() {

@@ -7,29 +7,11 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-/// Whether a terminal acts on the character, or it changes the direction or the line of the text behind it.
-pub(crate) fn is_unprintable(character: char) -> bool {
-    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
-    if !text.contains(&is_escaped) {
-        return Cow::Borrowed(text);
-    }
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        if is_escaped(character) {
-            shown.push_str(&format!("\\u{:04x}", u32::from(character)));
-        } else {
-            shown.push(character);
-        }
-    }
-    Cow::Owned(shown)
-}
+use highwater_diagnosis::text::{escaped, is_unprintable, printable};
 
 /// Escapes a name for a table or list, including line breaks and tabs, which would fake a row or a column.
 pub(crate) fn cell(text: &str) -> Cow<'_, str> {
-    escaped(text, is_unprintable)
+    printable(text)
 }
 
 /// Escapes text, but keeps its line breaks and tabs.

@@ -59,7 +59,7 @@ fn apply_rules(reports: &[Report], certainty: Certainty) -> Vec<Finding> {
     findings.extend(producers::one_for_each_record(&evidence));
     for finding in &mut findings {
         for text in [&mut finding.who, &mut finding.observed, &mut finding.change] {
-            *text = printable(text);
+            *text = printable(text).into_owned();
         }
     }
     findings.sort();

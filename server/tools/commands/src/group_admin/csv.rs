@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{is_invisible, numbered_lines};
+use highwater_diagnosis::text::is_unprintable;
 
-use crate::printable::{cell, is_unprintable};
+use crate::printable::cell;
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 

@@ -55,6 +55,28 @@ impl fmt::Display for Client {
     }
 }
 
+/// The advertised address of a broker.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Address {
+    host: String,
+    port: i32,
+}
+
+impl Address {
+    pub fn new(host: &str, port: i32) -> Self {
+        Self {
+            host: clip(host),
+            port,
+        }
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
+
 /// The resources that an event or a finding concerns. The default is none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct About {
@@ -134,6 +156,9 @@ pub enum What {
         broker: i32,
         is_coordinator: bool,
         listener: String,
+        /// Only for the broker that has recorded the event. Readers of a report use the detail.
+        #[serde(skip)]
+        address: Address,
     },
     /// The client has asked only for the brokers. The detail is the address of one.
     Bootstrapped {

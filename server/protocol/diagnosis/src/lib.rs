@@ -19,7 +19,7 @@ mod scope;
 pub mod text;
 pub mod transport;
 
-pub use event::{About, Client, Denial, Event, Limit, RECENT_MS, Rejection, What};
+pub use event::{About, Address, Client, Denial, Event, Limit, RECENT_MS, Rejection, What};
 pub use finding::{Cause, Finding, Symptom};
 pub use recent::Recent;
 pub use refusal::Attention;

@@ -3,9 +3,11 @@
 mod groups;
 mod topics;
 
-use highwater_diagnosis::{Event, Query, Report, What};
+use std::sync::Arc;
+
+use highwater_diagnosis::{Address, Client, Event, Query, Report, What};
 use highwater_network::RequestContext;
-use highwater_quotas::QuotaKind;
+use highwater_quotas::{Allowance, QuotaKind};
 use highwater_records::api::produce::limits_of;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
@@ -27,7 +29,12 @@ impl<'a> Reporter<'a> {
         let mut report = broker.network_metrics.census().report(query);
         report.broker = broker.controller.broker_id().0;
         (report.events)
-            .retain_mut(|event| !event.is_schema_probe() && still_holds(broker, &image, event));
+            .retain(|event| !event.is_schema_probe() && still_holds(broker, &image, event));
+        for event in &mut report.events {
+            if is_throttled_now(broker, event) {
+                event.age_ms = 0;
+            }
+        }
         report.groups = groups::report(broker, query).await;
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
@@ -37,21 +44,14 @@ impl<'a> Reporter<'a> {
 }
 
 /// False if the ACL, quota, setting or address behind `event` has changed since.
-fn still_holds(broker: &Broker, image: &ClusterImage, event: &mut Event) -> bool {
+fn still_holds(broker: &Broker, image: &ClusterImage, event: &Event) -> bool {
     let Some(client) = &event.client else {
         return true;
     };
     match &event.what {
         What::Denied(denial) => (broker.authorizer).still_denies(client, denial, &event.about),
         What::Throttled { quota } => {
-            let (_, user) = client.user.split_once(':').unwrap_or_default();
-            let allowance = broker.quotas.allowance(None, user, &client.id);
-            let kind = QuotaKind::ALL.into_iter().find(|kind| kind.key() == quota);
-            // A client that is far above its quota is silent for minutes.
-            if event.is_connected && kind.is_some_and(|kind| allowance.throttle_ms(kind) > 0) {
-                event.age_ms = 0;
-            }
-            kind.is_some_and(|kind| allowance.limits(kind))
+            quota_of(broker, client, quota).is_some_and(|(allowance, kind)| allowance.limits(kind))
         }
         What::BadBatch(limit) => {
             let topic = (event.about.topic.as_deref()).and_then(|name| image.topic(name));
@@ -62,12 +62,31 @@ fn still_holds(broker: &Broker, image: &ClusterImage, event: &mut Event) -> bool
             hosted.is_some_and(|hosted| limits_of(&hosted.log().config()).any(|now| now == *limit))
         }
         What::Directed {
-            broker, listener, ..
+            broker,
+            listener,
+            address,
+            ..
         } => {
             let active = image.broker(BrokerId(*broker)).filter(|each| !each.fenced);
             (active.and_then(|active| active.end_point(listener)))
-                .is_some_and(|now| format!("{}:{}", now.host, now.port) == event.detail)
+                .is_some_and(|now| Address::new(&now.host, now.port.into()) == *address)
         }
         _ => true,
     }
+}
+
+/// Whether the client of `event` is still waiting. One that is far above its quota is silent for minutes.
+fn is_throttled_now(broker: &Broker, event: &Event) -> bool {
+    let (Some(client), What::Throttled { quota }) = (&event.client, &event.what) else {
+        return false;
+    };
+    event.is_connected
+        && quota_of(broker, client, quota)
+            .is_some_and(|(allowance, kind)| allowance.throttle_ms(kind) > 0)
+}
+
+fn quota_of(broker: &Broker, client: &Client, key: &str) -> Option<(Arc<Allowance>, QuotaKind)> {
+    let kind = QuotaKind::ALL.into_iter().find(|kind| kind.key() == key)?;
+    let (_, user) = client.user.split_once(':').unwrap_or_default();
+    Some((broker.quotas.allowance(None, user, &client.id), kind))
 }

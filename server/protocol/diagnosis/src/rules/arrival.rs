@@ -25,6 +25,7 @@ pub(super) fn never_arrives(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
         broker,
         listener,
         is_coordinator,
+        ..
     } = &event.what
     else {
         return None;

@@ -142,13 +142,47 @@ fn numbered_producers_count_together_unless_they_are_a_periodic_job() {
     }
 }
 
-#[test]
-fn a_client_may_want_only_metadata() {
-    let directed = What::Directed {
+fn directed_to(host: &str) -> What {
+    What::Directed {
         broker: 0,
         is_coordinator: false,
         listener: "OUTSIDE".to_owned(),
-    };
+        address: crate::Address::new(host, 9092),
+    }
+}
+
+#[test]
+fn attempts_at_an_old_address_do_not_count_against_the_new_one() {
+    let mut recent = Recent::default();
+    for host in ["old", "old", "new"] {
+        recent.record(
+            (Client::default(), About::default(), directed_to(host)),
+            host,
+            0,
+            0,
+        );
+    }
+    let events = recent.events(0, &|_| true);
+    let counts = Vec::from_iter(events.iter().map(|it| (&*it.detail, it.count)));
+    assert_eq!(counts, [("new", 1), ("old", 2)]);
+}
+
+#[test]
+fn a_direction_keeps_its_released_form_in_reports() {
+    let released = r#"{"Directed":{"broker":0,"is_coordinator":false,"listener":"OUTSIDE"}}"#;
+    assert_eq!(
+        serde_json::to_string(&directed_to("kafka")).unwrap(),
+        released
+    );
+    assert!(matches!(
+        serde_json::from_str(released),
+        Ok(What::Directed { .. })
+    ));
+}
+
+#[test]
+fn a_client_may_want_only_metadata() {
+    let directed = directed_to("kafka");
     for (interval, arrived, causes) in [
         (1, "10.0.0.8", &[Cause::NeverArrives][..]),
         (1, "10.0.0.7", &[]),

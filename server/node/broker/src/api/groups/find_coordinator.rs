@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::FutureExt;
 use highwater_authorizer::{Purpose, Resource, denial_text};
-use highwater_diagnosis::{About, What};
+use highwater_diagnosis::{About, Address, What};
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_records::advertised::Node;
@@ -110,16 +110,15 @@ fn respond(
 fn record(ctx: &RequestContext, key_type: i8, key: &str, found: &Result<Node, ResponseError>) {
     match (found, key_type) {
         (Ok(node), GROUP | TRANSACTION) => {
+            let address = Address::new(&node.host, node.port);
+            let detail = address.to_string();
             let what = What::Directed {
                 broker: node.id.0,
                 is_coordinator: true,
                 listener: ctx.listener.name.clone(),
+                address,
             };
-            ctx.record(
-                About::default(),
-                what,
-                &format!("{}:{}", node.host, node.port),
-            );
+            ctx.record(About::default(), what, &detail);
         }
         (Ok(_), _) => {}
         (Err(error), GROUP) => ctx.refuse(*error, About::group(key), ""),

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use highwater_authorizer::{Authorizer, Purpose, Resource};
-use highwater_diagnosis::{About, What};
+use highwater_diagnosis::{About, Address, What};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};
 use highwater_storage::TopicId;
@@ -111,16 +111,15 @@ fn record_leaders(ctx: &RequestContext, response: &MetadataResponse) {
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     let leaders: HashSet<_> = partitions.map(|partition| partition.leader_id).collect();
     for leader in (response.brokers.iter()).filter(|broker| leaders.contains(&broker.node_id)) {
+        let address = Address::new(&leader.host, leader.port);
+        let detail = address.to_string();
         let what = What::Directed {
             broker: leader.node_id.0,
             is_coordinator: false,
             listener: ctx.listener.name.clone(),
+            address,
         };
-        ctx.record(
-            About::default(),
-            what,
-            &format!("{}:{}", leader.host, leader.port),
-        );
+        ctx.record(About::default(), what, &detail);
     }
 }
 

@@ -124,6 +124,35 @@ fn share_partitions_beyond_the_budget_are_refused_and_the_others_deliver() {
     assert_eq!(acquire(&mut client, &mut request, 15), [0; 15]);
 }
 
+/// A fetch of 40 partitions is large enough to count as waiting.
+#[test]
+fn a_fetch_waits_if_none_of_its_share_partitions_fits_the_budget() {
+    let node = node_with(&[("share.sessions.max.bytes", "1024")]).with_coordinators();
+    let topic_id = subscribe(&node, 40, &[]);
+    let (mut client, mut request) = (node.connect(), opening("m", topic_id, 40));
+    request.max_wait_ms = 1;
+    let response = client.call(&request, 1);
+    let errors = response.responses[0]
+        .partitions
+        .iter()
+        .map(|it| it.error_code);
+    assert_eq!(
+        Vec::from_iter(errors),
+        [ResponseError::UnknownServerError.code(); 40]
+    );
+
+    let is_waiting = || {
+        let mut budgets = node.broker().network_metrics.memory_usage();
+        budgets.any(|it| it.budget == "queued.max.waiting.bytes" && it.used > 0)
+    };
+    until("nothing waits", || !is_waiting());
+    (request.share_session_epoch, request.max_wait_ms) = (1, i32::MAX);
+    client.send(&request, 1);
+    until("the fetch waits", is_waiting);
+    drop(client);
+    until("the fetch ends with its connection", || !is_waiting());
+}
+
 #[test]
 fn a_broker_has_up_to_max_share_sessions() {
     let node = node_with(&[

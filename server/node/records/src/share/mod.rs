@@ -53,6 +53,9 @@ use crate::part::RecordsPart;
 
 /// The memory of a share partition without its window.
 const PARTITION_BYTES: usize = 2048;
+/// The error of a share partition that does not fit into memory. Java's consumer logs a warning and fetches again. With
+/// any other error of a partition it throws, stays silent, or warns of a missing topic.
+pub(crate) const NO_MEMORY: ResponseError = ResponseError::UnknownServerError;
 
 /// The share sessions and share partitions of this broker, and the components that ShareFetch and ShareAcknowledge use.
 pub struct SharePart {
@@ -210,7 +213,7 @@ impl SharePart {
         self.context.records.memory.note(PARTITION_BYTES);
         if self.is_full(&registry) {
             let cause = self.refusal("the broker has no memory for another share partition");
-            return Err(Failure::new(ResponseError::UnknownServerError, cause));
+            return Err(Failure::new(NO_MEMORY, cause));
         }
         // A strong reference would be a cycle, since the registry holds the share partition.
         let part = Arc::downgrade(self);

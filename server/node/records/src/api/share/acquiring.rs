@@ -14,10 +14,10 @@ use highwater_network::RequestContext;
 use highwater_share::{Acquired, Demand, Failure, Member, SessionPartition};
 use kafka_protocol::ResponseError;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{bare, check_partition};
-use crate::share::{Delivery, LedPartition, Reading, Settings, SharePart};
+use crate::share::{Delivery, LedPartition, NO_MEMORY, Reading, Settings, SharePart};
 
 /// A ShareFetch request whose session is updated, from its first attempt to acquire until its response is sent.
 pub(super) struct Fetch {
@@ -98,16 +98,22 @@ impl Fetch {
         self.targets.iter().filter_map(|target| target.led.as_ref())
     }
 
+    fn has_failure(&self, error: ResponseError) -> bool {
+        let mut failures = self.targets.iter().filter_map(|it| it.failure.as_ref());
+        failures.any(|failure| failure.error == error)
+    }
+
     /// Acquires records into the targets, waiting until there are any, the deadline passes, the client disconnects or
     /// the broker stops. Returns `None` if the read from disk panicked.
     pub(super) async fn acquire(mut self) -> Option<Self> {
         // A client that has come to the wrong broker is told so at once.
-        let is_misdirected = |target: &Target| {
-            let failure = target.failure.as_ref();
-            failure.is_some_and(|failure| failure.error == ResponseError::NotLeaderOrFollower)
-        };
-        let mut is_over =
-            self.led_partitions().next().is_none() || self.targets.iter().any(is_misdirected);
+        let is_misdirected = self.has_failure(ResponseError::NotLeaderOrFollower);
+        let mut is_over = is_misdirected || self.led_partitions().next().is_none();
+        // One that is refused for lack of memory would ask again without a pause.
+        if is_over && !is_misdirected && self.has_failure(NO_MEMORY) {
+            let pause = self.ctx.session.long_poll(sleep_until(self.deadline));
+            self.part.context.records.stop.until_set(pause).await;
+        }
         let gathered = (self.min_bytes > 1).then(|| Arc::new(Notify::new()));
         let notifies = gathered.iter();
         let _registrations: Vec<_> = notifies

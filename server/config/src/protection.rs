@@ -3,9 +3,11 @@
 //! A *demand* is an entry that would keep some client out. One that has no effect where it stands, or under a misspelt
 //! name, is refused unless another entry has the same effect. Other entries about security that do nothing are warned of.
 
+mod jaas_names;
+
 use std::path::Path;
 
-use highwater_sasl::{JaasFile, Mechanism};
+use highwater_sasl::Mechanism;
 use strsim::levenshtein;
 
 use crate::broker_config::BrokerConfig;
@@ -118,7 +120,7 @@ impl Protection<'_> {
         }
         self.judge_client_auth(findings);
         findings.refusals.extend(self.unsigned_tokens());
-        findings.refusals.extend(self.misspelt_jaas_section());
+        self.judge_jaas_names(findings);
         if self.config.authorizer.is_none() {
             let value = |key: &str| self.entries.get(key).map(|value| value.trim());
             let key = "allow.everyone.if.no.acl.found";
@@ -329,28 +331,6 @@ impl Protection<'_> {
                 "{text}: enable TLS on a listener, or remove the key"
             ));
         }
-    }
-
-    /// A section of the JAAS file that is nearly a listener's, or why that file cannot be read.
-    fn misspelt_jaas_section(&self) -> Option<String> {
-        let path = self.config.security.jaas_file.as_ref()?;
-        let mut listeners = self.config.security.listeners.iter();
-        listeners.find_map(|(name, listener)| {
-            let mut mechanisms = listener.mechanisms.iter();
-            if mechanisms.all(|it| it.settings.0.contains_key(JAAS_CONFIG)) {
-                return None;
-            }
-            match JaasFile::read(path) {
-                Ok(file) => Some(format!(
-                    "the section {} of {} has no effect, so the users in the KafkaServer section would be \
-                     accepted instead: rename the section to {}.KafkaServer",
-                    file.misspelt_section(name)?,
-                    path.display(),
-                    name.to_lowercase()
-                )),
-                Err(error) => Some(error.to_string()),
-            }
-        })
     }
 
     /// Keys about signed tokens on a listener that would take any token, as an empty variable for the URL leaves it.

@@ -219,3 +219,58 @@ fn changes_at_run_time_are_judged_too() {
         Ok(())
     );
 }
+
+/// Judges a node whose JAAS file has `KafkaServer` and these other sections.
+fn with_jaas_file(sections: &str, more: &str) -> Result<String, String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let names = sections.split_whitespace().chain(["KafkaServer"]);
+    let text = String::from_iter(names.map(|name| format!("{name} {{ M required; }};")));
+    std::fs::write(&file, text).unwrap();
+    let path = file.path().display();
+    judged(
+        NODE,
+        &format!("java.security.auth.login.config={path} {more}"),
+    )
+}
+
+#[test]
+fn a_misspelt_jaas_key_is_reported_with_who_gets_in_and_the_right_name() {
+    let right = "listener.name.sasl_ssl.plain.sasl.jaas.config";
+    for prefix in [
+        "sasl_sl.plain",
+        "SASL_SSL.plain",
+        "sasl.ssl.plain",
+        "sasl_ssl.plian",
+        "sasl_ssl",
+    ] {
+        let key = format!("listener.name.{prefix}.sasl.jaas.config");
+        let more = format!("sasl.enabled.mechanisms=SCRAM-SHA-256,PLAIN {key}=x");
+        let warnings = with_jaas_file("", &more).unwrap();
+        let expected = format!(
+            "can log in on the listener SASL_SSL: if {key} is meant to replace them, rename it to {right}"
+        );
+        assert!(warnings.contains(&expected), "{warnings}");
+    }
+    for more in [
+        "listener.name.elsewhere.plain.sasl.jaas.config=x",
+        &format!("{right}=x listener.name.gone.plain.sasl.jaas.config=x"),
+    ] {
+        assert_eq!(with_jaas_file("", more).as_deref(), Ok(""), "{more}");
+    }
+}
+
+#[test]
+fn a_misspelt_jaas_section_is_reported_with_the_right_name() {
+    for section in ["sasl_sl.KafkaServer", "sasl_ssl.KafkaSever"] {
+        let warning = with_jaas_file(section, "").unwrap();
+        assert!(warning.contains(section), "{warning}");
+        assert!(warning.ends_with("to sasl_ssl.KafkaServer"), "{warning}");
+    }
+    assert!(with_jaas_file("SASL_SSL.KafkaServer", "").is_err());
+    for sections in [
+        "KafkaClient Client com.example.Login elsewhere.KafkaServer",
+        "sasl_ssl.KafkaServer SASL_SSL.KafkaServer gone.KafkaServer",
+    ] {
+        assert_eq!(with_jaas_file(sections, "").as_deref(), Ok(""));
+    }
+}

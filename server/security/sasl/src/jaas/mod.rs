@@ -209,13 +209,9 @@ impl JaasFile {
         Ok(file)
     }
 
-    /// A section that Java passes over for its spelling, although it is meant for this listener.
     #[doc(hidden)]
-    pub fn misspelt_section(&self, listener_name: &str) -> Option<&str> {
-        let own = format!("{}.KafkaServer", listener_name.to_lowercase());
-        let mut names = self.sections.keys();
-        let similar = names.find(|name| name.eq_ignore_ascii_case(&own))?;
-        (!self.sections.contains_key(&own)).then_some(similar)
+    pub fn section_names(&self) -> impl Iterator<Item = &str> {
+        self.sections.keys().map(String::as_str)
     }
 
     /// The section `<listener>.KafkaServer`, or else `KafkaServer`.

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
 use crate::child::{RunToEnd as _, Running};
+use crate::node::Node;
 use crate::process::{highwater, reserve_port, run, stderr, tool};
 
 #[test]
@@ -111,4 +112,24 @@ fn a_mistyped_argument_is_not_repeated_with_its_secret() {
             "{line}: {said}"
         );
     }
+}
+
+#[test]
+fn an_acl_that_matches_no_client_is_added_with_a_warning() {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let broker = Node::start(&[
+        ("authorizer.class.name", authorizer),
+        ("super.users", "User:ANONYMOUS"),
+    ]);
+    let server = broker.bootstrap_servers();
+    let deny = |host: &str| {
+        let line = format!(
+            "acls --bootstrap-server {server} --add --topic t --deny-principal User:a --deny-host {host}"
+        );
+        let output = run(&Vec::from_iter(line.split(' ')));
+        assert!(output.status.success(), "{output:?}");
+        stderr(&output)
+    };
+    assert!(deny("::1").contains("ACLs for the host 0:0:0:0:0:0:0:1"));
+    assert_eq!(deny("0:0:0:0:0:0:0:1"), "");
 }

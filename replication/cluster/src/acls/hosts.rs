@@ -1,5 +1,6 @@
 //! The addresses that an ACL's host stands for.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::acl::WILDCARD;
@@ -47,6 +48,29 @@ impl Hosts {
         };
         shared >= bits
     }
+}
+
+/// A warning for each distinct host that matches no client, with what to write instead.
+///
+/// Such a host is not corrected, because a stored ACL would then begin to allow or deny what it never has.
+#[doc(hidden)]
+pub fn host_warnings<'a>(hosts: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let unmatched = hosts
+        .into_iter()
+        .filter(|host| Hosts::parse(host) == Hosts::None);
+    let warning = |host: &str| {
+        let right = match host.trim().trim_matches(['[', ']']).parse() {
+            Ok(address) => format!("the host {}", host_text(address)),
+            Err(_) => "an IP address or a subnet, such as 10.0.0.0/8".to_owned(),
+        };
+        format!(
+            "the ACLs with the host {host:?} match no client: replace them with ACLs for {right}"
+        )
+    };
+    BTreeSet::from_iter(unmatched)
+        .into_iter()
+        .map(warning)
+        .collect()
 }
 
 /// The number of bits of an address of this family.

@@ -24,6 +24,8 @@ pub use changes::{Deleted, create_acls, delete_acls};
 pub use filter::AclFilter;
 use hosts::Hosts;
 pub use hosts::host_text;
+#[doc(hidden)]
+pub use hosts::host_warnings;
 use index::{Entries, Entry, Node, principal_key};
 
 /// What the ACLs say about one operation on one resource.

@@ -238,3 +238,21 @@ fn a_stored_acl_that_is_not_understood_opens_nothing() {
     let acls = acls([acl(Allow, Read, unknown, ".*b")]);
     assert_eq!(decide(&acls, Read, "ab"), Decision::NoneApplies);
 }
+
+#[test]
+fn a_host_that_matches_no_client_is_reported_once_with_what_to_write() {
+    for (host, right) in [
+        ("::1", "0:0:0:0:0:0:0:1"),
+        ("[::1]", "0:0:0:0:0:0:0:1"),
+        ("2001:DB8:0:0:0:0:0:01", "2001:db8:0:0:0:0:0:1"),
+        ("::ffff:10.1.2.3", "10.1.2.3"),
+        ("localhost", "10.0.0.0/8"),
+        ("10.*", "10.0.0.0/8"),
+    ] {
+        let warnings = host_warnings([host, right, "*", "::1/128", host]);
+        assert!(
+            matches!(&warnings[..], [only] if only.contains(host) && only.ends_with(right)),
+            "{warnings:?}"
+        );
+    }
+}

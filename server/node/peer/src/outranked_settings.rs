@@ -1,10 +1,11 @@
 //! The warnings at a start about settings of a node that have no effect, because the metadata has another value, and
-//! about stored ACLs that are not understood.
+//! about stored ACLs that are not understood or match no client.
 //!
 //! The metadata stays as it is: it does not say whether a value is an operator's or is left from the cluster's first
 //! start, and the files of the nodes may disagree.
 
 use highwater_config::{ConfigSource, DynamicConfig};
+use highwater_replication::cluster::acls::host_warnings;
 use highwater_replication::cluster::{ClusterImage, ConfigResource};
 use highwater_storage::BrokerId;
 
@@ -31,6 +32,8 @@ fn warnings(config: &DynamicConfig, image: &ClusterImage) -> Vec<String> {
         format!("this node cannot interpret a stored ACL, so that ACL allows nothing and may deny more than intended: \
              {acl}")
     }));
+    let hosts = image.acls().iter().map(|(_, acl)| acl.host.as_str());
+    warnings.extend(host_warnings(hosts));
     warnings
 }
 
@@ -101,7 +104,9 @@ fn of_internal_topic(
 mod tests {
     use highwater_config::StaticConfig;
     use highwater_replication::cluster::MetadataRecord;
-    use highwater_replication::cluster::records::{ConfigRecord, TopicRecord};
+    use highwater_replication::cluster::records::{
+        AccessControlEntryRecord, ConfigRecord, TopicRecord,
+    };
 
     use super::*;
 
@@ -170,5 +175,17 @@ mod tests {
         );
         assert_eq!(with(&own, "2"), [""; 0]);
         assert_eq!(with(&[], "2"), [""; 0]);
+    }
+
+    #[test]
+    fn a_stored_acl_that_matches_no_client_is_named() {
+        let acl = AccessControlEntryRecord {
+            host: "::1".to_owned(),
+            ..Default::default()
+        };
+        let (image, _) = ClusterImage::empty("c").apply(&[acl.into()], 0, 1).unwrap();
+        let config = StaticConfig::from_entries([("node.id", "1")]).unwrap();
+        let warnings = warnings(&DynamicConfig::new(config).unwrap(), &image).concat();
+        assert!(warnings.contains("0:0:0:0:0:0:0:1"), "{warnings}");
     }
 }

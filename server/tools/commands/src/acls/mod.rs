@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use anyhow::{Result, bail};
-use highwater_cluster::acls::PatternType;
+use highwater_cluster::acls::{PatternType, host_warnings};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 
 pub(crate) use self::arguments::AclsArguments;
 use self::arguments::Action;
 use self::plan::{Bindings, Entry};
-use crate::error::fail_on;
+use crate::error::{fail_on, warn};
 
 pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.action()?;
@@ -67,6 +67,9 @@ async fn add(arguments: &AclsArguments, cluster: &Cluster, out: &mut dyn Write) 
             )?;
             requests::create(cluster, pattern, &new).await?;
         }
+    }
+    for warning in host_warnings(bindings.values().flatten().map(|entry| &*entry.host)) {
+        warn(&format!("Warning: {warning}"));
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use highwater_host::random;
 use highwater_network::{Draft, RequestContext};
 use highwater_replication::cluster::acls::{
     Acl, AclFilter, Operation, PatternType, Permission, ResourceType, create_acls, delete_acls,
+    host_warnings,
 };
 use highwater_wire::{CloseReason, Reply};
 use kafka_protocol::ResponseError;
@@ -121,7 +122,16 @@ pub(super) async fn create(
     let submitted = submit(part, move |image| {
         create_acls(image.acls(), &wanted, random::uuid)
     });
-    let results = submitted.await?.into_iter().map(|result| match result {
+    let results = submitted.await?;
+    let created = request
+        .creations
+        .iter()
+        .zip(&results)
+        .filter(|(_, result)| result.is_ok());
+    for warning in host_warnings(created.map(|(acl, _)| acl.host.as_str())) {
+        tracing::warn!("{warning}");
+    }
+    let results = results.into_iter().map(|result| match result {
         Ok(()) => AclCreationResult::default(),
         Err(error) => not_created(outcome(ctx, Some(error))),
     });

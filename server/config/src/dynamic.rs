@@ -121,6 +121,16 @@ impl DynamicConfig {
         self.cordoned_log_dirs.load_full()
     }
 
+    /// The names of the listeners that a dynamic config has added, moved or removed.
+    #[doc(hidden)]
+    pub fn changed_listeners(&self) -> BTreeSet<String> {
+        let (before, now) = (&self.started.listeners, &self.current().listeners);
+        (before.iter().chain(now))
+            .filter(|listener| !before.contains(listener) || !now.contains(listener))
+            .map(|listener| listener.name.clone())
+            .collect()
+    }
+
     /// Whether the file, the environment or the command line sets `key`.
     pub fn is_set_at_start(&self, key: &str) -> bool {
         self.base.entries().contains_key(key)

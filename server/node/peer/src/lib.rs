@@ -19,6 +19,8 @@ pub mod producer_ids;
 #[doc(hidden)]
 pub mod share;
 pub mod transactions;
+#[doc(hidden)]
+pub mod unregistered_listeners;
 
 #[cfg(test)]
 mod requests_tests;

@@ -15,6 +15,7 @@ use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;
+use highwater_peer::unregistered_listeners::warn_of_unregistered_listeners;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::ConfigResource;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -239,6 +240,7 @@ impl RunningBroker {
             share.on_metadata(image, delta)
         }));
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
+        subscribers.push(warn_of_unregistered_listeners(&broker.config, &image));
         if !broker.authorizer.is_enabled() {
             subscribers.push(InertNotices::subscriber(&image));
         }

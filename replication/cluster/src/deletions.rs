@@ -107,16 +107,28 @@ pub fn record_deletions(
         // A second record for the partition would overwrite the first.
         let is_accepted = still_leads && seen.insert(key);
         accepted.push(is_accepted);
-        let mut known = recorded(image, key);
-        if is_accepted && !known.iter().any(|it| it.covers(deletion)) {
-            known.retain(|it| !deletion.covers(*it));
-            known.push(deletion);
-            let text = |it: &Deletion| format!("{}:{}", it.leader_epoch.0, it.offset);
-            let value = Vec::from_iter(known.iter().map(text)).join(",");
-            records.push(config_record(&resource(), &setting(key), Some(value)));
+        if is_accepted {
+            records.extend(deletion_record(image, key, deletion));
         }
     }
     (records, accepted)
+}
+
+/// The record that adds `deletion` to those of the partition `key`; `None` if one of them covers it.
+pub(super) fn deletion_record(
+    image: &ClusterImage,
+    key: PartitionKey,
+    deletion: Deletion,
+) -> Option<MetadataRecord> {
+    let mut known = recorded(image, key);
+    if known.iter().any(|it| it.covers(deletion)) {
+        return None;
+    }
+    known.retain(|it| !deletion.covers(*it));
+    known.push(deletion);
+    let text = |it: &Deletion| format!("{}:{}", it.leader_epoch.0, it.offset);
+    let value = Vec::from_iter(known.iter().map(text)).join(",");
+    Some(config_record(&resource(), &setting(key), Some(value)))
 }
 
 impl ClusterImage {

@@ -67,7 +67,11 @@ pub fn elect_leaders_by_log_ends(
             ElectionType::Preferred => None,
             ElectionType::Unclean => recovery.best_live_replica(image, rules, index, partition),
         };
-        elect(image, rules, index, partition, election_type, best)
+        let leader = best.as_ref().map(|best| best.leader);
+        elect(image, rules, index, partition, election_type, leader).map(|election| {
+            let deletion = best.and_then(|best| best.deletion_before(image, &election));
+            deletion.into_iter().chain([election])
+        })
     };
     let mut records = Vec::new();
     let mut results: Vec<TopicElections> = Vec::new();
@@ -78,7 +82,7 @@ pub fn elect_leaders_by_log_ends(
                 let mut of_topic = Vec::new();
                 for (index, partition) in topic.partitions.iter().enumerate() {
                     let elected = elect_now(&rules, index as i32, partition);
-                    let elected = elected.map(|record| records.push(record));
+                    let elected = elected.map(|new| records.extend(new));
                     if elected != Err(ClusterError::ElectionNotNeeded) {
                         of_topic.push((index as i32, elected));
                     }
@@ -101,8 +105,8 @@ pub fn elect_leaders_by_log_ends(
                             elect_now(rules, *id, partition)
                         })
                     };
-                    let elected = elected.map(|record| {
-                        records.push(record);
+                    let elected = elected.map(|new| {
+                        records.extend(new);
                         elected_before.insert((name, *id));
                     });
                     of_topic.push((*id, elected));

@@ -64,6 +64,8 @@ pub mod features;
 pub mod heartbeat;
 pub mod image;
 pub mod inert;
+#[doc(hidden)]
+pub mod intact;
 pub mod liveness;
 mod load;
 pub mod log_ends;

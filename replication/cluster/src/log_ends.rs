@@ -79,19 +79,24 @@ pub fn encode_reports(reports: &[LogEndReport]) -> Vec<u8> {
         out.extend(report.topic_id.0.as_bytes());
         out.extend(report.partition.to_be_bytes());
         out.extend(report.partition_epoch.0.to_be_bytes());
-        let Some(end) = &report.end else {
-            out.extend(NO_LOG.to_be_bytes());
-            continue;
-        };
-        out.extend(end.offset.to_be_bytes());
-        let epochs = end.epochs.iter().take(MAX_EPOCHS);
-        out.push(epochs.len() as u8);
-        for (epoch, start) in epochs {
-            out.extend(epoch.0.to_be_bytes());
-            out.extend(start.to_be_bytes());
-        }
+        encode_end(report.end.as_ref(), &mut out);
     }
     out
+}
+
+/// Appends the log end of one report to `out`.
+pub(super) fn encode_end(end: Option<&LogEnd>, out: &mut Vec<u8>) {
+    let Some(end) = end else {
+        out.extend(NO_LOG.to_be_bytes());
+        return;
+    };
+    out.extend(end.offset.to_be_bytes());
+    let epochs = end.epochs.iter().take(MAX_EPOCHS);
+    out.push(epochs.len() as u8);
+    for (epoch, start) in epochs {
+        out.extend(epoch.0.to_be_bytes());
+        out.extend(start.to_be_bytes());
+    }
 }
 
 /// Reads the value of [`LOG_ENDS_TAG`], up to [`MAX_REPORTS`].
@@ -110,7 +115,7 @@ pub fn decode_reports(bytes: &[u8]) -> Result<Vec<LogEndReport>, ReadError> {
 }
 
 /// Reads the log end of one report; `None` if the broker has no log.
-fn decode_end(reader: &mut Reader<'_>) -> Result<Option<LogEnd>, ReadError> {
+pub(super) fn decode_end(reader: &mut Reader<'_>) -> Result<Option<LogEnd>, ReadError> {
     let offset = reader.int64()?;
     if offset == NO_LOG {
         return Ok(None);

@@ -6,7 +6,8 @@ use highwater_types::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 
 use super::delta::ClusterDelta;
 use super::image::{ClusterImage, PartitionImage};
-use super::log_ends::LogEndReport;
+use super::intact::Intact;
+use super::log_ends::{LogEnd, LogEndReport};
 use super::unclean_recovery::UncleanRecovery;
 
 /// Why the winner of an election may lack committed records.
@@ -112,13 +113,23 @@ fn risk(
 }
 
 /// Describes one broker's reported log end, for a log line.
-fn log_end(broker: BrokerId, report: Option<&LogEndReport>) -> String {
-    let Some(report) = report else {
+fn log_end(broker: BrokerId, report: Option<(&LogEndReport, &Intact)>) -> String {
+    let Some((report, intact)) = report else {
         return format!("broker {broker}: not reported");
     };
-    match report.end.as_ref().map(|end| (end.offset, end.epoch())) {
-        None => format!("broker {broker}: no log"),
-        Some((offset, None)) => format!("broker {broker}: offset {offset}"),
-        Some((offset, Some(epoch))) => format!("broker {broker}: offset {offset} in epoch {epoch}"),
+    let text = |end: &LogEnd| match end.epoch() {
+        None => format!("offset {}", end.offset),
+        Some(epoch) => format!("offset {} in epoch {epoch}", end.offset),
+    };
+    let reported = report
+        .end
+        .as_ref()
+        .map_or_else(|| "no log".to_owned(), text);
+    match intact {
+        Intact::BehindHoles { last, end } => {
+            let (end, from) = (text(end), last.end);
+            format!("broker {broker}: {reported} ({end} after a hole that ends at {from})")
+        }
+        Intact::Unknown | Intact::Whole { .. } => format!("broker {broker}: {reported}"),
     }
 }

@@ -27,9 +27,11 @@ use std::collections::BTreeMap;
 use highwater_types::{BrokerEpoch, BrokerId, TopicId, TopicPartition};
 
 use super::brokers::check_broker_epoch;
+use super::deletions::{Deletion, deletion_record};
 use super::image::{ClusterImage, PartitionImage};
+use super::intact::{Intact, without_intact};
 use super::liveness::BrokerLiveness;
-use super::log_ends::LogEndReport;
+use super::log_ends::{LogEnd, LogEndReport};
 use super::most_complete::most_complete;
 use super::partition_change::{Election, PartitionChangeBuilder};
 use super::records::MetadataRecord;
@@ -47,14 +49,14 @@ pub struct UncleanRecovery {
 /// for further reports.
 #[derive(Debug, Default)]
 struct Recovery {
-    reports: BTreeMap<BrokerId, (BrokerEpoch, LogEndReport)>,
+    reports: BTreeMap<BrokerId, (BrokerEpoch, LogEndReport, Intact)>,
     wait: Option<Wait>,
 }
 
 /// The outcome of one pass over the partitions.
 #[derive(Debug, Default, PartialEq)]
 pub struct RecoveryPass {
-    /// The records of the elections.
+    /// The records of the elections: a partition change for each, which may follow a deletion of records.
     pub records: Vec<MetadataRecord>,
     /// How many of the elections gave up waiting for a replica that may have more records.
     pub timed_out: usize,
@@ -70,10 +72,41 @@ pub struct RecoveryPass {
 pub type Overdue = BTreeMap<BrokerId, Vec<TopicPartition>>;
 
 /// The best candidate among the replicas that have reported so far.
-struct Choice {
-    leader: BrokerId,
+pub(super) struct Choice {
+    pub(super) leader: BrokerId,
     /// The contenders that may have more records than `leader`.
     awaited: Vec<BrokerId>,
+    /// What `leader` has to delete, so that it serves nothing from before its holes.
+    deletion: Option<Deletion>,
+}
+
+impl Choice {
+    fn of(leader: BrokerId, awaited: Vec<BrokerId>) -> Self {
+        Self {
+            leader,
+            awaited,
+            deletion: None,
+        }
+    }
+
+    /// The record that must precede the `election` of this candidate, if it has to delete records
+    /// before it leads.
+    pub(super) fn deletion_before(
+        &self,
+        image: &ClusterImage,
+        election: &MetadataRecord,
+    ) -> Option<MetadataRecord> {
+        match election {
+            MetadataRecord::PartitionChange(change) if change.leader == self.leader.0 => {
+                deletion_record(
+                    image,
+                    (TopicId(change.topic_id), change.partition_id),
+                    self.deletion?,
+                )
+            }
+            _ => None,
+        }
+    }
 }
 
 impl UncleanRecovery {
@@ -91,17 +124,29 @@ impl UncleanRecovery {
         epoch: BrokerEpoch,
         reports: Vec<LogEndReport>,
     ) {
+        self.on_reports_with_intact(image, broker, epoch, without_intact(reports));
+    }
+
+    /// Like [`on_reports`](Self::on_reports), with the intact part of each log.
+    #[doc(hidden)]
+    pub fn on_reports_with_intact(
+        &mut self,
+        image: &ClusterImage,
+        broker: BrokerId,
+        epoch: BrokerEpoch,
+        reports: Vec<(LogEndReport, Intact)>,
+    ) {
         if check_broker_epoch(image, broker, epoch).is_err() {
             return;
         }
-        for report in reports {
+        for (report, intact) in reports {
             let key = (report.topic_id, report.partition);
             if let Some(partition) = leaderless(image, key)
                 && partition.partition_epoch == report.partition_epoch
                 && partition.replicas.contains(&broker)
             {
                 let recovery = self.partitions.entry(key).or_default();
-                recovery.reports.insert(broker, (epoch, report));
+                recovery.reports.insert(broker, (epoch, report, intact));
             }
         }
     }
@@ -173,7 +218,7 @@ impl UncleanRecovery {
                 let wait = known.get_or_insert_with(|| Wait::new(partition.leader_epoch, now_ms));
                 let due_ms = wait.next_time_out(presence, &choice.awaited, timeout_ms);
                 pass.due_ms = pass.due_ms.into_iter().chain(due_ms).min();
-                let mut running = choice.awaited;
+                let mut running = choice.awaited.clone();
                 running.retain(|id| presence.has_session(*id));
                 if !running.is_empty() && wait.becomes_overdue(timeout_ms, now_ms) {
                     for id in &running {
@@ -188,7 +233,11 @@ impl UncleanRecovery {
                 pass.timed_out += 1;
             }
             let record = change.unclean_leader(Some(choice.leader)).build();
-            pass.records.extend(record.map(MetadataRecord::from));
+            if let Some(election) = record.map(MetadataRecord::from) {
+                pass.records
+                    .extend(choice.deletion_before(image, &election));
+                pass.records.push(election);
+            }
         }
         (pass, overdue)
     }
@@ -233,30 +282,38 @@ impl UncleanRecovery {
         rules: &TopicRules,
         index: i32,
         partition: &PartitionImage,
-    ) -> Option<BrokerId> {
+    ) -> Option<Choice> {
         let change =
             PartitionChangeBuilder::new(image, rules, index, partition).election(Election::Unclean);
         let recovery = self.partitions.get(&(rules.topic_id, index));
         let contenders = acceptable_contenders(&change);
         let choice =
             recovery.and_then(|known| known.choose(image, rules, partition, &change, &contenders));
-        let best = choice.map(|choice| choice.leader);
-        best.or_else(|| change.default_unclean_leader())
+        choice.or_else(|| Some(Choice::of(change.default_unclean_leader()?, Vec::new())))
     }
 
-    /// The log end report of `broker` for the partition `key`, if it is still valid in `image`.
+    /// The log end report of `broker` for the partition `key` with the intact part of that log, if
+    /// it is still valid in `image`.
     pub(super) fn report(
         &self,
         image: &ClusterImage,
         key: (TopicId, i32),
         broker: BrokerId,
-    ) -> Option<&LogEndReport> {
+    ) -> Option<(&LogEndReport, &Intact)> {
         let recovery = self.partitions.get(&key)?;
-        recovery.report(image, leaderless(image, key)?, broker)
+        let report = recovery.report(image, leaderless(image, key)?, broker)?;
+        Some((report, recovery.intact(broker)))
     }
 }
 
 impl Recovery {
+    /// The intact part of the log in the last report of `broker`, which the caller has found valid.
+    fn intact(&self, broker: BrokerId) -> &Intact {
+        self.reports
+            .get(&broker)
+            .map_or(&Intact::Unknown, |(_, _, intact)| intact)
+    }
+
     /// The report of a broker, unless the broker has restarted or the partition has changed since.
     fn report(
         &self,
@@ -264,7 +321,7 @@ impl Recovery {
         partition: &PartitionImage,
         broker: BrokerId,
     ) -> Option<&LogEndReport> {
-        let (epoch, report) = self.reports.get(&broker)?;
+        let (epoch, report, _) = self.reports.get(&broker)?;
         let is_current = image.broker(broker)?.epoch == *epoch
             && report.partition_epoch == partition.partition_epoch;
         is_current.then_some(report)
@@ -289,10 +346,7 @@ impl Recovery {
             return None;
         }
         if contenders.len() < 2 {
-            return Some(Choice {
-                leader: default,
-                awaited: Vec::new(),
-            });
+            return Some(Choice::of(default, Vec::new()));
         }
         self.choose(image, rules, partition, change, &contenders)
     }
@@ -332,25 +386,52 @@ impl Recovery {
         let logs: Vec<_> = contenders.iter().filter_map(log).collect();
         let mut awaited = contenders.to_vec();
         awaited.retain(|id| report(id).is_none());
-        let best = most_complete(rules, partition, logs.clone());
-        if let Some(&leader) = best.iter().find(|id| change.is_acceptable(**id)) {
-            return Some(Choice { leader, awaited });
-        }
-        // The best log is on a broker that is fenced, or on a disk that is full or has failed. So may the second best be.
-        let (usable, unusable): (Vec<_>, Vec<_>) = logs
+        let choice = choose_among(rules, partition, change, logs.clone(), awaited)?;
+        let Intact::Whole { log_start_offset } = *self.intact(choice.leader) else {
+            return Some(choice);
+        };
+        // Under that leader nothing below its log start would be served, so holes there cost nothing.
+        let (_, whole) = log(&choice.leader)?;
+        let real_end = |id| self.intact(id).end_ahead_of(log_start_offset, whole);
+        let logs = logs
             .into_iter()
-            .partition(|(id, _)| change.is_acceptable(*id));
-        let leader = *most_complete(rules, partition, usable.clone()).first()?;
-        for other in unusable {
-            let with_other = usable.iter().copied().chain([other]).collect();
-            if best.contains(&other.0)
-                || !most_complete(rules, partition, with_other).contains(&leader)
-            {
-                awaited.push(other.0);
-            }
-        }
-        Some(Choice { leader, awaited })
+            .map(|(id, end)| (id, real_end(id).unwrap_or(end)));
+        let mut choice = choose_among(rules, partition, change, logs.collect(), choice.awaited)?;
+        choice.deletion = real_end(choice.leader).map(|_| Deletion {
+            leader_epoch: partition.leader_epoch,
+            offset: log_start_offset,
+        });
+        Some(choice)
     }
+}
+
+/// The broker with the most complete of `logs` among those that may lead. Those that have more but
+/// may not lead are added to `awaited`.
+fn choose_among(
+    rules: &TopicRules,
+    partition: &PartitionImage,
+    change: &PartitionChangeBuilder<'_>,
+    logs: Vec<(BrokerId, &LogEnd)>,
+    mut awaited: Vec<BrokerId>,
+) -> Option<Choice> {
+    let best = most_complete(rules, partition, logs.clone());
+    if let Some(&leader) = best.iter().find(|id| change.is_acceptable(**id)) {
+        return Some(Choice::of(leader, awaited));
+    }
+    // The best log is on a broker that is fenced, or on a disk that is full or has failed. So may the second best be.
+    let (usable, unusable): (Vec<_>, Vec<_>) = logs
+        .into_iter()
+        .partition(|(id, _)| change.is_acceptable(*id));
+    let leader = *most_complete(rules, partition, usable.clone()).first()?;
+    for other in unusable {
+        let with_other = usable.iter().copied().chain([other]).collect();
+        let has_more = best.contains(&other.0)
+            || !most_complete(rules, partition, with_other).contains(&leader);
+        if has_more && !awaited.contains(&other.0) {
+            awaited.push(other.0);
+        }
+    }
+    Some(Choice::of(leader, awaited))
 }
 
 /// The contenders that can lead right now. An election that an operator asks for waits for no

@@ -36,6 +36,8 @@ pub(super) struct Hole {
     offsets: Range<i64>,
     /// Whether the range has no records at all. If not, it has records that may be from another history of the log.
     is_empty: bool,
+    /// Whether a transaction that began before the end of the range is open, so that its marker may have been there.
+    may_hide_marker: bool,
 }
 
 /// What tells, besides its segments, which offsets a log should have.
@@ -245,7 +247,14 @@ impl Log {
             let from = offsets.start.max(self.log_start_offset());
             let read = self.read(from, 1, offsets.end, true);
             let is_empty = !read.is_ok_and(|read| !read.records.is_empty());
-            Hole { offsets, is_empty }
+            let may_hide_marker = self
+                .first_undecided_offset()
+                .is_some_and(|first| first < offsets.end);
+            Hole {
+                offsets,
+                is_empty,
+                may_hide_marker,
+            }
         };
         let holes = holes.into_iter().map(look_into).collect();
         *self.holes.write() = holes;
@@ -256,6 +265,16 @@ impl Log {
     #[doc(hidden)]
     pub fn first_hole(&self) -> Option<Range<i64>> {
         self.holes.read().first().map(|hole| hole.offsets.clone())
+    }
+
+    /// The last hole, if the log would be sound when it started there. `None` if nothing follows that hole, or if a
+    /// transaction may have lost its marker in a hole: it would stay open wherever the log starts.
+    #[doc(hidden)]
+    pub fn hole_before_intact_tail(&self) -> Option<Range<i64>> {
+        let holes = self.holes.read();
+        let last = holes.iter().max_by_key(|hole| hole.offsets.end)?;
+        let has_tail = last.offsets.end < self.log_end_offset();
+        (has_tail && !last.may_hide_marker).then(|| last.offsets.clone())
     }
 
     /// Whether one of the offset ranges that the start has found lost or doubtful (the holes) has no records at all, as

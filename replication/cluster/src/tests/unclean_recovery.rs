@@ -1,5 +1,6 @@
 //! Elections by the ends of the logs.
 
+mod holes;
 mod logged;
 mod rebuilt;
 mod sessions;

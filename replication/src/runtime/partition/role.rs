@@ -282,6 +282,8 @@ impl Partition {
                     let log_end_offset = offsets.log_end_offset;
                     tracing::debug!(%topic_partition, %leader_epoch, log_end_offset, high_watermark = offsets.high_watermark, ?isr, was_leader, "leading");
                 }
+                // No consumer meets a hole among deleted records.
+                self.log.accept_holes_below(offsets.log_start_offset);
                 if let Some(hole) = self.log.first_hole() {
                     tracing::warn!(
                         topic_partition = %self.topic_partition, first_missing_offset = hole.start, next_offset = hole.end,

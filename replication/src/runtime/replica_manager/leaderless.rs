@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 
 use super::hosted::Hosted;
 use crate::cluster::image::TopicImage;
+use crate::cluster::intact::Intact;
 use crate::cluster::log_ends::{LogEnd, LogEndReport, MAX_EPOCHS, MAX_REPORTS};
 use crate::state::holes::end_offset_in_election;
 
@@ -71,21 +72,23 @@ impl Leaderless {
         &self,
         hosted: &ArcSwap<Hosted>,
         logs: &LogManager,
-    ) -> Vec<LogEndReport> {
+    ) -> Vec<(LogEndReport, Intact)> {
         let report = |((topic_id, partition), partition_epoch)| {
             let topic = hosted.load().by_id.get(&topic_id).cloned()?;
-            let end = topic
-                .hosted(partition)
-                .map(|replica| log_end(replica.log()));
+            let replica = topic.hosted(partition);
+            let (end, intact) = replica.map_or((None, Intact::Unknown), |replica| {
+                (Some(log_end(replica.log())), intact(replica.log()))
+            });
             let name = TopicPartition::new(topic.name.clone(), partition);
             let is_known =
                 end.is_some() || (logs.unusable_dirs().is_empty() && !logs.lies_here(&name));
-            is_known.then_some(LogEndReport {
+            let report = LogEndReport {
                 topic_id,
                 partition,
                 partition_epoch,
                 end,
-            })
+            };
+            is_known.then_some((report, intact))
         };
         self.next_batch().into_iter().filter_map(report).collect()
     }
@@ -117,7 +120,6 @@ fn log_end(log: &Log) -> LogEnd {
             epochs: old.epochs.iter().rev().take(MAX_EPOCHS).copied().collect(),
         };
     }
-    let log_start = log.log_start_offset();
     let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
         // Restoring an older copy of the files also sets the high watermark back. If no record is
         // actually missing, the whole log counts, and the other replicas lose nothing to it.
@@ -128,6 +130,27 @@ fn log_end(log: &Log) -> LogEnd {
         };
         end_offset_in_election(hole.start, committed)
     });
+    end_at(log, offset)
+}
+
+/// The part of `log` that lacks nothing.
+fn intact(log: &Log) -> Intact {
+    if log.outdated_log().is_some() {
+        Intact::Unknown
+    } else if log.first_hole().is_none() {
+        let log_start_offset = log.log_start_offset();
+        Intact::Whole { log_start_offset }
+    } else if let Some(last) = log.hole_before_intact_tail() {
+        let end = end_at(log, log.log_end_offset());
+        Intact::BehindHoles { last, end }
+    } else {
+        Intact::Unknown
+    }
+}
+
+/// Describes `log` as if it ended at `offset`.
+fn end_at(log: &Log, offset: i64) -> LogEnd {
+    let log_start = log.log_start_offset();
     if log_start == offset
         && let Some(epoch) = log.last_deleted_epoch()
     {

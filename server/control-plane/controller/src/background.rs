@@ -303,8 +303,11 @@ impl Work {
                 )
             });
             let records = std::mem::take(&mut pass.records);
+            let elections = records
+                .iter()
+                .filter(|it| matches!(it, MetadataRecord::PartitionChange(_)));
             Decision {
-                response: (records.len(), pass, overdue),
+                response: (elections.count(), pass, overdue),
                 records,
             }
         });

@@ -334,6 +334,7 @@ impl Copies {
         state: &PartitionImage,
         is_requested: bool,
     ) -> Vec<Candidate> {
+        let winner = state.leader.and_then(|id| self.log_if_whole(id.0));
         let candidate = |&id: &BrokerId| {
             let node = id.0;
             self.read_if_open(node);
@@ -358,7 +359,7 @@ impl Copies {
             };
             let mut log = copy.map(|copy| copy.log.clone()).unwrap_or_default();
             if state.leader != Some(id) {
-                log = self.before_hole(node, log);
+                log = self.before_hole(node, log, winner.as_ref());
             }
             Candidate {
                 node,
@@ -372,14 +373,23 @@ impl Copies {
         replicas.iter().map(candidate).collect()
     }
 
-    /// The part of a log that lies before a hole which a fault has made.
-    fn before_hole(&self, node: i32, log: Contents) -> Contents {
+    /// The log of a replica, unless a fault has changed its synced files, which can leave a hole.
+    fn log_if_whole(&mut self, node: i32) -> Option<Contents> {
+        self.read_if_open(node);
+        let is_whole = self.exposure.loss_of(node) != Some(Loss::Synced);
+        Some(self.copies.get(&node).filter(|_| is_whole)?.log.clone())
+    }
+
+    /// The part of a log that lies before a hole which a fault has made. A hole behind restored segments does not count
+    /// if the log could lead in place of `winner`.
+    fn before_hole(&self, node: i32, log: Contents, winner: Option<&Contents>) -> Contents {
+        let could_lead = winner.is_some_and(|winner| log.could_replace(winner));
         let own = self.damages.iter().filter(|damage| damage.node == node);
         let mut open = own.filter(|damage| {
             let first_gone = damage.before.reaching(damage.left.end_offset).first();
             first_gone.is_some_and(|batch| {
                 batch.last_offset() < log.end_offset && log.overlapping(batch).is_none()
-            }) || log.restored_apart_from(&damage.before).is_some()
+            }) || (!could_lead && log.restored_apart_from(&damage.before).is_some())
         });
         open.next()
             .map_or_else(|| log.clone(), |damage| damage.left.clone())

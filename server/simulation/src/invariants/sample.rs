@@ -134,6 +134,19 @@ impl Contents {
         after_gaps.map(|batch| batch.base_offset).max()
     }
 
+    /// Whether `whole` starts behind this log's last gap, or is empty and starts in it, and no open transaction may have
+    /// lost its marker in a gap.
+    pub(super) fn could_replace(&self, whole: &Self) -> bool {
+        let start = whole.start_offset;
+        self.last_gap_end().is_none_or(|end| {
+            let mut open = self.decisions().filter(|(_, it)| *it == Decision::Open);
+            let first = self.reaching(start).first();
+            let is_empty_in_gap =
+                whole.end_offset == start && first.is_some_and(|it| it.base_offset == end);
+            (end <= start || is_empty_in_gap) && open.all(|(batch, _)| batch.base_offset >= end)
+        })
+    }
+
     /// The old batches that a backup has put in front of what this log was `before`, if a hole lies between the two.
     pub(super) fn restored_apart_from(&self, before: &Self) -> Option<Self> {
         let first = before.batches.first()?.base_offset;

@@ -1,13 +1,21 @@
 //! A leader whose log has a hole.
 
-use highwater_storage::record_batch::Batches;
+use highwater_storage::record_batch::{Batches, RecordBatchBuilder};
 
 use super::*;
+use crate::cluster::ResourceType;
+use crate::cluster::records::ConfigRecord;
 
 /// Broker 1 has had three segments of five offsets and an empty one, and has lost the one that begins at `lost`.
 /// It leads alone in epoch 2.
 fn leading_without(lost: i64) -> Fixture {
-    let fixture = Fixture::leading(1, &[B1]);
+    let fixture = restarted_without(Fixture::leading(1, &[B1]), lost);
+    fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));
+    fixture
+}
+
+/// Appends five offsets and rolls, three times, and restarts without the segment that begins at `lost`.
+fn restarted_without(fixture: Fixture, lost: i64) -> Fixture {
     for _ in 0..3 {
         fixture.append(5, Acks::Leader).expect("appended");
         fixture.partition.log().roll_now(NOW_MS).expect("rolled");
@@ -15,7 +23,6 @@ fn leading_without(lost: i64) -> Fixture {
     let segment = format!("{lost:020}.log");
     let fixture = fixture.restarted(|dir| std::fs::remove_file(dir.join(segment)).expect("lost"));
     assert_eq!(fixture.partition.log().first_hole(), Some(lost..lost + 5));
-    fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));
     fixture
 }
 
@@ -41,6 +48,43 @@ fn a_follower_gets_past_a_hole_at_the_end_and_into_the_isr_without_a_write() {
     assert_eq!(copy.log_end_offset(), leader.log_end_offset());
     assert!(leader.proposal().is_some());
     assert_eq!(leader.log_end_offset(), 16, "no offset is used again");
+}
+
+#[test]
+fn a_tail_is_intact_unless_it_is_empty_or_a_transaction_is_open_from_before_the_hole() {
+    let hole = |fixture, lost| {
+        restarted_without(fixture, lost)
+            .partition
+            .log()
+            .hole_before_intact_tail()
+    };
+    assert_eq!(hole(Fixture::leading(1, &[B1]), 5), Some(5..10));
+    assert_eq!(hole(Fixture::leading(1, &[B1]), 10), None);
+    let fixture = Fixture::leading(1, &[B1]);
+    let mut open = RecordBatchBuilder::new().producer(7, 0, 0).transactional();
+    open.append(NOW_MS, None, Some(b"value"));
+    let (log, open) = (fixture.partition.log(), open.build().expect("a batch"));
+    log.append_as_follower(&open, LeaderEpoch(1), NOW_MS)
+        .expect("appended");
+    assert_eq!(hole(fixture, 6), None);
+}
+
+#[test]
+fn a_replica_that_is_elected_with_a_deletion_serves_only_what_follows_its_hole() {
+    for start in [7, 10] {
+        let fixture = restarted_without(Fixture::leading(1, &[B1]), 5);
+        let record = ConfigRecord {
+            resource_type: ResourceType::Broker.id(),
+            resource_name: "-2".to_owned(),
+            name: format!("deleted.records.{}.0", fixture.partition.topic_id().0),
+            value: Some(format!("2:{start}")),
+        };
+        let (image, _) = image(&[]).apply(&[record.into()], 3, 1).expect("applied");
+        fixture.context.set_image(Arc::new(image));
+        fixture.become_as(leadership(Some(B1), 3, 3, &[B1]));
+        assert_eq!(fixture.partition.log().log_start_offset(), start);
+        assert_eq!(batches(&fixture, read_request(start)), [(10, 5)]);
+    }
 }
 
 #[test]

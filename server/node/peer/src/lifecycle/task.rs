@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock;
+use highwater_replication::cluster::intact::encode_intact;
 use highwater_replication::cluster::log_ends::encode_reports;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_replication::log_at;
@@ -177,9 +178,12 @@ impl BrokerLifecycle {
         self.directories.get_or_init(|| Arc::clone(replicas));
     }
 
-    fn log_ends(&self) -> Option<Opaque> {
-        let reports = self.replicas.get()?.next_log_end_reports();
-        (!reports.is_empty()).then(|| Opaque(encode_reports(&reports).into()))
+    /// The next heartbeat's log end reports, and the intact parts of those logs.
+    fn log_ends(&self) -> Option<(Opaque, Opaque)> {
+        let reports = self.replicas.get()?.next_reports_with_intact();
+        let (reports, intact): (Vec<_>, Vec<_>) = reports.into_iter().unzip();
+        let (ends, intact) = (encode_reports(&reports), encode_intact(&intact));
+        (!reports.is_empty()).then(|| (Opaque(ends.into()), Opaque(intact.into())))
     }
 
     /// Waits until the broker is unfenced for the first time.
@@ -265,6 +269,7 @@ impl BrokerLifecycle {
                         let is_behind = || controller.image().is_active(registration.id);
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
+                        let (log_ends, intact) = self.log_ends().unzip();
                         let request = BrokerHeartbeatRequest {
                             broker_id: id,
                             broker_epoch,
@@ -274,7 +279,8 @@ impl BrokerLifecycle {
                             // Replicas that are lost are reported one by one, by AssignReplicasToDirs.
                             offline_log_dirs: Vec::new(),
                             cordoned_log_dirs: cordoned.clone(),
-                            log_ends: self.log_ends(),
+                            log_ends,
+                            intact,
                         };
                         Box::pin(async move { answered(channel.call(&request).await) })
                     }

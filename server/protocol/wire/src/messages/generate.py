@@ -34,7 +34,10 @@ APIS = [
 # Of these responses kafka-protocol has every version.
 COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
 # Highwater's own tagged fields, by struct. Their tags are far from Apache Kafka's, which count from 0.
-OWN_FIELDS = {"WritableTxnMarkerTopic": ("Stamp", 0x4857), "BrokerHeartbeatRequest": ("LogEnds", 0x4858)}
+OWN_FIELDS = {
+    "WritableTxnMarkerTopic": {"Stamp": 0x4857},
+    "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859},
+}
 TYPES = {
     "bool": "bool",
     "int8": "i8",
@@ -86,7 +89,7 @@ def structs(name: str, fields: list[Schema], valid: range) -> list[str]:
     """The lines of a struct, and then those of the structs in it."""
     if name in OWN_FIELDS:
         own = {"type": "Opaque", "versions": "0+", "nullableVersions": "0+", "default": "null"}
-        fields = [*fields, {"name": OWN_FIELDS[name][0], "tag": OWN_FIELDS[name][1], **own}]
+        fields = [*fields, *({"name": key, "tag": tag, **own} for key, tag in OWN_FIELDS[name].items())]
     plain: list[str] = []
     tagged: list[str] = []
     nested: list[str] = []

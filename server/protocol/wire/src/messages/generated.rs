@@ -337,6 +337,7 @@ pub mod broker_heartbeat_request {
             0 => offline_log_dirs: Vec<Uuid>, in [1..];
             1 => cordoned_log_dirs: Option<Vec<Uuid>>, in [2..];
             18520 => log_ends: Option<Opaque>;
+            18521 => intact: Option<Opaque>;
         ]
     }
 }

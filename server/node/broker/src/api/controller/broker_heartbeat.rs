@@ -8,6 +8,7 @@ use highwater_replication::cluster::cordon::cordon_record;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
+use highwater_replication::cluster::intact::decode_intact;
 use highwater_replication::cluster::log_ends::decode_reports;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
@@ -35,6 +36,7 @@ pub(super) async fn handle(
         offline_log_dirs: request.offline_log_dirs.clone(),
     };
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
+    let intact = request.intact.as_ref().map_or(&[][..], |field| &field.0);
     let cordoned = if ctx.api_version >= CORDONS {
         request.cordoned_log_dirs.clone()
     } else {
@@ -42,7 +44,9 @@ pub(super) async fn handle(
     };
 
     let controller_epoch = active_epoch(&part.controller)?;
-    let reports = decode_reports(log_ends).map_err(|_| ResponseError::InvalidRequest)?;
+    let reports = decode_reports(log_ends)
+        .and_then(|reports| decode_intact(reports, intact))
+        .map_err(|_| ResponseError::InvalidRequest)?;
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // Renews the session before the heartbeat is queued, so that a busy controller does not take its brokers for dead.
     with_sessions(part, |liveness, image, now_ms| {
@@ -52,7 +56,9 @@ pub(super) async fn handle(
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
     let submitted = commit(&part.controller, move |image| {
-        sessions.log_ends().add(image, id, epoch, reports);
+        sessions
+            .log_ends()
+            .add_with_intact(image, id, epoch, reports);
         let (mut records, reply) = sessions.with(controller_epoch, image, |liveness, _| {
             broker_heartbeat(image, &defaults, liveness, &heartbeat)
         })?;

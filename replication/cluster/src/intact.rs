@@ -1,0 +1,94 @@
+//! Lets a log with holes (offsets lost on disk) win an unclean recovery, if the log that would win
+//! otherwise has deleted those offsets, or is empty and starts within the last hole.
+//!
+//! The [report](crate::log_ends) of a log with a hole understates its end, so that a whole log wins.
+//! Beside each report, a broker therefore says which part of the log is intact. That is a tagged
+//! field of its own, which earlier releases neither send nor read.
+//!
+//! # Example
+//!
+//! Broker 1 has offsets 0 to 9 and 20 to 49, and reports 10. Broker 2 has deleted all below 25, and
+//! ends at 30. Electing broker 2 would lose 30 to 49. Broker 1 is elected instead, together with a
+//! [deletion](crate::deletions) below 25, which it carries out before it leads. The partition thus
+//! starts where it would have under broker 2: nobody reads the deleted records or meets the hole.
+
+use std::ops::Range;
+
+use highwater_types::primitives::{ReadError, Reader};
+
+use super::log_ends::{LogEnd, LogEndReport, decode_end, encode_end};
+
+const UNKNOWN: i64 = -1;
+
+/// The part of a reported log that lacks nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Intact {
+    /// The broker does not say, or has no such part with which it could lead.
+    Unknown,
+    /// The log has no hole.
+    Whole { log_start_offset: i64 },
+    /// Nothing is missing between the `last` hole and the real `end` of the log.
+    BehindHoles { last: Range<i64>, end: LogEnd },
+}
+
+impl Intact {
+    /// The real end of a log with holes, if it is ahead of the `whole` log that begins at `start`,
+    /// and has no hole where that has records or behind them.
+    pub(super) fn end_ahead_of(&self, start: i64, whole: &LogEnd) -> Option<&LogEnd> {
+        let Self::BehindHoles { last, end } = self else {
+            return None;
+        };
+        let is_ahead = (end.epoch(), end.offset) > (whole.epoch(), whole.offset);
+        // An empty log has none of the hole's records either. No record before the hole may be served,
+        // since the marker that aborted it may be lost.
+        let is_empty = whole.offset == start;
+        let from = if is_empty { last.start } else { last.end };
+        (is_ahead && (from..end.offset).contains(&start)).then_some(end)
+    }
+}
+
+/// Encodes the intact parts of a heartbeat's logs, which are in the order of its reports.
+pub fn encode_intact(parts: &[Intact]) -> Vec<u8> {
+    let mut out = Vec::new();
+    for part in parts {
+        let (from, end) = match part {
+            Intact::Unknown => (UNKNOWN, None),
+            Intact::Whole { log_start_offset } => (*log_start_offset, None),
+            Intact::BehindHoles { last, end } => (last.end, Some(end)),
+        };
+        out.extend(from.to_be_bytes());
+        encode_end(end, &mut out);
+        if let Intact::BehindHoles { last, .. } = part {
+            out.extend(last.start.to_be_bytes());
+        }
+    }
+    out
+}
+
+/// Pairs each of `reports` with its intact part from `bytes`, which are empty if the broker has sent none.
+pub fn decode_intact(
+    reports: Vec<LogEndReport>,
+    bytes: &[u8],
+) -> Result<Vec<(LogEndReport, Intact)>, ReadError> {
+    if bytes.is_empty() {
+        return Ok(without_intact(reports));
+    }
+    let mut reader = Reader::new(bytes);
+    let pair = |report| {
+        let part = match (reader.int64()?, decode_end(&mut reader)?) {
+            (..=UNKNOWN, None) => Intact::Unknown,
+            (log_start_offset, None) => Intact::Whole { log_start_offset },
+            (from, Some(end)) => Intact::BehindHoles {
+                last: reader.int64()?..from,
+                end,
+            },
+        };
+        Ok((report, part))
+    };
+    reports.into_iter().map(pair).collect()
+}
+
+/// Pairs each of `reports` with [`Intact::Unknown`].
+pub fn without_intact(reports: Vec<LogEndReport>) -> Vec<(LogEndReport, Intact)> {
+    Vec::from_iter(reports.into_iter().map(|report| (report, Intact::Unknown)))
+}

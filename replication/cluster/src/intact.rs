@@ -45,6 +45,18 @@ impl Intact {
         let from = if is_empty { last.start } else { last.end };
         (is_ahead && (from..end.offset).contains(&start)).then_some(end)
     }
+
+    /// Where this log has to start if it leads in place of the `whole` log that begins at `start`.
+    ///
+    /// Records of later epochs than `whole` has may have reused its deleted offsets, after an earlier
+    /// unclean election. Nobody has deleted those, so they stay if they follow the last hole.
+    pub(super) fn start_in_place_of(&self, start: i64, whole: &LogEnd) -> i64 {
+        let (Self::BehindHoles { last, end }, Some(known)) = (self, whole.epoch()) else {
+            return start;
+        };
+        let later = end.epochs.iter().filter(|(epoch, _)| *epoch > known);
+        later.map(|&(_, at)| at.max(last.end)).fold(start, i64::min)
+    }
 }
 
 /// Encodes the intact parts of a heartbeat's logs, which are in the order of its reports.

@@ -397,9 +397,10 @@ impl Recovery {
             .into_iter()
             .map(|(id, end)| (id, real_end(id).unwrap_or(end)));
         let mut choice = choose_among(rules, partition, change, logs.collect(), choice.awaited)?;
+        let intact = self.intact(choice.leader);
         choice.deletion = real_end(choice.leader).map(|_| Deletion {
             leader_epoch: partition.leader_epoch,
-            offset: log_start_offset,
+            offset: intact.start_in_place_of(log_start_offset, whole),
         });
         Some(choice)
     }

@@ -89,6 +89,16 @@ fn an_empty_log_loses_if_it_starts_within_the_last_hole() {
 }
 
 #[test]
+fn records_that_have_reused_deleted_offsets_stay_if_they_follow_the_hole() {
+    for (reused_from, start) in [(15, 20), (40, 40), (105, 100)] {
+        let end = log(200, &[(2, reused_from), (0, 0)]).unwrap();
+        let newer = (up_to(10), Intact::BehindHoles { last: 10..20, end });
+        let logs = [whole(100, 110), whole(100, 110), newer];
+        assert_eq!(outcome(logs), (3, Some(start)));
+    }
+}
+
+#[test]
 fn the_log_start_of_a_replica_that_would_not_have_won_deletes_nothing() {
     let logs = [holed(20, 50, 1), whole(20, 25), whole(0, 30)];
     assert_eq!(outcome(logs), (3, None));

@@ -79,6 +79,10 @@ fn properties(product: Product, setup: Setup) -> Vec<(&'static str, &'static str
         ("group.initial.rebalance.delay.ms", "1000"),
         // With the default of 20 ms, back-to-back transactions would measure this pause.
         ("add.partitions.to.txn.retry.backoff.ms", "1"),
+        // Highwater's defaults and the floor's. Kafka's small fixed buffers would slow its large batches and distant followers.
+        ("socket.send.buffer.bytes", "-1"),
+        ("socket.receive.buffer.bytes", "-1"),
+        ("replica.socket.receive.buffer.bytes", "-1"),
     ];
     if product == Product::Kafka {
         // It looks for deleted logs at this interval: 0 would keep it busy.

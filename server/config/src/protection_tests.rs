@@ -274,3 +274,13 @@ fn a_misspelt_jaas_section_is_reported_with_the_right_name() {
         assert_eq!(with_jaas_file(sections, "").as_deref(), Ok(""));
     }
 }
+
+#[test]
+fn a_controller_does_not_take_a_broker_s_jaas_section_for_its_own() {
+    let controller = "process.roles=controller node.id=1 controller.quorum.voters=1@localhost:3 \
+        listeners=QUORUM://localhost:3 controller.listener.names=QUORUM \
+        listener.security.protocol.map=QUORUM:SASL_PLAINTEXT sasl.mechanism.controller.protocol=PLAIN";
+    let warnings = with_jaas_file("client.KafkaServer qourum.KafkaServer", controller).unwrap();
+    assert!(warnings.contains("qourum.KafkaServer"), "{warnings}");
+    assert!(!warnings.contains("client.KafkaServer"), "{warnings}");
+}

@@ -54,7 +54,7 @@ impl Protection<'_> {
                     "the section {section} of {path} has no effect, so the users in the {SERVER} section would be \
                      accepted instead: rename the section to {right}"
                 ));
-            } else if self.is_unread_section(section) {
+            } else if self.is_unread_section(section) && !self.may_be_for_brokers(section, right) {
                 findings.warnings.push(format!(
                     "the section {section} of {path} has no effect, and the users in the {SERVER} section can log in \
                      on the listener {listener}: if it is meant to replace them, rename it to {right}"
@@ -83,6 +83,11 @@ impl Protection<'_> {
             .map(|name| keys::without_value(name))
             .filter(|name| name.starts_with("listener") && name.ends_with(JAAS_CONFIG))
             .filter(|name| self.well_formed(name).is_none() || mechanism_in(name).is_none())
+    }
+
+    /// A controller may share its JAAS file with brokers whose listeners it does not know.
+    fn may_be_for_brokers(&self, section: &str, right: &str) -> bool {
+        !self.config.quorum.roles.broker && !is_near(&section.to_lowercase(), &right.to_lowercase())
     }
 
     /// Whether a section looks like a listener's, and no node with these entries reads it.

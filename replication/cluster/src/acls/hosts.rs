@@ -5,6 +5,9 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::acl::WILDCARD;
 
+/// How many hosts get a warning of their own. A tool may have stored a name for each machine of a fleet.
+const MAX_NAMED_HOSTS: usize = 10;
+
 /// An ACL's host, parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hosts {
@@ -50,7 +53,7 @@ impl Hosts {
     }
 }
 
-/// A warning for each distinct host that matches no client, with what to write instead.
+/// Warnings about the hosts that match no client, with what to write instead.
 ///
 /// Such a host is not corrected, because a stored ACL would then begin to allow or deny what it never has.
 #[doc(hidden)]
@@ -67,10 +70,13 @@ pub fn host_warnings<'a>(hosts: impl IntoIterator<Item = &'a str>) -> Vec<String
             "the ACLs with the host {host:?} match no client: replace them with ACLs for {right}"
         )
     };
-    BTreeSet::from_iter(unmatched)
-        .into_iter()
-        .map(warning)
-        .collect()
+    let unmatched = BTreeSet::from_iter(unmatched);
+    let more = unmatched.len().saturating_sub(MAX_NAMED_HOSTS);
+    let rest = (more > 0).then(|| {
+        format!("other hosts in ACLs also match no client ({more} more): check the output of highwater acls --list")
+    });
+    let named = unmatched.into_iter().take(MAX_NAMED_HOSTS);
+    named.map(warning).chain(rest).collect()
 }
 
 /// The number of bits of an address of this family.

@@ -256,3 +256,11 @@ fn a_host_that_matches_no_client_is_reported_once_with_what_to_write() {
         );
     }
 }
+
+#[test]
+fn only_ten_hosts_that_match_no_client_are_named() {
+    let hosts = Vec::from_iter((0..1000).map(|number| format!("host-{number}")));
+    let warnings = |count: usize| host_warnings(hosts[..count].iter().map(String::as_str));
+    assert_eq!(warnings(10).len(), 10);
+    assert!(matches!(&warnings(1000)[10..], [rest] if rest.contains("990 more")));
+}

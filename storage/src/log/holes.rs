@@ -38,6 +38,8 @@ pub(super) struct Hole {
     is_empty: bool,
     /// Whether a transaction that began before the end of the range is open, so that its marker may have been there.
     may_hide_marker: bool,
+    /// Whether a reader fails at the end of the range, instead of skipping to the next record.
+    is_damaged: bool,
 }
 
 /// What tells, besides its segments, which offsets a log should have.
@@ -250,10 +252,12 @@ impl Log {
             let may_hide_marker = self
                 .first_undecided_offset()
                 .is_some_and(|first| first < offsets.end);
+            let at_end = self.read(offsets.end.saturating_sub(1), 1, offsets.end, true);
             Hole {
                 offsets,
                 is_empty,
                 may_hide_marker,
+                is_damaged: matches!(at_end, Err(ReadError::CorruptMessage(_))),
             }
         };
         let holes = holes.into_iter().map(look_into).collect();
@@ -274,7 +278,10 @@ impl Log {
         let holes = self.holes.read();
         let last = holes.iter().max_by_key(|hole| hole.offsets.end)?;
         let has_tail = last.offsets.end < self.log_end_offset();
-        (has_tail && !last.may_hide_marker).then(|| last.offsets.clone())
+        let Range { start, end } = last.offsets;
+        // The log must not start within a damaged segment, where every reader would fail.
+        let start = if last.is_damaged { end } else { start };
+        (has_tail && !last.may_hide_marker).then_some(start..end)
     }
 
     /// Whether one of the offset ranges that the start has found lost or doubtful (the holes) has no records at all, as

@@ -70,6 +70,20 @@ fn a_tail_is_intact_unless_it_is_empty_or_a_transaction_is_open_from_before_the_
 }
 
 #[test]
+fn a_log_cannot_start_within_a_damaged_segment() {
+    let damage = |dir: &std::path::Path| {
+        let path = dir.join(format!("{:020}.log", 5));
+        let bytes = std::fs::read(&path).expect("read");
+        std::fs::write(path, vec![0x7f; bytes.len()]).expect("damaged");
+    };
+    let fixture = restarted_without(Fixture::leading(1, &[B1]), 0).restarted(damage);
+    assert_eq!(
+        fixture.partition.log().hole_before_intact_tail(),
+        Some(10..10)
+    );
+}
+
+#[test]
 fn a_replica_that_is_elected_with_a_deletion_serves_only_what_follows_its_hole() {
     for start in [7, 10] {
         let fixture = restarted_without(Fixture::leading(1, &[B1]), 5);

@@ -116,6 +116,10 @@ pub(super) fn warm(bench: &mut Bench, settings: &Settings, load: ProduceLoad) ->
         ..
     } = load;
     let name = format!("{} KiB, {connections} × {in_flight}", batch_bytes >> 10);
+    if bench.setup() == Setup::SharedCluster {
+        // Three JVMs are slower for a while after they were frozen, so each round warms them again.
+        bench.warmed.remove(&name);
+    }
     warm_up(bench, &name, settings.warm_up, |bench, length| {
         window(bench, length, load)
     })
@@ -150,6 +154,10 @@ pub(super) fn window(bench: &mut Bench, length: Length, load: ProduceLoad) -> Re
         threads,
         &bench.pids()?,
     )?;
+    if bench.setup() == Setup::SharedCluster {
+        // All three controllers share the disk, and would sync the deletion behind the load's writeback.
+        page_cache::settle()?;
+    }
     bench.delete_topics(&[topic])?;
     Ok(measured)
 }

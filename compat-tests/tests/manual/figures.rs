@@ -8,7 +8,6 @@ use regex::Regex;
 use crate::read;
 
 const BENCHMARKS: &str = "docs/benchmarks.md";
-const MORE_BENCHMARKS: &str = "compat-tests/src/bin/bench/README.md";
 const TEST_BROKERS: &str = "examples/other-brokers/README.md";
 
 /// The columns of a table that compares the two brokers.
@@ -50,14 +49,6 @@ fn numbers(text: &str) -> Vec<f64> {
         .collect()
 }
 
-fn lowest(values: &[f64]) -> f64 {
-    values.iter().copied().reduce(f64::min).unwrap()
-}
-
-fn highest(values: &[f64]) -> f64 {
-    values.iter().copied().reduce(f64::max).unwrap()
-}
-
 fn assert_has(text: &str, claims: &[String]) {
     let missing: Vec<_> = claims.iter().filter(|it| !text.contains(*it)).collect();
     assert!(
@@ -67,86 +58,61 @@ fn assert_has(text: &str, claims: &[String]) {
 }
 
 fn memory() -> String {
-    let table = Section::of(BENCHMARKS, "One broker");
+    let table = Section::of(BENCHMARKS, "Startup and size");
     let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value("`ready-empty`", 0, column));
     format!("takes {ours:.0} MiB, and Kafka {kafka:.0} MiB")
 }
 
 fn perf_tool() -> [String; 2] {
-    const THROUGHPUT_RATIO: usize = 1;
     let table = Section::of(BENCHMARKS, "Real clients");
-    let workloads =
-        ["uncompressed", "gzip", "snappy", "lz4", "zstd"].map(|codec| format!("`perf-{codec}`"));
-    let column = |column| {
-        workloads
-            .each_ref()
-            .map(|name| table.value(name, 0, column))
-    };
-    let rates = column(THROUGHPUT_RATIO);
-    let saved = column(RATIO).map(|ratio| 100.0 * (1.0 - ratio));
+    let ratios =
+        |row| ["`perf-uncompressed`", "`perf-lz4`"].map(|name| table.value(name, row, RATIO));
+    let ([plain, lz4], [plain_cpu, lz4_cpu]) = (ratios(0), ratios(1));
     [
-        format!("{:.2} to {:.2} times", lowest(&rates), highest(&rates)),
-        format!("{:.0} to {:.0} % less CPU", lowest(&saved), highest(&saved)),
+        format!("{:.2} to {:.2} times", plain.min(lz4), plain.max(lz4)),
+        format!("{:.0} % less CPU", 100.0 * (1.0 - plain_cpu.max(lz4_cpu))),
     ]
 }
 
-fn saturated_broker() -> [String; 3] {
-    let table = Section::of(BENCHMARKS, "Beside the floor");
-    let small = table.value("`produce-1k`", 0, RATIO);
+fn saturated_broker() -> [String; 5] {
+    let table = Section::of(BENCHMARKS, "One broker");
+    let [small, small_p999] = [0, 1].map(|row| table.value("`produce-1k`", row, RATIO));
     let large = table.value("`produce-64k-sustained`", 0, RATIO);
-    let from_disk = table.value("`fetch-6-disk`", 0, RATIO);
+    let [from_disk, from_disk_p99] = [0, 1].map(|row| table.value("`fetch-6-disk`", row, RATIO));
     [
         format!("{small:.0} times as many small produce requests"),
+        format!("#one-broker) is {small_p999:.1} times"),
         format!("{large:.1} times the sustained throughput"),
         format!("from disk reaches {from_disk:.1} times"),
+        format!("with {from_disk_p99:.1} times"),
     ]
 }
 
-/// These two figures are in the text below the table, where nothing else has a range and a unit of time.
 fn failover() -> String {
-    let Section(text) = Section::of(BENCHMARKS, "Three brokers");
-    let [ours, kafka] = ["ms", "s"].map(|unit| {
-        let median = Regex::new(&format!(r"[0-9.]+ (\([^)]+\) {unit}(?-u:\b)|{unit} \()"));
-        let found = median.unwrap().find(&text);
-        numbers(found.expect("the time of a failover").as_str())
-    });
-    let (slowest, ours, kafka) = (highest(&ours) / 1000.0, ours[0], kafka[0]);
+    let table = Section::of(BENCHMARKS, "Failover");
+    let ours = table.value("`cluster-fail-over`", 0, HIGHWATER);
+    let kafka = table.value("`cluster-fail-over`", 0, KAFKA) / 1000.0;
+    let controller = table.value("`cluster-controller-fail-over`", 0, HIGHWATER) / 1000.0;
     format!(
         "resume in {ours:.0} ms, and with Kafka in {kafka:.0} s. If that node was also the active controller, \
-         Highwater needs {slowest:.0} s"
+         Highwater needs {controller:.1} s"
     )
 }
 
 fn commit_latency() -> String {
-    const P99_RATIO: usize = 6;
-    let Section(text) = Section::of(MORE_BENCHMARKS, "Transactions");
-    let rows = text.lines().filter_map(|line| line.strip_prefix("| `"));
-    let cells = rows.filter_map(|row| row.split('|').nth(P99_RATIO));
-    let ratios: Vec<_> = cells.flat_map(numbers).collect();
-    format!("is up to {:.1} times", highest(&ratios))
-}
-
-fn tls_latency() -> String {
-    let ratio = Section::of(MORE_BENCHMARKS, "TLS and ACLs").value("`tls-produce-64k`", 2, RATIO);
-    format!("is {ratio:.1} times")
+    let ratio = Section::of(BENCHMARKS, "TLS and transactions").value("`transactions-", 1, RATIO);
+    format!("#tls-and-transactions) is {ratio:.1} times")
 }
 
 fn delete_records() -> String {
-    let table = Section::of(MORE_BENCHMARKS, "Many partitions and distance");
-    let [time, bytes] = [0, 1].map(|row| {
-        let [ours, kafka] =
-            [HIGHWATER, KAFKA].map(|it| numbers(table.cell("`delete-records-", row, it)));
-        let ratios: Vec<_> = ours.iter().zip(kafka).map(|(a, b)| a / b).collect();
-        highest(&ratios)
-    });
-    let percent = 100.0 * (time - 1.0);
-    format!("DeleteRecords takes up to {percent:.0} % longer and writes {bytes:.0} times")
+    let table = Section::of(BENCHMARKS, "Startup and size");
+    let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value("`delete-records-", 0, column));
+    format!("DeleteRecords writes {:.0} times", ours / kafka)
 }
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
     let mut claims = vec![memory(), failover(), commit_latency(), delete_records()];
-    claims.push(tls_latency());
     claims.extend(perf_tool());
     claims.extend(saturated_broker());
     let Section(mut text) = Section::of("README.md", "Performance");
@@ -163,9 +129,9 @@ fn the_readme_has_only_performance_figures_that_were_measured() {
 #[test]
 fn the_readme_has_the_measured_startup_times() {
     const UNTIL_IT_SERVES: usize = 2;
-    let broker = Section::of(BENCHMARKS, "One broker");
-    let ours = broker.value("`ready-empty`", 2, HIGHWATER);
-    let kafka = broker.value("`ready-empty`", 2, KAFKA) / 1000.0;
+    let broker = Section::of(BENCHMARKS, "Startup and size");
+    let ours = broker.value("`ready-empty`", 1, HIGHWATER);
+    let kafka = broker.value("`ready-empty`", 1, KAFKA) / 1000.0;
     let test_brokers = Section::of(TEST_BROKERS, "Start times");
     let three = test_brokers.value("Highwater", 1, UNTIL_IT_SERVES);
     let fake = test_brokers.value("kfake", 0, UNTIL_IT_SERVES);

@@ -77,11 +77,14 @@ fn perf_tool() -> [String; 2] {
 fn saturated_broker() -> [String; 5] {
     let table = Section::of(BENCHMARKS, "One broker");
     let [small, small_p999] = [0, 1].map(|row| table.value("`produce-1k`", row, RATIO));
-    let large = table.value("`produce-64k-sustained`", 0, RATIO);
+    let [large, large_p999] = [0, 1].map(|row| table.value("`produce-64k-sustained`", row, RATIO));
+    let cluster_p999 =
+        Section::of(BENCHMARKS, "Three brokers").value("`cluster-produce-64k`", 1, RATIO);
+    let worst_p999 = small_p999.max(large_p999).max(cluster_p999);
     let [from_disk, from_disk_p99] = [0, 1].map(|row| table.value("`fetch-6-disk`", row, RATIO));
     [
         format!("{small:.0} times as many small produce requests"),
-        format!("#one-broker) is {small_p999:.1} times"),
+        format!("produce requests is up to {worst_p999:.1} times"),
         format!("{large:.1} times the sustained throughput"),
         format!("from disk reaches {from_disk:.1} times"),
         format!("with {from_disk_p99:.1} times"),

@@ -131,7 +131,9 @@ fn a_controller_is_called_unreachable_while_it_hangs_and_not_after_its_return() 
         cluster.start_again(active).unwrap();
         eventually(Cluster::PATIENCE, "all is well on every console", || {
             let is_well = |port| {
-                unreachable(port) == 0
+                // A restarted node answers Kafka's requests a moment before its console opens.
+                send(port, "GET /ready", "").status == 200
+                    && unreachable(port) == 0
                     && call(port, "health", &json!({})) == json!({"doubt": null, "findings": []})
             };
             ports.iter().all(|(_, port)| is_well(*port)).then_some(())

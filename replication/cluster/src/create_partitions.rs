@@ -9,7 +9,7 @@ use super::placement::{
     PlacementRequest, Placer, new_partition, place, validate_manual_assignment,
 };
 use super::records::MetadataRecord;
-use super::topic_name::SHARE_GROUP_STATE_TOPIC;
+use super::topic_name::COORDINATOR_TOPICS;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,10 +103,11 @@ fn add_partitions(
             request.name, request.count
         )));
     }
-    if request.name == SHARE_GROUP_STATE_TOPIC {
+    if COORDINATOR_TOPICS.contains(&request.name.as_str()) {
         return Err(ClusterError::InvalidRequest(format!(
-            "{SHARE_GROUP_STATE_TOPIC} cannot get more partitions: share groups find their state by the number of \
-             partitions, and would lose it."
+            "{} cannot get more partitions: the coordinators find the state of a group or a transaction by the \
+             number of partitions, and would lose it.",
+            request.name
         )));
     }
     let additional = request.count - current;

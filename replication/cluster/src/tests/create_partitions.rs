@@ -60,10 +60,24 @@ fn what_is_no_increase_or_does_not_fit_is_refused() {
 }
 
 #[test]
-fn the_state_of_share_groups_keeps_its_partitions() {
-    let image = with_topic(&cluster_of(&[1]), "__share_group_state", 2);
-    let error = refusal(&image, more("__share_group_state", 3, None));
-    assert!(matches!(error, ClusterError::InvalidRequest(_)), "{error}");
+fn the_topics_of_the_coordinators_keep_their_partitions() {
+    for name in [
+        "__consumer_offsets",
+        "__transaction_state",
+        "__share_group_state",
+    ] {
+        let image = with_topic(&cluster_of(&[1]), name, 2);
+        for assignments in [None, Some(vec![vec![1]])] {
+            let request = MorePartitions {
+                name: name.to_owned(),
+                count: 3,
+                assignments,
+            };
+            let error = refusal(&image, request);
+            assert!(matches!(error, ClusterError::InvalidRequest(_)), "{error}");
+            assert!(error.to_string().contains("would lose"), "{error}");
+        }
+    }
 }
 
 #[test]

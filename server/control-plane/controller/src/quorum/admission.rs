@@ -118,6 +118,10 @@ fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
             "this controller does not vote: waiting for all of controller.quorum.bootstrap.servers, which may have \
              newer metadata{vouch}"
         ),
+        Awaited::RemoteServer => tracing::warn!(
+            "waiting for the cluster at controller.quorum.bootstrap.servers, which this controller is to join. If this \
+             node is to start a new cluster, give its own address there, or format its directories with --standalone"
+        ),
         Awaited::Recovery => tracing::warn!(
             "this controller has no metadata, but the cluster is not new: waiting for an active controller. If a \
              majority of the voters have lost their metadata, no controller can be elected; {RECOVERY_HINT}"
@@ -176,6 +180,7 @@ async fn ping_all(node: &Arc<Node>) -> Round {
     }
     let mut round = Round {
         listed: node_ids(&listed(&roster.settings)),
+        has_remote_server: node.awaits_bootstrap_server,
         ..Round::default()
     };
     let mut named = roster.addresses();
@@ -198,9 +203,13 @@ async fn ping_all(node: &Arc<Node>) -> Round {
             continue;
         };
         named.extend(answer.leader);
-        if let Some(status) = answer.status.filter(|it| it.id != roster.id()) {
-            named.extend(status.addresses.iter().cloned());
-            round.answers.push(status);
+        match answer.status {
+            Some(status) if status.id == roster.id() => round.has_remote_server &= id != ANY_NODE,
+            Some(status) => {
+                named.extend(status.addresses.iter().cloned());
+                round.answers.push(status);
+            }
+            None => {}
         }
     }
 }

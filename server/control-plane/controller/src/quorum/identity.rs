@@ -113,6 +113,8 @@ pub(super) struct Round {
     pub(super) listed: BTreeSet<i32>,
     /// Whether one of `controller.quorum.bootstrap.servers` did not answer.
     pub(super) has_silent_server: bool,
+    /// Whether this node is unformatted, and its only bootstrap server is not known to be this node.
+    pub(super) has_remote_server: bool,
 }
 
 /// What a controller that is not admitted yet does next.
@@ -140,6 +142,8 @@ pub(super) enum Awaited {
     Voters(BTreeSet<i32>),
     /// The log names no other voter, but it is a copy, and a silent bootstrap server may have a newer one.
     BootstrapServers,
+    /// The cluster that this unformatted node is meant to join, at its only bootstrap server.
+    RemoteServer,
     /// A manual recovery: the cluster is not new, and most of its voters have lost their logs.
     Recovery,
     /// Any news of a cluster: neither this node nor any that answers knows the voters.
@@ -189,6 +193,9 @@ type IdAndMinLogId = Result<(u64, Option<LogId>), Awaited>;
 fn found_cluster(own: &LogStatus, all: &[&LogStatus], round: &Round) -> IdAndMinLogId {
     if all.iter().any(|it| it.has_data) {
         return Err(Awaited::Recovery);
+    }
+    if round.has_remote_server {
+        return Err(Awaited::RemoteServer);
     }
     let id = voter_id_of(own, &own.voters).ok_or(Awaited::Cluster)?;
     let agreeing = all.iter().filter(|it| it.voters == own.voters);

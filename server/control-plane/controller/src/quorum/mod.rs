@@ -31,6 +31,7 @@
 //! offset 102. Only then is 2 the active controller.
 
 mod admission;
+mod bootstrap_server;
 mod copy_detector;
 mod dialer;
 mod disk_space;

@@ -22,6 +22,8 @@ pub(super) struct Node {
     pub(super) cluster_id: Arc<str>,
     /// Whether the log was not admitted yet when this process started.
     pub(super) needed_admission: bool,
+    /// See [`awaits_bootstrap_server`](super::origin::awaits_bootstrap_server).
+    pub(super) awaits_bootstrap_server: bool,
     /// See [`LogStatus::has_data`].
     pub(super) has_data: bool,
     pub(super) store: LogStore,

@@ -10,6 +10,7 @@ use highwater_metadata::{MetadataError, MetadataReplica, RECOVERY_HINT};
 use highwater_storage::LeaderEpoch;
 use openraft::entry::RaftEntry;
 
+use super::bootstrap_server::{foreign_bootstrap_server, remote_bootstrap_server};
 use super::copy_detector::CopyDetector;
 use super::identity::has_only_initial_entry;
 use super::log_file::LOG_FILE;
@@ -38,15 +39,6 @@ pub(super) fn prepare(
 ) -> Result<(Membership, Option<u64>), ControllerError> {
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
     let is_new = store.last_log_id().is_none();
-    if is_new
-        && initial.is_none()
-        && let Some((host, port)) = foreign_bootstrap_server(settings)
-    {
-        tracing::warn!(
-            "this node is a cluster of its own. To join the cluster at {host}:{port}, format empty directories with \
-             --no-initial-controllers"
-        );
-    }
     let first = first_membership(settings, initial, replica.was_lost());
     // Until a node has voted or received anything, changed settings may still replace its entry 0.
     let is_unused = has_only_initial_entry(store.last_log_id())
@@ -95,6 +87,30 @@ pub(super) fn prepare(
     }
     check_settings(&membership, settings)?;
     Ok((membership, admitted_id()))
+}
+
+/// Whether this node must not found a cluster unless it answers at its bootstrap server itself:
+/// nothing has declared the cluster new, and that server seems to be another machine. Blocks.
+///
+/// Fails if such a node has no controller listener, without which it cannot join either.
+pub(super) fn awaits_bootstrap_server(
+    store: &LogStore,
+    replica: &MetadataReplica,
+    settings: &QuorumSettings,
+) -> Result<bool, ControllerError> {
+    let is_used = !has_only_initial_entry(store.last_log_id()) || replica.image().offset() >= 0;
+    if is_used || InitialControllers::read(data_dir(replica.dir()))?.is_some() {
+        return Ok(false);
+    }
+    match remote_bootstrap_server(settings) {
+        Some((host, port)) if settings.own.port == 0 => {
+            Err(ControllerError::Incompatible(format!(
+                "controller.quorum.bootstrap.servers names another machine, {host}:{port}. To join its cluster, add a \
+             controller listener to the listeners setting. For a cluster of one node, remove that setting"
+            )))
+        }
+        remote => Ok(remote.is_some()),
+    }
 }
 
 /// Whether this node has no controller listener, or its settings name no other controller.
@@ -161,19 +177,6 @@ fn first_membership(
         None if settings.is_quorum_of_one() => alone,
         _ => Membership::default(),
     }
-}
-
-/// The bootstrap server of a node that has exactly one and no voter list, unless that address is evidently the node's
-/// own.
-fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&(String, u16)> {
-    let own = &settings.own;
-    let ([], [server]) = (&settings.voters[..], &settings.bootstrap_servers[..]) else {
-        return None;
-    };
-    let (host, port) = server;
-    let is_own = [0, *port].contains(&own.port)
-        && ["localhost", "127.0.0.1", &own.host].contains(&host.as_str());
-    (!is_own).then_some(server)
 }
 
 /// The newest of the memberships in the log's entries, in its applied state and in `snapshot`. Empty if there is none.

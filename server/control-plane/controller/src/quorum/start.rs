@@ -64,6 +64,7 @@ impl Quorum {
             Ok(store)
         })?;
         let mut copy_detector = CopyDetector::open(&dir)?;
+        let awaits_bootstrap_server = origin::awaits_bootstrap_server(&store, &replica, settings)?;
         let (membership, admitted_id) =
             origin::prepare(&store, &replica, settings, &mut copy_detector)?;
         let lease = Duration::from_millis(raft_config(settings).election_timeout_max);
@@ -81,6 +82,7 @@ impl Quorum {
         let node = Arc::new(Node {
             cluster_id: Arc::clone(image.cluster_id()),
             needed_admission: admitted_id.is_none(),
+            awaits_bootstrap_server,
             has_data: replica.was_lost() || image.offset() >= 0,
             store: store.clone(),
             disk_space: DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone()),

@@ -209,3 +209,24 @@ fn a_leader_without_a_majority_steps_down() {
         now.current_leader.is_none() && now.current_term > epoch as u64
     });
 }
+
+#[test]
+fn an_unformatted_controller_waits_for_its_only_bootstrap_server() {
+    // Node 1 is the bootstrap server of all nodes.
+    let mut cluster = Cluster::stopped(|_| {});
+    cluster.run_with(&[2], &[]);
+    cluster.assert_nobody_leads();
+    cluster.run_with(&[2], &[]);
+    cluster.assert_nobody_leads();
+    cluster.run_with(&[1], &[]);
+    assert_eq!(cluster.create("a"), 1);
+    cluster.until_alike(&["a"]);
+}
+
+#[test]
+fn an_unformatted_controller_that_answers_at_its_bootstrap_server_founds_a_cluster() {
+    // As behind a forwarded port: only a ping shows that the address is its own.
+    let mut cluster = Cluster::stopped(|settings| settings.quorum.own.port ^= 1);
+    cluster.run_with(&[1], &[]);
+    assert_eq!(cluster.create("a"), 1);
+}

@@ -118,13 +118,12 @@ fn a_copy_resumes_only_the_id_that_it_has_stored() {
             let mut own = answers.remove(0);
             own.stored_id = Some(stored_id);
             let listed = BTreeSet::from_iter(listed.clone());
-            let has_silent_server = false;
             decide(
                 &own,
                 &Round {
                     answers,
                     listed,
-                    has_silent_server,
+                    ..Round::default()
                 },
             )
         };

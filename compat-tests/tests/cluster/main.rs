@@ -5,6 +5,7 @@
 mod acks_table;
 mod authorizer;
 mod auto_topics;
+mod change_outcomes;
 mod changing_voters;
 mod compaction;
 mod controller_quorum;

@@ -61,10 +61,33 @@ impl ErrorCode for ControllerError {
     }
 }
 
+/// Why a request to the controller has no response.
+#[derive(Debug, Clone, thiserror::Error)]
+#[non_exhaustive]
+pub enum CommitError {
+    /// Nothing of the request took effect, and nothing will.
+    #[error(transparent)]
+    Refused(#[from] ControllerError),
+    /// The request's records were proposed, but this node has not learnt whether they were committed.
+    #[error("the controller lost its majority or stopped, and the change may have taken effect")]
+    Unknown,
+}
+
+impl ErrorCode for CommitError {
+    fn error_code(&self) -> ResponseError {
+        match self {
+            Self::Refused(error) => error.error_code(),
+            Self::Unknown => ResponseError::RequestTimedOut,
+        }
+    }
+}
+
 /// Logs that the background work `what` has failed. Losing the leadership and stopping are normal, and go to the debug log.
-pub(crate) fn log_failure(what: &str, error: &ControllerError) {
+pub(crate) fn log_failure(what: &str, error: &CommitError) {
     match error {
-        ControllerError::NotController { .. } | ControllerError::Stopping => {
+        CommitError::Unknown
+        | CommitError::Refused(ControllerError::NotController { .. } | ControllerError::Stopping) =>
+        {
             tracing::debug!(
                 what, %error,
                 "a background operation was abandoned because this controller is not active or is shutting down"

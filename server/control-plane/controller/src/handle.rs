@@ -9,7 +9,7 @@ use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::error::ControllerError;
+use crate::error::{CommitError, ControllerError};
 use crate::initial_credentials::InitialCredentials;
 use crate::quorum::QuorumServer;
 use crate::quorum_view::{ControllerNode, QuorumStatus, QuorumView};
@@ -199,19 +199,23 @@ impl ControllerHandle {
     {
         let (committed, published) = (self.commit(decide), self.until_published());
         async move {
-            let response = committed.await?;
+            let response = committed.await.map_err(|error| match error {
+                CommitError::Refused(error) => error,
+                CommitError::Unknown => ControllerError::NotController { leader: None },
+            })?;
             published.await;
             Ok(response)
         }
     }
 
     /// Like [`submit`](Self::submit), but returns once the records are committed, without waiting for this node's
-    /// broker to apply them. It is for work such as fencing, which must go on while that broker is stuck.
+    /// broker to apply them. It is for work such as fencing, which must go on while that broker is stuck. Its error tells a
+    /// refusal from an unknown outcome.
     #[doc(hidden)]
     pub fn commit<R, F>(
         &self,
         decide: F,
-    ) -> impl Future<Output = Result<R, ControllerError>> + Send + use<R, F>
+    ) -> impl Future<Output = Result<R, CommitError>> + Send + use<R, F>
     where
         R: Send + 'static,
         F: FnOnce(&ClusterImage, i64) -> Decision<R> + Send + 'static,
@@ -220,7 +224,9 @@ impl ControllerHandle {
         let enqueued = self.enqueue(Box::new(Submitted { decide, sender }));
         async move {
             enqueued.await?;
-            receiver.await.unwrap_or(Err(ControllerError::Stopping))
+            receiver
+                .await
+                .unwrap_or(Err(ControllerError::Stopping.into()))
         }
     }
 
@@ -262,13 +268,13 @@ pub(super) trait ChangeRequest: Send {
 }
 
 /// Sends a request's response once its records are committed, or the error if they are not.
-pub(super) type Release = Box<dyn FnOnce(Result<(), ControllerError>) + Send>;
+pub(super) type Release = Box<dyn FnOnce(Result<(), CommitError>) + Send>;
 
 /// The closure of a request, and the channel for its response.
 struct Submitted<F, R> {
     decide: F,
     /// Sending fails only if the requester has stopped waiting, which is no error.
-    sender: oneshot::Sender<Result<R, ControllerError>>,
+    sender: oneshot::Sender<Result<R, CommitError>>,
 }
 
 impl<F, R> ChangeRequest for Submitted<F, R>
@@ -285,7 +291,7 @@ where
         let decided = catch_unwind(AssertUnwindSafe(|| decide(image, now_ms)));
         let Ok(Decision { records, response }) = decided else {
             // The panic hook has logged the message and the location.
-            let _ = sender.send(Err(ControllerError::Panicked));
+            let _ = sender.send(Err(ControllerError::Panicked.into()));
             return None;
         };
         let release: Release = Box::new(|written| drop(sender.send(written.map(|()| response))));
@@ -293,6 +299,6 @@ where
     }
 
     fn refuse(self: Box<Self>, error: ControllerError) {
-        let _ = self.sender.send(Err(error));
+        let _ = self.sender.send(Err(error.into()));
     }
 }

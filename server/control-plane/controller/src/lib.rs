@@ -42,6 +42,7 @@ mod election_log;
 mod error;
 mod features;
 mod handle;
+mod in_flight;
 mod initial_controllers;
 mod initial_credentials;
 mod initial_features;
@@ -70,6 +71,8 @@ pub use broker_sessions::BrokerSessions;
 pub use config_rules::{ServerConfigRules, replication_defaults, topic_defaults};
 #[doc(hidden)]
 pub use counters::QuorumCounters;
+#[doc(hidden)]
+pub use error::CommitError;
 pub use error::ControllerError;
 #[doc(hidden)]
 pub use features::KRAFT_VERSION_FEATURE;

@@ -5,6 +5,7 @@
 //! - At most one entry is in flight, and the next one is decided on the image that results from it. Requests that
 //!   arrive in the meantime wait, and then share an entry and its sync.
 //! - No request is decided in an epoch before the entry that begins the epoch is applied.
+//! - A request that was proposed is refused only if its entry can never be committed: see [`crate::in_flight`].
 //! - Disk space for an entry is reserved before it is proposed.
 //!
 //! # Example
@@ -27,11 +28,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use super::bootstrap::first_records;
-use super::handle::{ChangeRequest, Release};
+use super::handle::ChangeRequest;
+use super::in_flight::{Fate, InFlight, Place, Releases};
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
-use super::quorum::{Applied, MetadataEntry, Quorum, QuorumEvent, Role};
+use super::quorum::{MetadataEntry, Quorum, QuorumEvent, Role};
 use crate::deadline::sleep_until_due;
 use crate::error::ControllerError;
 use crate::quorum_state;
@@ -91,19 +93,8 @@ pub(super) struct WriterState {
     in_flight: Option<InFlight>,
     /// Requests that are not decided yet.
     waiting: VecDeque<Box<dyn ChangeRequest>>,
-    /// The number of the last proposal, which matches an outcome to its entry.
-    last_number: u64,
     is_stopping: bool,
     failed: Option<Arc<str>>,
-}
-
-/// The proposed entry whose outcome is not known yet.
-struct InFlight {
-    number: u64,
-    /// The epoch whose first records the entry holds, if it does.
-    begins: Option<i32>,
-    proposed_at: Instant,
-    releases: Vec<Release>,
 }
 
 /// Decided requests that will be proposed as one entry.
@@ -113,7 +104,7 @@ struct Group {
     /// The committed image plus the records of the group so far.
     image: ClusterImage,
     batches: BytesMut,
-    releases: Vec<Release>,
+    releases: Releases,
     /// Whether every record deletes a topic. Such a group frees disk space, so it may use the reserve.
     only_deletes: bool,
 }
@@ -127,7 +118,7 @@ impl Group {
             base_offset: image.offset() + 1,
             image: image.clone(),
             batches: BytesMut::new(),
-            releases: Vec::new(),
+            releases: Releases::default(),
             only_deletes: true,
         }
     }
@@ -194,6 +185,7 @@ impl Writer {
         let mut received = Vec::with_capacity(MAX_GROUP);
         loop {
             let is_waiting = self.state.in_flight.is_some();
+            let gives_up_at = (self.state.in_flight.as_ref()).and_then(|it| it.gives_up_at);
             let takes_requests = !is_waiting || !self.state.role.is_ready;
             tokio::select! {
                 biased;
@@ -218,6 +210,7 @@ impl Writer {
                     self.state.begin_due = None;
                     self.advance();
                 }
+                () = sleep_until_due(gives_up_at) => self.give_up(),
                 () = tokio::time::sleep_until(reserve_due), if !self.quorum.disk_space().holds_reserve() => {
                     self.quorum.disk_space().hold_reserve();
                     reserve_due = clock::now() + RESERVE_PAUSE;
@@ -227,10 +220,11 @@ impl Writer {
                         "timed out waiting for the other controllers to commit pending metadata changes; shutting \
                          down anyway"
                     );
-                    self.fail_in_flight(None);
+                    self.settle(Fate::Unknown);
                 }
             }
         }
+        self.settle(Fate::Unknown);
         let offset = self.image.offset();
         #[cfg(test)]
         self.quorum.shut_down().await;
@@ -242,21 +236,30 @@ impl Writer {
     /// Handles one event of the quorum, and then does the work that it has made possible.
     fn on_event(&mut self, event: QuorumEvent) {
         match event {
-            QuorumEvent::Image { image, delta } => {
+            QuorumEvent::Image {
+                image,
+                delta,
+                source,
+            } => {
+                let fate = self
+                    .place()
+                    .and_then(|it| it.fate(image.offset(), image.epoch(), source));
                 self.committed.publish(&image, &delta);
                 self.publishing.hand_over(Arc::clone(&image), delta);
                 self.image = image;
+                if let Some(fate) = fate {
+                    self.settle(fate);
+                }
             }
             QuorumEvent::Role(role) => self.on_role(role),
-            QuorumEvent::Proposed { number, result } => self.on_proposed(number, result),
+            QuorumEvent::Skipped(place) => self.on_skipped(place),
             QuorumEvent::Failed(reason) => self.on_failed(&reason),
             QuorumEvent::Stop => self.state.is_stopping = true,
         }
         self.advance();
     }
 
-    /// Handles a change of the epoch, the leader or this node's readiness to lead. The requests in flight fail if this
-    /// node is no longer ready or the epoch has changed.
+    /// Handles a change of the epoch, the leader or this node's readiness to lead.
     fn on_role(&mut self, role: Role) {
         let before = std::mem::replace(&mut self.state.role, role);
         if (before.epoch, before.leader) != (role.epoch, role.leader) {
@@ -273,14 +276,19 @@ impl Writer {
             let longest = &self.view.counters().longest_election_ms;
             longest.fetch_max(since.elapsed().as_millis() as u64, Relaxed);
         }
-        if !role.is_ready {
-            self.release_in_flight(role.leader);
-        }
         if before.epoch != role.epoch {
             self.state.begin_due = None;
-            // The next leader commits or drops the entry in flight before any entry of the new epoch, so stop waiting
-            // for it.
-            self.fail_in_flight(role.leader);
+        }
+        let Some(in_flight) = &mut self.state.in_flight else {
+            return;
+        };
+        if !role.is_ready {
+            in_flight.on_lease_lost(role.leader, clock::now());
+        } else if in_flight.place.epoch == role.epoch {
+            in_flight.gives_up_at = None;
+        } else {
+            // This node leads again and has applied all entries of earlier epochs. That one was not among them.
+            self.settle(Fate::Dropped);
         }
     }
 
@@ -293,38 +301,51 @@ impl Writer {
         }
     }
 
-    /// Answers the requests of the entry that was proposed as `number`, according to its `result`. The outcome of an
-    /// entry that is no longer waited for is ignored.
-    fn on_proposed(&mut self, number: u64, result: Result<Applied, ControllerError>) {
-        let Some(in_flight) = self
-            .state
-            .in_flight
-            .take_if(|in_flight| in_flight.number == number)
-        else {
+    /// The place of the entry in flight.
+    fn place(&self) -> Option<Place> {
+        self.state.in_flight.as_ref().map(|it| it.place)
+    }
+
+    /// Handles the news that the entry for `place` was stale. An entry that is no longer waited for is ignored.
+    fn on_skipped(&mut self, place: Place) {
+        if self.place() == Some(place) {
+            tracing::warn!(
+                offset = place.base_offset,
+                "skipped a committed Raft entry that is stale: it no longer continues the metadata log"
+            );
+            self.settle(Fate::Dropped);
+        }
+    }
+
+    /// Answers the requests of the entry in flight according to its `fate`, and forgets it, so that the next one can be
+    /// proposed.
+    fn settle(&mut self, fate: Fate) {
+        let Some(mut in_flight) = self.state.in_flight.take() else {
             return;
         };
-        let outcome = match result {
-            Ok(Applied::Appended) => {
-                let (counters, time) = (self.view.counters(), in_flight.proposed_at.elapsed());
-                counters.commits.add(1);
-                counters.commit_time_us.add(time.as_micros() as u64);
-                if let Some(epoch) = in_flight.begins {
-                    self.state.begun_epoch = Some(epoch);
-                }
-                Ok(())
+        if fate == Fate::Committed {
+            let (counters, time) = (self.view.counters(), in_flight.proposed_at.elapsed());
+            counters.commits.add(1);
+            counters.commit_time_us.add(time.as_micros() as u64);
+            if in_flight.begins_epoch {
+                self.state.begun_epoch = Some(in_flight.place.epoch);
             }
-            Ok(Applied::Stale) => {
-                tracing::warn!(
-                    number,
-                    "skipped a committed Raft entry that is stale: it no longer continues the metadata log"
-                );
-                Err(ControllerError::NotController { leader: None })
-            }
-            Err(error) => Err(error),
-        };
-        for release in in_flight.releases {
-            release(outcome.clone());
         }
+        in_flight.answer(fate, self.other_leader());
+    }
+
+    /// Tells the requests in flight that their outcome is unknown. The entry stays in flight, and still blocks the next
+    /// one.
+    fn give_up(&mut self) {
+        let leader = self.other_leader();
+        if let Some(in_flight) = &mut self.state.in_flight {
+            in_flight.answer(Fate::Unknown, leader);
+        }
+    }
+
+    /// The leader, unless it is unknown or this node.
+    fn other_leader(&self) -> Option<i32> {
+        (self.state.role.leader).filter(|id| *id != self.view.node_id())
     }
 
     /// Fails the controller until a restart: it leaves the quorum, fails the requests in flight and announces `reason`.
@@ -337,27 +358,10 @@ impl Writer {
         self.state.failed = Some(Arc::clone(&reason));
         self.state.role = Role::default();
         self.quorum.abandon();
-        self.fail_in_flight(None);
+        self.settle(Fate::Unknown);
         // First, so that whoever learns of the failure no longer sees this node as active.
         self.publish_active_controller();
         self.activation.send_replace(Activation::Failed(reason));
-    }
-
-    /// Answers the requests in flight with `NotController`, since this node cannot tell whether their entry will be
-    /// committed. The entry stays in flight, and still blocks the next one.
-    fn release_in_flight(&mut self, leader: Option<i32>) {
-        if let Some(in_flight) = &mut self.state.in_flight {
-            for release in in_flight.releases.drain(..) {
-                release(Err(ControllerError::NotController { leader }));
-            }
-        }
-    }
-
-    /// Answers the requests in flight with `NotController`, and forgets their entry, so that the next one can be
-    /// proposed.
-    fn fail_in_flight(&mut self, leader: Option<i32>) {
-        self.release_in_flight(leader);
-        self.state.in_flight = None;
     }
 
     /// Whether this node may decide requests: it leads, has applied the first entry of its epoch, and holds the lease.
@@ -383,7 +387,7 @@ impl Writer {
         if let Some(reason) = self.state.failed.clone() {
             self.refuse_waiting(&ControllerError::Failed(reason));
         } else if !role.is_ready || !self.quorum.has_quorum() {
-            let leader = role.leader.filter(|id| *id != self.view.node_id());
+            let leader = self.other_leader();
             self.refuse_waiting(&ControllerError::NotController { leader });
         }
         while self.is_active() && self.state.in_flight.is_none() && !self.state.waiting.is_empty() {
@@ -439,7 +443,7 @@ impl Writer {
         // This may use the reserve: a controller that cannot begin its epoch cannot delete topics to free space either.
         let added = added.and_then(|()| self.quorum.reserve(group.batches.len() as u64, true));
         match added {
-            Ok(()) => self.propose(group, Some(epoch)),
+            Ok(()) => self.propose(group, true),
             // A sole voter fails instead, so that its start reports the full disk at once.
             Err(error) if error.is_storage_full() && self.view.voters().len() > 1 => {
                 tracing::error!(
@@ -497,11 +501,12 @@ impl Writer {
                 continue;
             };
             match group.add(&records, now_ms) {
-                Ok(()) => group.releases.push(release),
+                Ok(()) if records.is_empty() => group.releases.reading.push(release),
+                Ok(()) => group.releases.changing.push(release),
                 Err(error) => {
                     tracing::error!(%error, "request for a metadata change failed");
                     self.view.counters().failed_changes.add(1);
-                    release(Err(error.into()));
+                    release(Err(ControllerError::from(error).into()));
                 }
             }
         }
@@ -510,28 +515,23 @@ impl Writer {
             bytes => self.quorum.reserve(bytes as u64, group.only_deletes),
         };
         match reserved {
-            Ok(()) if group.batches.is_empty() => {
-                for release in group.releases {
-                    release(Ok(()));
-                }
-            }
-            Ok(()) => self.propose(group, None),
+            Ok(()) if group.batches.is_empty() => group.releases.answer(&Ok(())),
+            Ok(()) => self.propose(group, false),
             Err(error) => {
                 tracing::error!(%error, requests = group.releases.len(), "metadata changes were not written");
                 self.view
                     .counters()
                     .failed_changes
                     .add(group.releases.len() as u64);
-                for release in group.releases {
-                    release(Err(error.clone().into()));
-                }
+                group
+                    .releases
+                    .answer(&Err(ControllerError::from(error).into()));
             }
         }
     }
 
-    /// Proposes the batches of `group` as the entry in flight. `begins` is the epoch whose first records they are, if
-    /// so.
-    fn propose(&mut self, mut group: Group, begins: Option<i32>) {
+    /// Proposes the batches of `group` as the entry in flight. `begins_epoch` says that they are the first of their epoch.
+    fn propose(&mut self, mut group: Group, begins_epoch: bool) {
         debug_assert!(
             self.state.in_flight.is_none(),
             "at most one entry is in flight"
@@ -542,14 +542,17 @@ impl Writer {
             "an entry continues the committed image"
         );
         debug_assert!(!group.batches.is_empty(), "an entry has at least one batch");
-        self.state.last_number += 1;
-        let number = self.state.last_number;
+        let place = Place {
+            epoch: group.epoch,
+            base_offset: group.base_offset,
+        };
         let (entry, proposed_at) = (group.entry(), clock::now());
         self.view.counters().appended_records.add(entry.records());
-        self.quorum.propose(number, entry);
+        self.quorum.propose(place, entry);
         self.state.in_flight = Some(InFlight {
-            number,
-            begins,
+            place,
+            begins_epoch,
+            gives_up_at: None,
             proposed_at,
             releases: group.releases,
         });

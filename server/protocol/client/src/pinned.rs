@@ -32,14 +32,25 @@ impl PinnedConnection {
     /// # Errors
     /// When the connection ends, or the node does not serve the API or does not answer.
     pub async fn call<R: Request>(&self, request: &R) -> Result<R::Response, ClientError> {
+        self.call_if_open(request).await?.ok_or_else(|| {
+            let endpoint = self.0.connection.endpoint();
+            endpoint.closed_error("the connection was lost before the request was sent")
+        })
+    }
+
+    /// As [`call`](Self::call), but returns `None` if the connection ended before any of the request was sent.
+    ///
+    /// # Errors
+    /// Those of [`call`](Self::call).
+    pub async fn call_if_open<R: Request>(
+        &self,
+        request: &R,
+    ) -> Result<Option<R::Response>, ClientError> {
         let connection = &self.0.connection;
-        let endpoint = connection.endpoint();
-        let version = endpoint.version::<R>(&self.0.versions, encodable::<R>())?;
+        let version = (connection.endpoint()).version::<R>(&self.0.versions, encodable::<R>())?;
         match (self.0.send(connection.encode(request, version, true)?)).await {
-            Sent::Yes(frame) => connection.decode::<R>(frame?, version),
-            Sent::No(_) => {
-                Err(endpoint.closed_error("the connection was lost before the request was sent"))
-            }
+            Sent::Yes(frame) => connection.decode::<R>(frame?, version).map(Some),
+            Sent::No(_) => Ok(None),
         }
     }
 }

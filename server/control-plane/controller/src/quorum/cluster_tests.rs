@@ -4,6 +4,7 @@
 mod histories;
 mod identities;
 mod links;
+mod outcomes;
 mod support;
 mod voters;
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use tokio::sync::mpsc;
 
-use super::types::Applied;
-use crate::error::ControllerError;
+use crate::in_flight::Place;
 
 /// This node's current part in the quorum.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -19,20 +18,26 @@ pub(crate) struct Role {
     pub(crate) is_ready: bool,
 }
 
+/// What has changed the metadata.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// The one entry that follows the previous image.
+    Entry,
+    Snapshot,
+}
+
 /// What the controller's thread reacts to, besides requests.
 pub(crate) enum QuorumEvent {
     /// An entry or a snapshot was applied, and has changed the metadata.
     Image {
         image: Arc<ClusterImage>,
         delta: ClusterDelta,
+        source: Source,
     },
     /// The role of this node has changed.
     Role(Role),
-    /// The outcome of the entry that was proposed under `number`.
-    Proposed {
-        number: u64,
-        result: Result<Applied, ControllerError>,
-    },
+    /// The entry that this node proposed for this place was committed, but was stale and changed nothing.
+    Skipped(Place),
     /// This node cannot take part in the quorum until a restart, for this reason.
     Failed(String),
     /// The controller's owner asks it to stop.

@@ -70,11 +70,11 @@ mod cluster_tests;
 #[cfg(test)]
 mod tests;
 
-pub(super) use event::{Events, QuorumEvent, Role};
+pub(super) use event::{Events, QuorumEvent, Role, Source};
 pub use highwater_config::settings::QuorumSettings;
 pub use message::QUORUM_API_KEY;
 pub use rebuild::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub use rpc::QuorumServer;
 pub(super) use running::Quorum;
+pub(super) use types::MetadataEntry;
 pub use types::QuorumVote;
-pub(super) use types::{Applied, MetadataEntry};

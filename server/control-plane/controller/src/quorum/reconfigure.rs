@@ -253,6 +253,8 @@ impl Reconfigurer {
         } else {
             match situation.map(|situation| situation.judge(change)) {
                 None if metrics.state == ServerState::Leader => None,
+                // The entry has left this node's log, but a later leader may still have it.
+                None if pending.proposed.is_some() => Some(Err(unknown_outcome())),
                 None => Some(Err(VoterChangeError::NotLeader)),
                 Some(Verdict::Refuse(_)) if self.is_resent(change, sets) => Some(Ok(())),
                 Some(Verdict::Refuse(error)) => Some(Err(error)),
@@ -276,7 +278,7 @@ impl Reconfigurer {
     }
 
     /// Whether `change` repeats the one that this leader inherited and has completed, so that it counts as a success
-    /// and not as a duplicate. A broker forwards an unanswered request to each new leader. True at most once.
+    /// and not as a duplicate. A client that got no answer asks the next leader. True at most once.
     fn is_resent(&mut self, change: &VoterChange, sets: &[Ids]) -> bool {
         let (id, is_added) = match change {
             VoterChange::Add { voter, .. } => (voter.id, true),
@@ -335,6 +337,12 @@ impl Reconfigurer {
         metrics.wait_for(|now| is_past_first(now.purged)).await?;
         Ok(())
     }
+}
+
+/// The answer to a request that this node has worked on, and cannot finish.
+pub(super) fn unknown_outcome() -> VoterChangeError {
+    let text = "This node is no longer the active controller. The change may have taken effect.";
+    VoterChangeError::TimedOut(text.to_owned())
 }
 
 /// Whether `log_id` is an entry after entry 0, the initial membership.

@@ -26,7 +26,7 @@ use super::message::{
     take_optional,
 };
 use super::node::Node;
-use super::reconfigure::Request;
+use super::reconfigure::{Request, unknown_outcome};
 use super::refusal::{Divergence, Refusal};
 use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote, records_of};
 use crate::raft_id::node_id;
@@ -114,7 +114,7 @@ impl QuorumServer {
         };
         let sent = self.changes.send(request).await;
         sent.map_err(|_| VoterChangeError::NotLeader)?;
-        outcome.await.unwrap_or(Err(VoterChangeError::NotLeader))
+        outcome.await.unwrap_or_else(|_| Err(unknown_outcome()))
     }
 
     /// The vote that this node had on disk at its start.

@@ -12,9 +12,8 @@ use super::disk_space::DiskSpace;
 use super::event::QuorumEvent;
 use super::rpc::QuorumServer;
 use super::state_machine::StateMachine;
-use super::types::MetadataEntry;
-use crate::error::ControllerError;
-use crate::raft_id::node_id;
+use super::types::{Applied, MetadataEntry};
+use crate::in_flight::Place;
 
 /// The quorum's thread on this node, and the calls that the controller's thread makes into it.
 pub(crate) struct Quorum {
@@ -30,24 +29,25 @@ pub(crate) struct Quorum {
 }
 
 impl Quorum {
-    /// Proposes `entry` without waiting. The outcome arrives as a [`QuorumEvent::Proposed`] with the same `number`.
-    pub(crate) fn propose(&self, number: u64, entry: MetadataEntry) {
+    /// Proposes `entry` for its `place` without waiting. The images that follow show its fate, or a
+    /// [`QuorumEvent::Skipped`] does.
+    pub(crate) fn propose(&self, place: Place, entry: MetadataEntry) {
         // Only a leader proposes, and a leader runs Raft.
         let Some(raft) = self.server.raft() else {
             return;
         };
         let node = Arc::clone(&self.server.node);
         self.runtime.spawn(task::boxed(async move {
-            let result = match raft.client_write(entry).await {
-                Ok(written) => Ok(written.data),
-                Err(error) => Err(match error.forward_to_leader() {
-                    Some(forward) => ControllerError::NotController {
-                        leader: forward.leader_id.map(node_id),
-                    },
-                    None => ControllerError::Failed(error.to_string().into()),
-                }),
-            };
-            node.report(QuorumEvent::Proposed { number, result });
+            match raft.client_write(entry).await {
+                Ok(written) if written.data == Applied::Stale => {
+                    node.report(QuorumEvent::Skipped(place))
+                }
+                Ok(_) => {}
+                // Another node may have the entry, and commit it as the leader. A failure of Raft has its own event.
+                Err(error) => {
+                    tracing::debug!(%error, "a proposed entry was not committed by this node")
+                }
+            }
         }));
     }
 

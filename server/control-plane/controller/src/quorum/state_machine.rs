@@ -26,7 +26,7 @@ use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use parking_lot::Mutex;
 
-use super::event::{Events, QuorumEvent};
+use super::event::{Events, QuorumEvent, Source};
 use super::log_record::AppliedState;
 use super::log_store::LogStore;
 use super::member::{Member, StoredMembership};
@@ -166,7 +166,7 @@ impl State {
         };
         let append = || self.replica.append(&missing, epoch, now_ms());
         let delta = self.reserve.lock().write_when_full(append)?;
-        self.publish(delta);
+        self.publish(delta, Source::Entry);
         Ok(Applied::Appended)
     }
 
@@ -230,7 +230,7 @@ impl State {
         if file.end_offset > self.replica.image().offset() + 1 {
             let install = || self.replica.install_snapshot(&id, content);
             let delta = self.reserve.lock().write_when_full(install)?;
-            self.publish(delta);
+            self.publish(delta, Source::Snapshot);
         } else if file.end_offset > 0 {
             // The metadata log has these records already; a crash lost only the record of that. Store the snapshot all
             // the same, as this node may have to send it to others.
@@ -242,10 +242,14 @@ impl State {
     }
 
     /// Sends the current image and `delta` to the controller's thread.
-    fn publish(&self, delta: ClusterDelta) {
+    fn publish(&self, delta: ClusterDelta, source: Source) {
         let image = Arc::clone(self.replica.image());
         // Nobody listens once the controller has stopped.
-        let _ = self.events.send(QuorumEvent::Image { image, delta });
+        let _ = self.events.send(QuorumEvent::Image {
+            image,
+            delta,
+            source,
+        });
     }
 
     /// The error that reports the metadata log's directory as corrupt, for `reason`.

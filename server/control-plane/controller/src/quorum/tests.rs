@@ -23,11 +23,11 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use uuid::Uuid;
 
+use super::MetadataEntry;
 use super::history_check::conflict;
 use super::log_store::{Durability, LogStore};
 use super::state_machine::StateMachine;
-use super::types::{Entry, LogId, QuorumTypes, StorageError, Vote};
-use super::{Applied, MetadataEntry};
+use super::types::{Applied, Entry, LogId, QuorumTypes, StorageError, Vote};
 use crate::reserve::Reserve;
 
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::{Buf, Bytes};
 use highwater_controller::ControllerHandle;
 use highwater_network::{RequestContext, RequestHandler};
+use highwater_peer::controller_channel::is_of_earlier_epoch;
 use highwater_wire::{Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
@@ -47,7 +48,9 @@ async fn serve<H: RequestHandler>(
     ctx: &RequestContext,
     request: &EnvelopeRequest,
 ) -> Result<Bytes, ResponseError> {
-    active_epoch(dispatcher.controller)?;
+    if is_of_earlier_epoch(request, active_epoch(dispatcher.controller)?) {
+        return Err(ResponseError::NotController);
+    }
     let session = forwarded_principal::decode(request.request_principal.clone())?;
     let client = client_address(&request.client_host_address)?;
     let mut header = request.request_data.clone();

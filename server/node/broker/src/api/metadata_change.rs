@@ -126,7 +126,8 @@ pub(super) async fn until_hosted(
 pub(super) enum ChangeError {
     /// The rule rejected it. Nothing was written.
     Rejected(ClusterError),
-    /// The controller is not active, has failed or did not answer in time. The change may still take effect.
+    /// The controller is not active, has failed or did not answer in time. Only after REQUEST_TIMED_OUT may the
+    /// change still take effect.
     Failed(ResponseError),
 }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
 use highwater_config::{Budget, DynamicConfig};
-use highwater_controller::{ControllerError, Decision};
+use highwater_controller::{CommitError, ControllerError, Decision};
 use highwater_host::memory::Growth;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, Handler, Pages};
@@ -132,7 +132,7 @@ impl Pages for BrokerPages {
                 .commit(|_, _| Decision::unchanged(()))
                 .await
             {
-                Ok(()) | Err(ControllerError::NotController { .. }) => Ok(()),
+                Ok(()) | Err(CommitError::Refused(ControllerError::NotController { .. })) => Ok(()),
                 Err(error) => Err(error.to_string()),
             }
         })

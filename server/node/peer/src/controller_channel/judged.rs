@@ -4,7 +4,7 @@
 //! learns holds for one process only, and a request may wait through a restart or a failover. So the question is asked
 //! on each connection, and the request goes over that same connection or not at all.
 
-use highwater_client::{Client, ClientError, ConnectionMark};
+use highwater_client::{Client, ClientError, ConnectionMark, PinnedConnection};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::DescribeAclsRequest;
 use kafka_protocol::protocol::{Request, StrBytes};
@@ -26,6 +26,17 @@ impl Judge {
         request: &R,
     ) -> Result<Option<R::Response>, ClientError> {
         let connection = client.pinned().await?;
+        if !self.has_authorizer(&connection).await? {
+            return Ok(None);
+        }
+        connection.call(request).await.map(Some)
+    }
+
+    /// Whether the controller at the other end of `connection` has an authorizer.
+    pub(super) async fn has_authorizer(
+        &self,
+        connection: &PinnedConnection,
+    ) -> Result<bool, ClientError> {
         if self.0.lock().as_ref() != Some(&connection.mark()) {
             // Apache Kafka's controllers and those of every release answer this, whether they are active or not.
             let no_acls = DescribeAclsRequest::default()
@@ -36,10 +47,10 @@ impl Judge {
                 .with_permission_type(ANY);
             let answer = connection.call(&no_acls).await?;
             if answer.error_code == ResponseError::SecurityDisabled.code() {
-                return Ok(None);
+                return Ok(false);
             }
             *self.0.lock() = Some(connection.mark());
         }
-        connection.call(request).await.map(Some)
+        Ok(true)
     }
 }

@@ -1,5 +1,6 @@
 //! The way to the active controller, wherever it is: within this process or over its controller listener.
 
+mod change;
 mod judged;
 mod local;
 mod request;
@@ -19,11 +20,15 @@ use tokio::time::timeout_at;
 
 use self::judged::Judge;
 
+#[doc(hidden)]
+pub use change::is_of_earlier_epoch;
 pub use local::{LocalController, LocalError};
 pub use request::ControllerRequest;
 
 /// The backoff before a request is sent again, unless word of another controller comes first.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+const SUPERSEDED: &str = "another controller became active";
 
 /// Why a request to the controller has no answer.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -124,7 +129,8 @@ impl<R> Attempt<R> {
 impl ControllerChannel {
     /// Sends a request to the active controller and waits for its answer, for as long as the channel's timeout.
     ///
-    /// A request whose connection breaks is sent again, as in Kafka: the controller may get it twice.
+    /// A request whose connection breaks is sent again, as in Kafka: the controller may get it twice. So this is for
+    /// reads, and for a node's own requests, which are made to be repeated.
     ///
     /// # Errors
     /// When no controller answered in time, or the request cannot be served at all. Refusals are in the response.
@@ -145,7 +151,7 @@ impl ControllerChannel {
         timeout: Duration,
     ) -> Result<R::Response, ChannelError> {
         let attempt = |node| async move { self.attempt(&node, request).await };
-        self.repeat(R::NAME, timeout, attempt).await
+        self.repeat_freely(R::NAME, timeout, attempt).await
     }
 
     /// As [`call`](Self::call), for a node with an authorizer whose request only a controller with one may get. `None`
@@ -168,7 +174,27 @@ impl ControllerChannel {
                 None => Ok(Attempt::Answered(None)),
             }
         };
-        self.repeat(R::NAME, self.timeout, attempt).await
+        self.repeat_freely(R::NAME, self.timeout, attempt).await
+    }
+
+    /// As [`repeat`](Self::repeat), but an attempt is abandoned as soon as another controller is active.
+    async fn repeat_freely<T, F: Future<Output = Result<Attempt<T>, ChannelError>>>(
+        &self,
+        api: &'static str,
+        timeout: Duration,
+        attempt: impl Fn(ControllerNode) -> F,
+    ) -> Result<T, ChannelError> {
+        let attempt = |node: ControllerNode| {
+            let answered = attempt(node.clone());
+            async move {
+                tokio::select! {
+                    biased;
+                    answered = answered => answered,
+                    () = superseded(&node, self.channels.active.clone()) => Ok(Attempt::TryAgain(SUPERSEDED.into())),
+                }
+            }
+        };
+        self.repeat(api, timeout, attempt).await
     }
 
     /// Makes attempts at whichever controller is active, until one is answered or `timeout` is over.
@@ -189,16 +215,7 @@ impl ControllerChannel {
         loop {
             let node = active.borrow_and_update().clone();
             if let Some(node) = node {
-                let attempt = async {
-                    tokio::select! {
-                        biased;
-                        attempt = attempt(node.clone()) => attempt,
-                        () = superseded(&node, active.clone()) => {
-                            Ok(Attempt::TryAgain("another controller became active".into()))
-                        }
-                    }
-                };
-                match timeout_at(deadline, attempt).await {
+                match timeout_at(deadline, attempt(node.clone())).await {
                     Ok(Ok(Attempt::Answered(response))) => return Ok(response),
                     Ok(Ok(Attempt::TryAgain(reason))) => last = reason,
                     Ok(Err(error)) => return Err(error),
@@ -257,11 +274,8 @@ impl ControllerChannel {
         }
         let client = Client::new(&node.host, node.port, Arc::clone(&self.client_config));
         let client = Arc::new(client);
-
-        // Requests that wait for the former one are for a controller that is not active any more.
-        if let Some(former) = called.replace(Arc::clone(&client)) {
-            former.disconnect("another controller is active");
-        }
+        // The former connection closes with its last request, which may be a change that still gets its answer.
+        *called = Some(Arc::clone(&client));
         client
     }
 }

@@ -61,6 +61,8 @@ impl ControllerRequest for CreateTopicsRequest {
 
     fn is_not_controller(response: &Self::Response) -> bool {
         let mut topics = response.topics.iter();
-        topics.any(|topic| is_not_controller(topic.error_code))
+        // A node only wants its topics to exist, so it also asks again when the outcome is unknown.
+        let is_unknown = |code| code == ResponseError::RequestTimedOut.code();
+        topics.any(|topic| is_not_controller(topic.error_code) || is_unknown(topic.error_code))
     }
 }

@@ -14,7 +14,7 @@ use highwater_network::RequestContext;
 use highwater_peer::controller_channel::{ChannelError, ControllerChannel};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse, ResponseHeader};
+use kafka_protocol::messages::{ApiKey, EnvelopeRequest, EnvelopeResponse, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Request};
 
 use super::replayed::is_awaited;
@@ -53,9 +53,21 @@ pub(crate) trait Screened: Refusable {
 /// Answers a request that could not be forwarded.
 type Refuse = dyn FnOnce(&RequestContext, ResponseError) -> ResponseBody + Send;
 
+/// What a forwarded request does, which decides when it may be sent again.
+#[derive(Clone, Copy)]
+enum Effect<'a> {
+    /// It only reads.
+    None,
+    /// It writes records, which this node's metadata would show.
+    Records(&'a ControllerHandle),
+    /// It changes the quorum, which leaves no record.
+    Voters,
+}
+
 /// How a request gets to the controller and back.
 struct Route<'a> {
     channel: &'a ControllerChannel,
+    effect: Effect<'a>,
     /// ACLs restrict the client, so the controller must have an authorizer.
     needs_judge: bool,
     /// The node whose metadata must have the change before the client is answered.
@@ -66,6 +78,11 @@ impl<'a> Route<'a> {
     fn of(broker: &'a Broker, ctx: &RequestContext) -> Self {
         Route {
             channel: &broker.forwarding,
+            effect: match ApiKey::try_from(ctx.api_key) {
+                Ok(ApiKey::DescribeQuorum | ApiKey::ListPartitionReassignments) => Effect::None,
+                Ok(ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter) => Effect::Voters,
+                _ => Effect::Records(&broker.controller),
+            },
             needs_judge: !broker.authorizer.is_unrestricted(ctx),
             replaying: is_awaited(ctx.api_key).then_some(&broker.controller),
         }
@@ -173,10 +190,13 @@ async fn exchange(
     frame: Bytes,
 ) -> Result<Bytes, ResponseError> {
     let envelope = envelope(ctx, frame)?;
-    let answered = if route.needs_judge {
-        route.channel.call_if_judged(&envelope).await
-    } else {
-        route.channel.call(&envelope).await.map(Some)
+    let (channel, needs_judge) = (route.channel, route.needs_judge);
+    let change = |metadata| Box::pin(channel.forward_change(&envelope, needs_judge, metadata));
+    let answered = match route.effect {
+        Effect::None if needs_judge => channel.call_if_judged(&envelope).await,
+        Effect::None => channel.call(&envelope).await.map(Some),
+        Effect::Records(metadata) => change(Some(metadata)).await,
+        Effect::Voters => change(None).await,
     };
     let Some(response) = answered.map_err(|error| channel_error(ctx, error))? else {
         tracing::error!(

@@ -48,6 +48,7 @@ async fn forwarded(
     };
     let route = Route {
         channel: &channel,
+        effect: Effect::Voters,
         needs_judge: false,
         replaying: None,
     };
@@ -134,6 +135,38 @@ async fn a_request_that_no_controller_takes_times_out() {
     })
     .await;
     assert_eq!(refused, Err(ResponseError::RequestTimedOut));
+}
+
+#[tokio::test]
+async fn a_change_is_not_sent_again_after_its_connection_broke() {
+    test_clock::step_by(Duration::from_millis(5));
+    let is_first = std::sync::atomic::AtomicBool::new(true);
+    let answered = forwarded(move |received, _| {
+        if is_first.swap(false, std::sync::atomic::Ordering::Relaxed) {
+            return None;
+        }
+        let response = EnvelopeResponse::default().with_response_data(Some(inside(CORRELATION_ID)));
+        received.answer(&response)
+    })
+    .await;
+    assert_eq!(answered, Err(ResponseError::RequestTimedOut));
+}
+
+#[tokio::test]
+async fn an_envelope_is_good_for_the_epoch_that_it_was_sent_in() {
+    use highwater_peer::controller_channel::is_of_earlier_epoch;
+    test_clock::step_by(Duration::from_millis(5));
+    let answered = forwarded(|received, envelope| {
+        assert_eq!(
+            [1, 2].map(|epoch| is_of_earlier_epoch(&envelope, epoch)),
+            [false, true]
+        );
+        let response = EnvelopeResponse::default().with_response_data(Some(inside(CORRELATION_ID)));
+        received.answer(&response)
+    });
+    assert!(answered.await.is_ok());
+    // As Apache Kafka's brokers and those of earlier releases send it.
+    assert!(!is_of_earlier_epoch(&EnvelopeRequest::default(), 2));
 }
 
 /// Every version of a request is refused with a response that has an encoding in it, with the error in it.

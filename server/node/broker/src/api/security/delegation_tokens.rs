@@ -65,7 +65,7 @@ async fn submit<R: Send + 'static>(
     rule: impl FnOnce(&ClusterImage, i64) -> Result<(MetadataRecord, R), TokenError> + Send + 'static,
 ) -> Result<R, ResponseError> {
     let budget = part.metadata_budget.clone();
-    let submitted = part.controller.submit(move |image, now_ms| {
+    let submitted = part.controller.commit(move |image, now_ms| {
         let decided = rule(image, now_ms).map_err(|error| error.error_code());
         let decided = decided.and_then(|(record, response)| {
             let (records, response) = (vec![record], Ok(response));
@@ -76,7 +76,9 @@ async fn submit<R: Send + 'static>(
         });
         decided.unwrap_or_else(|error| Decision::unchanged(Err(error)))
     });
-    submitted.await.map_err(|error| error.error_code())?
+    let response = submitted.await.map_err(|error| error.error_code())?;
+    part.controller.until_published().await;
+    response
 }
 
 pub(super) async fn create(

@@ -1,0 +1,120 @@
+//! A change of the metadata that is refused has not taken effect, whatever happens to the controllers meanwhile.
+
+use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
+use compat_tests::process::{eventually, until};
+use compat_tests::raw::{Connection, code, create_topic_request, topic_name};
+use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use kafka_protocol::messages::{
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, FindCoordinatorRequest,
+};
+use kafka_protocol::protocol::Request;
+
+const CONTROLLERS: [i32; 3] = [3001, 3002, 3003];
+
+fn options() -> ClusterOptions {
+    let shape = Shape::Separate {
+        controllers: 3,
+        brokers: 1,
+    };
+    ClusterOptions::new()
+        .shape(shape)
+        .set("min.insync.replicas", 1)
+        .set("offsets.topic.replication.factor", 1)
+        .unset("controller.quorum.election.timeout.ms")
+}
+
+/// Creates `topic`, so that the broker is connected to the active controller and has all its records. Returns that node.
+fn settled_controller(cluster: &Cluster, topic: &str) -> i32 {
+    cluster.wait_for_registered_controllers();
+    cluster.create_topic(topic, &[&[1]], &[]);
+    eventually(Cluster::PATIENCE, "an active controller", || {
+        Some(cluster.quorum(1).ok()?.leader).filter(|id| *id > 0)
+    })
+}
+
+fn partitions(cluster: &Cluster, topic: &str) -> usize {
+    let metadata = cluster.metadata(1, &[topic]).unwrap();
+    metadata.topics[0].partitions.len()
+}
+
+/// Sends `request` once, while the other controllers stand still until the active one has lost its lease.
+fn across_a_lapse<R: Request>(
+    cluster: &mut Cluster,
+    active: i32,
+    version: i16,
+    request: &R,
+) -> R::Response {
+    let others = CONTROLLERS.into_iter().filter(|id| *id != active);
+    let mut connection = cluster.connect(1).unwrap();
+    for id in others.clone() {
+        cluster.pause(id).unwrap();
+    }
+    connection.send(version, request).unwrap();
+    let address = cluster.controller_address(active).unwrap();
+    let mut direct = Connection::open(address).unwrap();
+    // This request changes nothing, so it is not held.
+    let probe = create_topic_request("probe", 1, 1).with_validate_only(true);
+    until("the lease has lapsed", || {
+        direct.call(7, &probe).unwrap().topics[0].error_code == code::NOT_CONTROLLER
+    });
+    for id in others {
+        cluster.resume(id).unwrap();
+    }
+    connection.receive::<R>(version).unwrap()
+}
+
+#[test]
+fn a_change_that_outlasts_the_lease_is_answered_with_success() {
+    for_highwater_cluster(&options(), |cluster| {
+        let active = settled_controller(cluster, "old");
+        let created = across_a_lapse(cluster, active, 7, &create_topic_request("new", 1, 1));
+        assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
+
+        let active = settled_controller(cluster, "other");
+        let deletion = DeleteTopicsRequest::default()
+            .with_topic_names(vec![topic_name("old")])
+            .with_timeout_ms(30_000);
+        let deleted = across_a_lapse(cluster, active, 5, &deletion);
+        assert_eq!(deleted.responses[0].error_code, code::NONE, "{deleted:?}");
+    });
+}
+
+#[test]
+fn a_change_that_a_frozen_controller_never_read_goes_to_its_successor() {
+    for_highwater_cluster(&options(), |cluster| {
+        let active = settled_controller(cluster, "before");
+        cluster.pause(active).unwrap();
+        let mut connection = cluster.connect(1).unwrap();
+        connection
+            .send(7, &create_topic_request("new", 1, 1))
+            .unwrap();
+        let created = connection.receive::<CreateTopicsRequest>(7).unwrap();
+        assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
+        cluster.resume(active).unwrap();
+    });
+}
+
+#[test]
+fn the_offsets_topic_keeps_the_partitions_that_it_has() {
+    const OFFSETS: &str = "__consumer_offsets";
+    let options = ClusterOptions::new().set("offsets.topic.num.partitions", 2);
+    for_highwater_cluster(&options, |cluster| {
+        // As after it was grown: it has more partitions than the setting says. Only the last is on broker 2.
+        let compacted = [("cleanup.policy", "compact"), ("min.insync.replicas", "1")];
+        cluster.create_topic(OFFSETS, &[&[1], &[1], &[2]], &compacted);
+        let mut connection = cluster.connect(1).unwrap();
+        let more = CreatePartitionsTopic::default()
+            .with_name(topic_name(OFFSETS))
+            .with_count(4)
+            .with_assignments(None);
+        let request = CreatePartitionsRequest::default()
+            .with_topics(vec![more])
+            .with_timeout_ms(30_000);
+        let result = connection.call(3, &request).unwrap().results.remove(0);
+        assert_eq!(result.error_code, code::INVALID_REQUEST, "{result:?}");
+        assert_eq!(partitions(cluster, OFFSETS), 3);
+        // Java's hash of "b" is 98, which leaves 2 of three partitions, and 0 of two.
+        let find = FindCoordinatorRequest::default().with_key("b".into());
+        assert_eq!(connection.call(3, &find).unwrap().node_id.0, 2);
+    });
+}

@@ -1,0 +1,143 @@
+//! Forwarding a client's change, which a controller must not carry out twice: the second CreateTopics would be refused
+//! although the client's request has succeeded.
+//!
+//! A change is sent again only if it certainly had no effect: it never left this node, the controller said that it is
+//! not active, or the metadata log went on in a later epoch without a record of the controller that got the change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_controller::{ControllerHandle, ControllerNode};
+use highwater_host::clock;
+use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    Attempt, ChannelError, ControllerChannel, ControllerRequest, SUPERSEDED, outcome, superseded,
+};
+
+/// A tagged field of Highwater's own in an Envelope: the epoch of the controller that it is meant for.
+const EPOCH_TAG: i32 = 0x4857;
+/// How long a change's fate is waited for after its connection broke or another controller took over.
+const FATE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Whether `envelope` was sent before the controller's present `epoch`. Its sender may have repeated it meanwhile.
+#[doc(hidden)]
+pub fn is_of_earlier_epoch(envelope: &EnvelopeRequest, epoch: i32) -> bool {
+    let field = envelope.unknown_tagged_fields.get(&EPOCH_TAG);
+    let meant = field.and_then(|bytes| bytes.first_chunk().copied());
+    meant.is_some_and(|meant| i32::from_be_bytes(meant) < epoch)
+}
+
+/// The metadata of this node, and where it ended before a change was sent.
+#[derive(Clone, Copy)]
+struct Witness<'a> {
+    metadata: &'a ControllerHandle,
+    end_offset: i64,
+}
+
+impl Witness<'_> {
+    /// Waits for the next committed record, and returns whether it shows that `epoch` has ended without a further one.
+    async fn saw_nothing_of(self, epoch: i32) -> bool {
+        let committed = self.metadata.committed();
+        committed
+            .wait_for(|image| image.offset() >= self.end_offset)
+            .await;
+        let log = self.metadata.metadata_log().log();
+        let next = log.epoch_for_offset(self.end_offset);
+        next.is_some_and(|next| next.0 > epoch) && log.log_start_offset() <= self.end_offset
+    }
+}
+
+impl ControllerChannel {
+    /// Forwards the change in `envelope`, so that it takes effect at most once. With `needs_judge` it goes only to a
+    /// controller with an authorizer, and the result is `None` if the active one has none.
+    ///
+    /// `metadata` is this node's, for a change that would show as records in the metadata log.
+    ///
+    /// # Errors
+    /// Those of [`call`](Self::call). After [`ChannelError::TimedOut`] the change may have taken effect.
+    #[doc(hidden)]
+    pub async fn forward_change(
+        &self,
+        envelope: &EnvelopeRequest,
+        needs_judge: bool,
+        metadata: Option<&ControllerHandle>,
+    ) -> Result<Option<EnvelopeResponse>, ChannelError> {
+        let attempt = |node| self.attempt_change(node, envelope, needs_judge, metadata);
+        self.repeat(EnvelopeRequest::NAME, self.timeout, attempt)
+            .await
+    }
+
+    async fn attempt_change(
+        &self,
+        node: ControllerNode,
+        envelope: &EnvelopeRequest,
+        needs_judge: bool,
+        metadata: Option<&ControllerHandle>,
+    ) -> Result<Attempt<Option<EnvelopeResponse>>, ChannelError> {
+        let epoch = node.epoch.to_be_bytes().to_vec();
+        let envelope = (envelope.clone()).with_unknown_tagged_field(EPOCH_TAG, epoch.into());
+        if node.id == self.channels.node_id {
+            // This node's own controller finds out the fate, within a bounded time.
+            return Ok(self.attempt(&node, &envelope).await?.map(Some));
+        }
+        let client = self.client_of(&node);
+        let connected = async {
+            let connection = client.pinned().await?;
+            let is_fit = !needs_judge || self.judge.has_authorizer(&connection).await?;
+            Ok(is_fit.then_some(connection))
+        };
+        let connection = tokio::select! {
+            biased;
+            () = superseded(&node, self.channels.active.clone()) => {
+                return Ok(Attempt::TryAgain(SUPERSEDED.into()));
+            }
+            connected = connected => match connected {
+                Ok(Some(connection)) => connection,
+                Ok(None) => return Ok(Attempt::Answered(None)),
+                Err(error) => return Ok(outcome::<EnvelopeRequest>(&node, &client, Err(error))?.map(Some)),
+            },
+        };
+
+        let sent_at = clock::now();
+        let witness = metadata.map(|metadata| Witness {
+            metadata,
+            end_offset: metadata.committed().image().offset() + 1,
+        });
+        let had_no_effect = || async {
+            match witness {
+                Some(witness) => witness.saw_nothing_of(node.epoch).await,
+                None => false,
+            }
+        };
+        let unknown = |reason: &str| ChannelError::TimedOut {
+            api: EnvelopeRequest::NAME,
+            patience: sent_at.elapsed(),
+            last: Arc::from(format!("{reason}, and the change may have taken effect")),
+        };
+        let answered = async {
+            match connection.call_if_open(&envelope).await.transpose() {
+                None => Ok(Attempt::TryAgain("the connection was lost".into())),
+                Some(Err(error)) if error.is_retriable() => {
+                    match timeout(FATE_TIMEOUT, had_no_effect()).await {
+                        Ok(true) => Ok(Attempt::TryAgain(error.to_string().into())),
+                        Ok(false) | Err(_) => Err(unknown(&error.to_string())),
+                    }
+                }
+                Some(answer) => Ok(outcome::<EnvelopeRequest>(&node, &client, answer)?.map(Some)),
+            }
+        };
+        // A deposed controller that still runs learns the fate from its successor, and answers.
+        let abandoned = async {
+            superseded(&node, self.channels.active.clone()).await;
+            sleep(FATE_TIMEOUT).await;
+        };
+        tokio::select! {
+            biased;
+            answered = answered => answered,
+            true = had_no_effect() => Ok(Attempt::TryAgain(SUPERSEDED.into())),
+            () = abandoned => Err(unknown(SUPERSEDED)),
+        }
+    }
+}

@@ -16,7 +16,7 @@ mod transactions;
 mod turns;
 
 pub(crate) use answer::{Answer, MayHaveLost};
-pub(crate) use cluster::{ClusterHistory, TopicState};
+pub(crate) use cluster::{Change, ClusterHistory, TopicState};
 pub(crate) use group::{Commit, GroupHistory};
 pub(crate) use partition::{
     Cleanup, Fetched, FetchedBatch, PartitionHistory, Record, RecordId, Sequence,

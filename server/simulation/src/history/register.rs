@@ -41,6 +41,11 @@ impl<T: PartialEq> Register<T> {
         self.writes.retain(|write| write.value != *value);
     }
 
+    /// Takes back the latest write, and leaves earlier ones of the same value.
+    pub(super) fn on_last_refused(&mut self) {
+        self.writes.pop();
+    }
+
     pub(super) fn was_sent(&self, value: &T) -> bool {
         self.writes.iter().rev().any(|write| write.value == *value)
     }

@@ -23,6 +23,7 @@ use super::client::{Client, Failure, Outcome, RETRY_BACKOFF, TIMEOUT_MS, check};
 use super::context::Context;
 use super::operator::{Election, elect};
 use super::topics::{FLAPPING_TOPIC, Partition, TUNABLE_SETTINGS, Topic};
+use crate::history::{Answer, Change};
 use crate::plan::{Weights, one_of};
 use crate::story;
 
@@ -194,9 +195,12 @@ impl Admin {
             topic.replicas,
             text.join(" ")
         );
+        let change = Change::Create {
+            name: topic.name,
+            partitions: topic.partitions as usize,
+        };
         let (response, answer) = self
-            .client
-            .administer("create topic", &details, &request, |response| {
+            .change(&change, "create topic", &details, &request, |response| {
                 check(response.topics[0].error_code)
             })
             .await?;
@@ -211,7 +215,6 @@ impl Admin {
 
     async fn delete(&mut self, partition: &Partition) -> Outcome<()> {
         let (topic, id) = (&partition.topic, partition.topic_id);
-        self.context.cluster.lock().on_deletion_sent(id);
         let state = DeleteTopicState::default()
             .with_name(None)
             .with_topic_id(id);
@@ -220,10 +223,13 @@ impl Admin {
             .with_timeout_ms(TIMEOUT_MS);
         let details = format!("{} ({id})", topic.name);
         let (_, answer) = self
-            .client
-            .administer("delete topic", &details, &request, |response| {
-                check(response.responses[0].error_code)
-            })
+            .change(
+                &Change::Delete(id),
+                "delete topic",
+                &details,
+                &request,
+                |response| check(response.responses[0].error_code),
+            )
             .await?;
         self.context.cluster.lock().on_deleted(id, answer);
         // Often at once, so that some brokers learn of both changes together.
@@ -243,9 +249,12 @@ impl Admin {
             .with_topics(vec![extended])
             .with_timeout_ms(TIMEOUT_MS);
         let details = format!("to {} for {count} in all", topic.name);
+        let change = Change::Extend {
+            name: topic.name,
+            partitions: count,
+        };
         let (_, answer) = self
-            .client
-            .administer("add partition", &details, &request, |response| {
+            .change(&change, "add partition", &details, &request, |response| {
                 check(response.results[0].error_code)
             })
             .await?;
@@ -338,18 +347,14 @@ impl Admin {
         let Partition {
             topic, topic_id, ..
         } = partition;
-        self.context
-            .cluster
-            .lock()
-            .on_change_sent(*topic_id, &property, value.clone(), now_ms());
+        let change = Change::Overwrite(*topic_id, property.clone(), value.clone());
         let details = format!(
             "{}, {property} = {}",
             topic.name,
             value.as_deref().unwrap_or("as before")
         );
         let (_, answer) = self
-            .client
-            .administer(operation, &details, request, result)
+            .change(&change, operation, &details, request, result)
             .await?;
         if !topic.is_transient {
             self.context
@@ -358,6 +363,27 @@ impl Admin {
                 .on_changed(*topic_id, &property, value, answer);
         }
         Ok(())
+    }
+
+    /// Sends the `request` for `change`. Every error but REQUEST_TIMED_OUT counts as a promise that nothing has changed.
+    async fn change<R: Request>(
+        &mut self,
+        change: &Change,
+        operation: &'static str,
+        details: &str,
+        request: &R,
+        result: impl FnOnce(&R::Response) -> Outcome<()>,
+    ) -> Outcome<(R::Response, Answer)> {
+        self.context.cluster.lock().on_sent(change, now_ms());
+        let outcome = self
+            .client
+            .administer(operation, details, request, result)
+            .await;
+        if matches!(outcome, Err(Failure::Error(error)) if error != ResponseError::RequestTimedOut)
+        {
+            self.context.cluster.lock().on_refused(change);
+        }
+        outcome
     }
 
     async fn elect(&mut self, election: Election, partition: &Partition) -> Outcome<()> {

@@ -154,10 +154,6 @@ pub(super) fn window(bench: &mut Bench, length: Length, load: ProduceLoad) -> Re
         threads,
         &bench.pids()?,
     )?;
-    if bench.setup() == Setup::SharedCluster {
-        // All three controllers share the disk, and would sync the deletion behind the load's writeback.
-        page_cache::settle()?;
-    }
     bench.delete_topics(&[topic])?;
     Ok(measured)
 }

@@ -100,6 +100,8 @@ fn a_replica_that_has_missed_a_tombstone_and_a_marker_leads_without_their_record
     let options = ClusterOptions::new()
         .with_controller_apart()
         .set("transaction.state.log.num.partitions", 1)
+        // Removals wait ten times as long for the stopped broker.
+        .set("replica.lag.time.max.ms", 1500)
         .set("log.cleaner.backoff.ms", 100);
     // Apache Kafka brings the key back, and leaves the transaction open.
     for_highwater_cluster(&options, |cluster| {

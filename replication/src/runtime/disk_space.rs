@@ -11,8 +11,19 @@ pub(super) fn has_room(total_bytes: u64, usable_bytes: u64) -> bool {
     usable_bytes >= (total_bytes / FREE_SHARE).min(FREE_BYTES)
 }
 
-/// Whether the disk of `log` is known to be nearly full.
-pub(super) fn is_short_of_space(log: &Log) -> bool {
-    aside::run(|| fs::space(log.log_dir()))
-        .is_ok_and(|it| !has_room(it.total_bytes, it.usable_bytes))
+/// Whether the disk of `log` is known to be nearly full once so many `bytes` are appended.
+pub(super) fn is_short_of_space(log: &Log, bytes: u64) -> bool {
+    let config = log.config();
+    // The append may begin a segment.
+    let reserved_bytes = if config.preallocate {
+        config.segment_bytes.into()
+    } else {
+        0
+    };
+    aside::run(|| fs::space(log.log_dir())).is_ok_and(|it| {
+        !has_room(
+            it.total_bytes,
+            it.usable_bytes.saturating_sub(bytes + reserved_bytes),
+        )
+    })
 }

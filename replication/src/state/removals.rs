@@ -27,6 +27,8 @@ pub struct LeaderRemovals {
     pub(crate) clean_below: i64,
     /// No replica is to remove a tombstone or marker from this offset on.
     pub(crate) limit: i64,
+    /// A copy that reaches this offset is a whole table. Releases before 0.1.21 do not say.
+    pub(crate) whole_from: Option<i64>,
 }
 
 impl LeaderRemovals {
@@ -36,6 +38,7 @@ impl LeaderRemovals {
         version: Removals::NO_VERSION,
         clean_below: 0,
         limit: i64::MAX,
+        whole_from: None,
     };
 
     /// The value of [`REMOVALS_TAG`].
@@ -46,7 +49,8 @@ impl LeaderRemovals {
             self.clean_below,
             self.limit,
         ];
-        fields.map(i64::to_be_bytes).concat()
+        let fields = fields.into_iter().chain(self.whole_from);
+        fields.flat_map(i64::to_be_bytes).collect()
     }
 
     /// Reads the value of [`REMOVALS_TAG`], to which a later release may append. `None` if it is too short.
@@ -58,10 +62,11 @@ impl LeaderRemovals {
             version: field(1)? as u64,
             clean_below: field(2)?,
             limit: field(3)?,
+            whole_from: field(4),
         })
     }
 
-    /// The end of the log's compacted part. A copy that ends earlier lacks keys whose last records are still to come.
+    /// The offset up to which the leader has certainly compacted, and so committed.
     pub(crate) fn compacted_below(&self) -> i64 {
         self.below.max(self.clean_below)
     }
@@ -138,11 +143,12 @@ pub(crate) fn removal_step(own: OwnLog, leader: LeaderRemovals) -> Option<Remova
 /// A new copy of a log, beside which the outdated log is kept, and the leader's answer that continues it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NewCopy {
-    pub(crate) end_offset: i64,
     /// Where it will end with the answer's records.
     pub(crate) next_end_offset: i64,
     /// The leader has committed the records below this offset.
     pub(crate) committed: i64,
+    /// From where the copy is a whole table, if the leader says.
+    pub(crate) whole_from: Option<i64>,
     pub(crate) outdated_end_offset: i64,
     /// The copy replaces the outdated log on reaching this offset.
     pub(crate) needed_below: i64,
@@ -156,26 +162,25 @@ pub(crate) enum OutdatedStep {
     KeepUntil(i64),
     /// The leader may lack some of its records, as after an unclean election.
     SetAside,
-    /// The disk has no room for both logs, and the leader has committed all offsets of the outdated one.
-    GiveUp,
+    /// The copy has replaced it, or is about to need its space.
+    Delete,
 }
 
-/// Keeps the outdated log until the `copy` has all that is committed: any such record may have displaced one that the
-/// copy has passed. It must not be kept longer, or a member of the ISR would restore it when it is elected.
+/// Keeps the outdated log until the `copy` is a whole table and no older than it. That is at the latest when the copy
+/// has all that is committed, or a member of the ISR would restore the outdated log when it is elected.
 pub(crate) fn outdated_step(copy: NewCopy) -> Option<OutdatedStep> {
-    let is_too_far = copy.committed < copy.needed_below;
-    if is_too_far
-        && (copy.committed < copy.outdated_end_offset || copy.committed <= copy.end_offset)
-    {
+    if copy.committed < copy.outdated_end_offset {
         return Some(OutdatedStep::SetAside);
     }
-    if copy.is_short_of_space && copy.outdated_end_offset <= copy.committed {
-        return Some(OutdatedStep::GiveUp);
+    if copy.is_short_of_space {
+        return Some(OutdatedStep::Delete);
     }
+    let whole_from = copy.whole_from.unwrap_or(copy.committed);
+    let needed_below = whole_from.clamp(copy.outdated_end_offset, copy.committed);
     // Each change is synced, so the offset rises only when the copy is about to reach it.
-    let is_too_near =
-        copy.needed_below < copy.committed && copy.needed_below <= copy.next_end_offset;
-    (is_too_far || is_too_near).then_some(OutdatedStep::KeepUntil(copy.committed))
+    let is_too_near = copy.needed_below < needed_below && copy.needed_below <= copy.next_end_offset;
+    (is_too_near || needed_below < copy.needed_below)
+        .then_some(OutdatedStep::KeepUntil(needed_below))
 }
 
 /// A follower outside the ISR, as its leader sees it. Members need no wait: they have all that is committed.
@@ -184,7 +189,6 @@ pub(crate) struct Outsider {
     pub(crate) broker: BrokerId,
     /// -1 before its first fetch.
     pub(crate) end_offset: i64,
-    pub(crate) is_fenced: bool,
 }
 
 /// What a leader's wait for its followers depends on.
@@ -222,13 +226,8 @@ impl RemovalWait {
             .replica_lag_time_max_ms
             .saturating_mul(LAGS_OF_PATIENCE);
         let mut limit = i64::MAX;
-        for Outsider {
-            broker,
-            end_offset,
-            is_fenced,
-        } in outsiders
-        {
-            let has_all = end_offset >= input.log_end_offset && !is_fenced;
+        for Outsider { broker, end_offset } in outsiders {
+            let has_all = end_offset >= input.log_end_offset;
             let progress = match known.iter().find(|it| it.broker == broker) {
                 Some(before) if before.end_offset == end_offset && !has_all => *before,
                 before => Progress {
@@ -239,10 +238,10 @@ impl RemovalWait {
                 },
             };
             // Each new leader starts over, so only progress earns the long wait that a tight throttle needs.
-            let patience_ms = match (is_fenced, progress.has_moved) {
-                (true, _) => usual_ms.min(input.delete_retention_ms),
-                (false, false) => usual_ms,
-                (false, true) => usual_ms.max(input.delete_retention_ms),
+            let patience_ms = if progress.has_moved {
+                usual_ms.max(input.delete_retention_ms)
+            } else {
+                usual_ms
             };
             if input.now_ms - progress.since_ms < patience_ms {
                 limit = limit.min(end_offset);

@@ -9,7 +9,7 @@
 //!
 //! - The active segment, and everything from the last stable offset on, stays as it is.
 //! - A record keeps its offset.
-//! - A record is removed only after the record that supersedes it is on disk.
+//! - A record is removed only after the record that supersedes it is on disk, and [`Log::whole_from`] is past that.
 //! - A tombstone or marker expires only below the [removal limit](Log::removal_limit), and its removal is
 //!   [recorded](super::removals) before the swap.
 //! - Nothing is removed unless offsets and transaction indexes pass a [check](super::compaction_check).
@@ -88,7 +88,11 @@ impl Log {
             .fill_map(&segments, &mut map)
             .inspect_err(|_| self.fail_if_unreadable());
         let rewriting = self.lock_unless_truncated(dirty.truncations)?;
-        let has_room = filled?;
+        let Filled {
+            has_room,
+            markers_end_offset,
+        } = filled?;
+        self.raise_whole_from_locked(markers_end_offset.max(map.latest_offset() + 1))?;
         self.epochs.write().has_starts_in_gaps = true;
         LeaderEpochCache::flush_shared(&self.epochs)?;
         drop(rewriting);
@@ -157,20 +161,29 @@ struct OffsetMapBuilder<'a> {
     throttle: &'a Throttle,
 }
 
+/// What the first half of a pass has found, besides the keys.
+struct Filled {
+    /// Whether all keys have fitted into the map.
+    has_room: bool,
+    /// The offset after the last marker that was looked for. A transactional record displaces others only with its
+    /// marker.
+    markers_end_offset: i64,
+}
+
 impl OffsetMapBuilder<'_> {
     /// Adds keys to `map` until it is full or the first uncleanable offset is reached. Then reads on as far as the
-    /// [`CompactionCheck`] needs. Returns whether all keys have fitted.
+    /// [`CompactionCheck`] needs.
     fn fill_map(
         &self,
         segments: &SegmentList,
         map: &mut OffsetMap,
-    ) -> Result<bool, CompactionError> {
+    ) -> Result<Filled, CompactionError> {
         let start = self.dirty.first_dirty_offset;
         let first_uncleanable_offset = self.dirty.first_uncleanable_offset;
         let mut transactions = TransactionFilter::default();
         let mut aborts = AbortWindow::new(segments);
         let mut check = CompactionCheck::new(self.log_start_offset);
-        let mut has_room = true;
+        let (mut has_room, mut markers_end_offset) = (true, 0);
         for segment in segments.as_slice() {
             let is_rewritten = has_room && segment.base_offset() < first_uncleanable_offset;
             if !is_rewritten && !check.awaits_marker() {
@@ -187,6 +200,9 @@ impl OffsetMapBuilder<'_> {
                 } else {
                     BATCH_HEADER_BYTES
                 })?;
+                if header.is_control() && check.awaits_marker() {
+                    markers_end_offset = header.next_offset();
+                }
                 let aborted = aborts.advance_to(header.base_offset)?;
                 check
                     .on_batch(header, bytes, is_compacted, &aborts)
@@ -217,7 +233,10 @@ impl OffsetMapBuilder<'_> {
                 break;
             }
         }
-        Ok(has_room)
+        Ok(Filled {
+            has_room,
+            markers_end_offset,
+        })
     }
 }
 

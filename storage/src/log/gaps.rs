@@ -81,10 +81,15 @@ impl Gaps {
             ranges: self.ranges.iter().filter(is_present).cloned().collect(),
         };
         new.ranges.extend(Some(gap).filter(|gap| !gap.is_empty()));
-        let text = format!("{}\n{}", new.rewritten_below, format_ranges(&new.ranges));
-        write_atomically(dir, GAPS, text.as_bytes(), Durability::Synced)?;
+        new.write(dir)?;
         *self = new;
         Ok(())
+    }
+
+    /// Durably makes this the `gaps` file in `dir`.
+    pub(super) fn write(&self, dir: &Path) -> Result<(), StorageError> {
+        let text = format!("{}\n{}", self.rewritten_below, format_ranges(&self.ranges));
+        write_atomically(dir, GAPS, text.as_bytes(), Durability::Synced)
     }
 }
 

@@ -24,10 +24,13 @@ pub(super) const GAPS: &str = "gaps";
 pub(super) const HOLES: &str = "holes";
 /// The name of the file that tells of [removed tombstones and markers](super::removals).
 pub(super) const REMOVALS: &str = "removals";
+/// The name of the file that tells [where a copy is a whole table](super::whole_from).
+pub(super) const WHOLE_FROM: &str = "whole-from";
 /// The names of the files of an [outdated log](super::outdated).
 pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
-pub(super) const OUTDATED_SUFFIX: &str = ".log.outdated";
+pub(super) const OUTDATED_SUFFIX: &str = ".outdated";
+pub(super) const OUTDATED_LOG_SUFFIX: &str = ".log.outdated";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
 /// The suffix of an empty file that marks an empty segment as the placeholder for lost ones. The mark is needed because
 /// a crash leaves empty segments too.
@@ -49,7 +52,10 @@ pub(super) struct Listing {
     pub(super) has_holes: bool,
     pub(super) has_gaps: bool,
     pub(super) has_removals: bool,
+    pub(super) has_whole_from: bool,
     pub(super) has_begun_outdating: bool,
+    /// The names of all `.outdated` files.
+    pub(super) outdated_files: BTreeSet<String>,
     pub(super) outdated_logs: BTreeSet<i64>,
     pub(super) truncated: Vec<TruncatedFile>,
     /// The base offsets of segments whose batches were removed from outside, as their time indexes or a
@@ -97,8 +103,13 @@ impl Listing {
                 listing.has_removals = true;
             } else if name == OUTDATED_LOG_BEGUN {
                 listing.has_begun_outdating = true;
-            } else if let Some(base_offset) = base_offset_of(name, OUTDATED_SUFFIX) {
-                listing.outdated_logs.insert(base_offset);
+            } else if name == WHOLE_FROM {
+                listing.has_whole_from = true;
+            } else if name.ends_with(OUTDATED_SUFFIX) {
+                listing.outdated_files.insert(name.to_owned());
+                listing
+                    .outdated_logs
+                    .extend(base_offset_of(name, OUTDATED_LOG_SUFFIX));
             } else if let Some(mut truncated) = TruncatedFile::parse(name) {
                 truncated.bytes = file.metadata().map_err(failed)?.len();
                 listing.truncated.push(truncated);

@@ -74,6 +74,7 @@ mod truncated_file;
 mod txn_index_recovery;
 mod types;
 mod upkeep;
+mod whole_from;
 mod wide_gap;
 
 use std::path::{Path, PathBuf};
@@ -205,6 +206,8 @@ pub struct Log {
     removals: removals::RemovalState,
     /// Changes under the rewriting lock; see [`outdated`].
     outdated: ArcSwapOption<OutdatedLog>,
+    /// Changes under the rewriting lock; see [`whole_from`].
+    whole_from: AtomicI64,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// The rewriting lock, held to replace or remove the files of segments. Ordinary appends do not need it.

@@ -24,10 +24,9 @@ use super::epoch_check::EpochCheck;
 use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
 use super::listing::{Listing, remove};
-use super::outdated::list_after_undoing_renames;
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
-use super::recovery::{Tail, Trust, recover_segment};
+use super::recovery::{Tail, Trust, rebuild_missing_indexes, recover_segment};
 use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::roll_clock::RollClock;
 use super::truncated_file::TruncatedFile;
@@ -65,7 +64,7 @@ impl OpenLog {
     /// Opens the log and repairs what a crash has left in its directory. An empty directory gets its first segment.
     pub(crate) fn open(mut self) -> Result<Log, StorageError> {
         let dir: Arc<Path> = Arc::from(self.dir.as_path());
-        let mut listing = list_after_undoing_renames(&dir)?;
+        let mut listing = self.list_after_renaming_back()?;
         listing.refuse_old_formats(&dir)?;
         listing.finish_swaps(&dir)?;
         listing.remove_leftovers(&dir, self.recovery_point)?;
@@ -161,6 +160,7 @@ impl OpenLog {
             log.load_removals()?;
         }
         log.load_outdated_log(&listing, now_ms)?;
+        log.load_whole_from(&listing)?;
         log.rewriting.lock().gaps = evidence.compaction_gaps(&extents);
         let flushed = if has_holes {
             // The recovery point must pass the holes, or the next crash would cost all records behind them.
@@ -247,18 +247,7 @@ impl OpenLog {
                 .partition_point(|segment| segment.base_offset() <= offset)
                 .saturating_sub(1),
         };
-        for segment in &segments[..index] {
-            let base_offset = segment.base_offset();
-            let has_indexes = listing.indexes.contains(&base_offset)
-                && listing.time_indexes.contains(&base_offset)
-                && segment.offset_index.looks_whole()
-                && segment.time_index.looks_whole();
-            if !has_indexes {
-                tracing::warn!(segment = %segment.path().display(), "an index is missing or truncated; rebuilding it");
-                segment.rebuild_indexes(interval, false)?;
-                segment.finish_and_close()?;
-            }
-        }
+        rebuild_missing_indexes(&segments[..index], listing, interval)?;
         let mut later = VecDeque::from(segments.split_off(index));
         while let Some(mut segment) = later.pop_front() {
             let is_active = later.is_empty();
@@ -454,6 +443,7 @@ impl OpenLog {
             truncated: Mutex::new(listing.truncated.clone()),
             removals: Default::default(),
             outdated: Default::default(),
+            whole_from: AtomicI64::new(0),
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),

@@ -1,32 +1,33 @@
 //! The outdated log: what a follower had before it began to copy its leader's log anew. It may become the last copy, so
 //! it stays until the new one has replaced it, and is restored if the replica has to lead before that.
 //!
-//! Its segments are `<base offset>.log.outdated`, and the file `outdated-log` describes it. That file is named
-//! `outdated-log.begun` while the segments are renamed.
+//! Its segments, their indexes and the producer snapshots have the suffix `.outdated`, and the file `outdated-log`
+//! describes it. That file is named `outdated-log.begun` while the others are renamed, in either direction.
 //!
 //! | a start finds | and |
 //! |---|---|
-//! | `outdated-log.begun` | renames the segments back |
+//! | `outdated-log.begun` | [renames the files back](restore) |
 //! | `outdated-log` and all its segments | has an outdated log |
 //! | anything else | keeps the segments for a while as [truncated records](super::truncated) |
 
-use std::path::{Path, PathBuf};
+mod restore;
+
+use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use highwater_host::fs;
 
 use super::Log;
-use super::listing::{Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_SUFFIX, remove};
+use super::listing::{
+    Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_LOG_SUFFIX, OUTDATED_SUFFIX, remove,
+};
+use super::truncated::limit_truncated_files;
 use crate::checkpoint::{Durability, read_text, write_atomically};
-use crate::errors::{AppendError, StorageError, if_found};
+use crate::errors::StorageError;
 use crate::mapped_file::check_spare_descriptors;
-use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
-use crate::segment::{DELETED_SUFFIX, LOG_SUFFIX, file_name};
+use crate::producer_state::snapshot_file::list_snapshots;
+use crate::segment::{DELETED_SUFFIX, LOG_FIRST, LOG_SUFFIX, Segment, file_name};
 use crate::types::LeaderEpoch;
-
-/// A restore reads about so much at a time.
-const RESTORE_BYTES: usize = 1 << 20;
 
 /// The contents of `outdated-log`: a line with the four offsets, one with the epochs, and one with the segments.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,6 +43,14 @@ pub struct OutdatedLog {
 }
 
 impl OutdatedLog {
+    /// `None` if the file is absent or damaged.
+    fn read(path: &Path) -> Result<Option<Self>, StorageError> {
+        match read_text(path) {
+            Err(StorageError::Corrupt { .. }) => Ok(None),
+            text => Ok(text?.as_deref().and_then(Self::parse)),
+        }
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         let mut numbers = || -> Option<Vec<i64>> {
@@ -78,29 +87,8 @@ impl OutdatedLog {
     }
 }
 
-fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
-    dir.join(file_name(base_offset, OUTDATED_SUFFIX))
-}
-
 fn rename(from: &Path, to: &Path) -> Result<(), StorageError> {
     fs::rename(from, to).map_err(|error| StorageError::io("rename", from, error))
-}
-
-/// Lists `dir`, after giving the log its segments back if a crash came while they were being renamed.
-pub(super) fn list_after_undoing_renames(dir: &Path) -> Result<Listing, StorageError> {
-    let listing = Listing::of(dir)?;
-    if !listing.has_begun_outdating {
-        return Ok(listing);
-    }
-    let sync = || fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error));
-    for base_offset in listing.outdated_logs.difference(&listing.logs) {
-        let log = dir.join(file_name(*base_offset, LOG_SUFFIX));
-        rename(&segment_path(dir, *base_offset), &log)?;
-    }
-    sync()?;
-    remove(&dir.join(OUTDATED_LOG_BEGUN))?;
-    sync()?;
-    Listing::of(dir)
 }
 
 impl Log {
@@ -110,6 +98,12 @@ impl Log {
         self.outdated.load_full().filter(|old| {
             self.log_end_offset() < old.needed_below && self.log_start_offset() < old.end_offset
         })
+    }
+
+    /// Whether the files of an outdated log are there, be it replaced or not.
+    #[doc(hidden)]
+    pub fn has_outdated_files(&self) -> bool {
+        self.outdated.load().is_some()
     }
 
     /// Empties the log and starts it at `offset`. Its records become the outdated log until the new copy reaches
@@ -125,17 +119,25 @@ impl Log {
         let mut rewrites = self.rewriting.lock();
         self.check_open()?;
         check_spare_descriptors(&self.location().dir)?;
+        let dropped = self.segments.load_full();
         if offset >= self.log_end_offset() {
             // All its records are deleted.
-            return self.begin_anew_locked(&mut rewrites, offset, None);
-        }
-        if let Some(old) = self.outdated.load_full() {
-            self.update_outdated_log(&old, needed_below.max(old.needed_below))?;
+            self.begin_anew_locked(&mut rewrites, offset, None)?;
         } else {
-            self.outdate_segments(needed_below)?;
+            match self.outdated.load_full() {
+                Some(old) => {
+                    _ = self.update_outdated_log(&old, needed_below.max(old.needed_below))?
+                }
+                None => self.outdate_segments(needed_below)?,
+            }
+            self.begin_anew_locked(&mut rewrites, offset, None)
+                .inspect_err(|error| self.set_failed(error.clone()))?;
         }
-        self.begin_anew_locked(&mut rewrites, offset, None)
-            .inspect_err(|error| self.set_failed(error.clone()))
+        // The copy may need their space before `file.delete.delay.ms` is over.
+        dropped.as_slice().iter().try_for_each(|segment| {
+            let name = file_name(segment.base_offset(), LOG_SUFFIX) + DELETED_SUFFIX;
+            remove(&self.location().dir.join(name))
+        })
     }
 
     /// Keeps the [outdated log](Self::outdated_log), if there is one, until the new copy reaches `offset`.
@@ -152,7 +154,7 @@ impl Log {
         Ok(())
     }
 
-    /// Renames the segments' `.log` files to those of the outdated log. The caller holds the rewriting lock.
+    /// Renames the files of the segments and the producer snapshots to those of the outdated log. The caller holds the rewriting lock.
     fn outdate_segments(&self, needed_below: i64) -> Result<(), StorageError> {
         let (dir, segments) = (&self.location().dir, self.segments.load_full());
         if segments.size_in_bytes() == 0 {
@@ -172,17 +174,30 @@ impl Log {
                 .collect(),
             base_offsets: segments.iter().map(|it| it.base_offset()).collect(),
         };
-        old.write(dir, OUTDATED_LOG_BEGUN)?;
+        // With this snapshot a restore replays no batch.
+        self.take_snapshot(&mut self.writer.lock(), end_offset, true)?;
+        let snapshots = list_snapshots(dir)?;
         let rename_all = || {
+            old.write(dir, OUTDATED_LOG_BEGUN)?;
             for segment in segments.iter().rev() {
                 segment.retire();
-                rename(&segment.path(), &segment_path(dir, segment.base_offset()))?;
+                Segment::rename_files(dir, segment.base_offset(), LOG_FIRST, "", OUTDATED_SUFFIX)?;
+            }
+            for (_, path) in &snapshots {
+                let mut to = path.clone().into_os_string();
+                to.push(OUTDATED_SUFFIX);
+                rename(path, to.as_ref())?;
             }
             self.sync_dir()?;
             rename(&dir.join(OUTDATED_LOG_BEGUN), &dir.join(OUTDATED_LOG))?;
             self.sync_dir()
         };
-        rename_all().inspect_err(|error| self.set_failed(error.clone()))?;
+        rename_all().inspect_err(|error| {
+            let names = [OUTDATED_LOG_BEGUN, OUTDATED_LOG];
+            if names.iter().any(|name| dir.join(name).exists()) {
+                self.set_failed(error.clone());
+            }
+        })?;
         self.outdated.store(Some(Arc::new(old)));
         Ok(())
     }
@@ -199,145 +214,106 @@ impl Log {
             start_offset: old.start_offset.max(self.log_start_offset()),
             ..old.clone()
         });
-        new.write(&self.location().dir, OUTDATED_LOG)?;
-        self.outdated.store(Some(Arc::clone(&new)));
+        if *new != *old {
+            new.write(&self.location().dir, OUTDATED_LOG)?;
+            self.outdated.store(Some(Arc::clone(&new)));
+        }
         Ok(new)
     }
 
-    /// Puts the [outdated log](Self::outdated_log), if there is one, in the place of the unfinished copy, which is kept
-    /// as truncated records. Its batches are appended anew, which rebuilds all that is derived from them, and can be
-    /// repeated after a crash. Nothing else may be appended meanwhile.
-    ///
-    /// # Errors
-    /// When a file cannot be read or written. The outdated log stays then.
-    #[doc(hidden)]
-    pub fn restore_outdated_log(&self, now_ms: i64) -> Result<(), StorageError> {
-        let Some(old) = self.outdated_log() else {
-            return Ok(());
-        };
-        tracing::warn!(
-            topic_partition = %self.topic_partition, copied_to = self.log_end_offset(), end_offset = old.end_offset,
-            "elected before its new copy of the log was complete; restoring the log that this replica had before"
-        );
-        let old = {
-            let mut rewrites = self.rewriting.lock();
-            self.check_open()?;
-            // Until the restore is complete, no offset that it reaches may count as that of a finished copy.
-            let old = self.update_outdated_log(&old, old.needed_below.max(old.end_offset + 1))?;
-            self.begin_anew_locked(&mut rewrites, old.base_offsets[0], Some(now_ms))?;
-            old
-        };
-        self.set_removals(old.removed_below, None)?;
-        for base_offset in &old.base_offsets {
-            let path = segment_path(&self.location().dir, *base_offset);
-            self.append_file(&path, &old, now_ms)?;
-        }
-        self.flush()?;
-        self.set_high_watermark(old.end_offset);
-        self.increment_log_start_offset(old.start_offset)?;
-        let _rewriting = self.rewriting.lock();
-        self.delete_outdated_log()
-    }
-
-    /// Appends all batches of the segment file at `path`, which belongs to `old`.
-    fn append_file(&self, path: &Path, old: &OutdatedLog, now_ms: i64) -> Result<(), StorageError> {
-        let failed = |error| StorageError::io("read", path, error);
-        let file = fs::open(path).map_err(failed)?;
-        let (size, mut position) = (file.metadata().map_err(failed)?.len(), 0);
-        let epochs = &old.epochs;
-        // An append that failed, as on a full disk, may have left bytes behind the log's end.
-        while position < size && self.log_end_offset() < old.end_offset {
-            let read = |length: usize| {
-                let mut bytes = vec![0; length.min((size - position) as usize)];
-                fs::read_exact_at(&file, &mut bytes, position).map_err(failed)?;
-                Ok::<_, StorageError>(Bytes::from(bytes))
-            };
-            let first = BatchHeader::parse(&read(BATCH_HEADER_BYTES)?)
-                .map_err(|error| StorageError::corrupt(path, error.to_string()))?;
-            let batches = read(first.size_in_bytes().max(RESTORE_BYTES))?;
-            let ahead = &epochs[epochs.partition_point(|(_, at)| *at < self.log_end_offset())..];
-            let any_epoch = LeaderEpoch(i32::MAX);
-            position += match self.append_unflushed_as_follower(&batches, ahead, any_epoch, now_ms)
-            {
-                Ok(appended) if appended.size_bytes > 0 => appended.size_bytes as u64,
-                Ok(_) => return Err(StorageError::corrupt(path, "its last batch is cut off")),
-                Err(AppendError::Storage(error)) => return Err(error),
-                Err(error) => return Err(StorageError::corrupt(path, error.to_string())),
-            };
-        }
-        Ok(())
-    }
-
-    /// Deletes the outdated log once the new copy has replaced it and is on disk.
+    /// Deletes the outdated log if the new copy has replaced it.
     pub(super) fn delete_outdated_log_if_replaced(&self) -> Result<(), StorageError> {
-        let is_replaced = || self.outdated.load().is_some() && self.outdated_log().is_none();
+        let is_replaced = || self.has_outdated_files() && self.outdated_log().is_none();
         if !is_replaced() {
             return Ok(());
         }
         let _rewriting = self.rewriting.lock();
         if is_replaced() && self.check_open().is_ok() {
+            self.delete_outdated_log_locked()?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the outdated log, whether the new copy has replaced it or only needs its space. That is free when this
+    /// returns.
+    ///
+    /// # Errors
+    /// When the copy cannot be flushed, or a file cannot be removed.
+    #[doc(hidden)]
+    pub fn delete_outdated_log(&self) -> Result<(), StorageError> {
+        let _rewriting = self.rewriting.lock();
+        self.check_open()?;
+        if self.has_outdated_files() {
+            self.delete_outdated_log_locked()?;
+        }
+        Ok(())
+    }
+
+    fn delete_outdated_log_locked(&self) -> Result<(), StorageError> {
+        if self.outdated_log().is_some() {
+            tracing::warn!(
+                topic_partition = %self.topic_partition, copied_to = self.log_end_offset(),
+                "the disk is nearly full, so the outdated log is given up before the new copy is complete; an \
+                 unclean election of this replica would lose the keys that it has not copied yet"
+            );
+        } else {
             self.flush()?;
-            self.delete_outdated_log()?;
             tracing::info!(
                 topic_partition = %self.topic_partition,
                 "deleted the outdated log, which the new copy of the leader's log has replaced"
             );
         }
-        Ok(())
+        self.end_outdated_log(None)
     }
 
-    /// The caller holds the rewriting lock.
-    fn delete_outdated_log(&self) -> Result<(), StorageError> {
-        let (Some(old), location) = (self.outdated.load_full(), self.location()) else {
-            return Ok(());
-        };
-        self.check_open()?;
-        for base_offset in &old.base_offsets {
-            let path = segment_path(&location.dir, *base_offset);
-            let name = file_name(*base_offset, OUTDATED_SUFFIX) + DELETED_SUFFIX;
-            let deleted = location.dir.join(name);
-            let renamed = if_found(fs::rename(&path, &deleted));
-            if renamed
-                .map_err(|error| StorageError::io("rename", path, error))?
-                .is_some()
-            {
-                location.log_dir.unlink_later(vec![deleted], 0);
-            }
-        }
-        self.forget_outdated_log()
-    }
-
-    /// Keeps the outdated log only as truncated records from now on, so that it is never restored.
+    /// Keeps the outdated log only as truncated records from now on, as far as their share of the disk allows.
     ///
     /// # Errors
     /// When a file cannot be renamed.
     #[doc(hidden)]
     pub fn set_aside_outdated_log(&self, now_ms: i64) -> Result<(), StorageError> {
-        let _rewriting = self.rewriting.lock();
+        let rewriting = self.rewriting.lock();
         self.check_open()?;
-        (self.outdated.load_full()).map_or(Ok(()), |old| {
-            self.keep_as_truncated(&old.base_offsets, now_ms)
-        })
-    }
-
-    fn keep_as_truncated(&self, base_offsets: &[i64], now_ms: i64) -> Result<(), StorageError> {
-        for base_offset in base_offsets {
-            let path = segment_path(&self.location().dir, *base_offset);
-            let found = if_found(path.metadata());
-            if let Some(found) = found.map_err(|error| StorageError::io("read", &path, error))? {
-                let bytes = u32::try_from(found.len()).unwrap_or(u32::MAX);
-                let (file, to) = self.unused_truncated_file(*base_offset, bytes, now_ms);
-                rename(&path, &to)?;
-                self.on_kept(file);
-            }
+        if self.has_outdated_files() {
+            self.end_outdated_log(Some(now_ms))?;
+            drop(rewriting);
+            // The copy may need their space before the next sweep.
+            limit_truncated_files(&self.location().log_dir, &[self], now_ms);
         }
-        self.forget_outdated_log()
+        Ok(())
     }
 
-    fn forget_outdated_log(&self) -> Result<(), StorageError> {
-        remove(&self.location().dir.join(OUTDATED_LOG))?;
-        self.sync_dir()?;
+    /// Removes the description and then all `.outdated` files. With `kept_at_ms` the segments become `.truncated` files.
+    /// The caller holds the rewriting lock, or is still opening the log.
+    fn end_outdated_log(&self, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
+        let dir = &self.location().dir;
+        let listing = Listing::of(dir)?;
+        remove(&dir.join(OUTDATED_LOG))?;
         self.outdated.store(None);
+        let end_all = || {
+            self.sync_dir()?;
+            if let Some(now_ms) = kept_at_ms {
+                for base_offset in &listing.outdated_logs {
+                    self.keep_as_truncated(*base_offset, now_ms)?;
+                }
+            }
+            for name in &listing.outdated_files {
+                remove(&dir.join(name))?;
+            }
+            self.sync_dir()
+        };
+        // A file that stayed would count as a part of the next outdated log.
+        end_all().inspect_err(|error| self.set_failed(error.clone()))
+    }
+
+    fn keep_as_truncated(&self, base_offset: i64, now_ms: i64) -> Result<(), StorageError> {
+        let name = file_name(base_offset, OUTDATED_LOG_SUFFIX);
+        let path = self.location().dir.join(name);
+        let found = (path.metadata()).map_err(|error| StorageError::io("read", &path, error))?;
+        let bytes = u32::try_from(found.len()).unwrap_or(u32::MAX);
+        let (file, to) = self.unused_truncated_file(base_offset, bytes, now_ms);
+        rename(&path, &to)?;
+        self.on_kept(file);
         Ok(())
     }
 
@@ -347,17 +323,13 @@ impl Log {
         listing: &Listing,
         now_ms: i64,
     ) -> Result<(), StorageError> {
-        if listing.outdated_logs.is_empty() {
+        if listing.outdated_files.is_empty() {
             return Ok(());
         }
-        let base_offsets = Vec::from_iter(listing.outdated_logs.iter().copied());
-        let found = match read_text(&self.location().dir.join(OUTDATED_LOG)) {
-            Err(StorageError::Corrupt { .. }) => None,
-            text => text?.as_deref().and_then(OutdatedLog::parse),
-        };
-        match found.filter(|old| old.base_offsets == base_offsets) {
+        let found = OutdatedLog::read(&self.location().dir.join(OUTDATED_LOG))?;
+        match found.filter(|old| old.base_offsets.iter().eq(&listing.outdated_logs)) {
             Some(old) => self.outdated.store(Some(Arc::new(old))),
-            None => self.keep_as_truncated(&base_offsets, now_ms)?,
+            None => self.end_outdated_log(Some(now_ms))?,
         }
         Ok(())
     }

@@ -23,6 +23,7 @@ use crate::record_batch::{BatchHeader, verify_crc};
 use crate::segment::{IndexBuilder, Segment};
 
 use super::damage::Damage;
+use super::listing::Listing;
 
 /// How far recovery trusts a segment's batches, which decides how much it verifies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,6 +134,27 @@ impl FoundTimes {
         entries.all(|(entry, is_right)| times.next_if_eq(&entry).is_some() || *is_right)
             && times.next().is_none()
     }
+}
+
+/// Rebuilds the sparse indexes of those rolled `segments` for which `listing` has none, or that are cut off.
+pub(super) fn rebuild_missing_indexes(
+    segments: &[Segment],
+    listing: &Listing,
+    index_interval_bytes: u32,
+) -> Result<(), StorageError> {
+    for segment in segments {
+        let base_offset = segment.base_offset();
+        let has_indexes = listing.indexes.contains(&base_offset)
+            && listing.time_indexes.contains(&base_offset)
+            && segment.offset_index.looks_whole()
+            && segment.time_index.looks_whole();
+        if !has_indexes {
+            tracing::warn!(segment = %segment.path().display(), "an index is missing or truncated; rebuilding it");
+            segment.rebuild_indexes(index_interval_bytes, false)?;
+            segment.finish_and_close()?;
+        }
+    }
+    Ok(())
 }
 
 /// Verifies the end of `segment`, and makes its offset and time index match the batches. `trust` says how: only the

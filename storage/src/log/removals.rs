@@ -104,6 +104,15 @@ impl Log {
     pub fn set_removals(&self, below: i64, source: Option<CopySource>) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
+        self.set_removals_locked(below, source)
+    }
+
+    /// As [`Log::set_removals`], for a caller that holds the rewriting lock.
+    pub(super) fn set_removals_locked(
+        &self,
+        below: i64,
+        source: Option<CopySource>,
+    ) -> Result<(), StorageError> {
         // Compaction may have removed more since the caller looked.
         let below = below.max(self.removals().below.min(self.log_end_offset()));
         self.publish_removals(self.write_removals(below, source)?);

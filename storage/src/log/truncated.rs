@@ -8,8 +8,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Seek as _, SeekFrom};
+use std::ops::Deref;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use highwater_host::fs;
 
@@ -140,7 +140,11 @@ impl Log {
 
 /// Deletes the `.truncated` files in `log_dir` that are too old, too many or too large together. `logs` are all logs of
 /// that directory that have such files.
-pub(crate) fn limit_truncated_files(log_dir: &LogDir, logs: &[Arc<Log>], now_ms: i64) {
+pub(crate) fn limit_truncated_files(
+    log_dir: &LogDir,
+    logs: &[impl Deref<Target = Log>],
+    now_ms: i64,
+) {
     let mut files = Vec::new();
     for (index, log) in logs.iter().enumerate() {
         files.extend(log.truncated.lock().iter().map(|file| (index, *file)));

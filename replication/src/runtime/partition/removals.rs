@@ -20,6 +20,8 @@ use crate::state::removals::{
 pub(in crate::runtime) struct Preparation {
     step: Option<RemovalStep>,
     outdated: Option<OutdatedStep>,
+    /// What the log inherits as its [`Log::whole_from`].
+    whole_from: Option<i64>,
     leader: LeaderRemovals,
     leader_start_offset: i64,
 }
@@ -49,6 +51,7 @@ impl Partition {
             },
             clean_below: clean_below.unwrap_or(0),
             limit: log.removal_limit(),
+            whole_from: Some(log.whole_from()),
         });
         (result, told)
     }
@@ -69,13 +72,11 @@ impl Partition {
         if !self.log.is_compacted() {
             return;
         }
-        let image = self.context.image();
         let outsiders = (leader.followers().iter())
             .filter(|(broker, _)| !leader.isr().committed().contains(broker))
             .map(|(broker, progress)| Outsider {
                 broker: *broker,
                 end_offset: progress.log_end_offset,
-                is_fenced: image.broker(*broker).is_none_or(|it| it.fenced),
             });
         let input = WaitInput {
             now_ms: self.context.now_ms(),
@@ -91,6 +92,7 @@ impl Partition {
     /// Ends a copy that an unclean election has cut short, before this replica leads. Needs the role lock.
     pub(super) fn end_unfinished_copy(&self) -> Result<(), StorageError> {
         self.log.restore_outdated_log(clock::now_ms())?;
+        self.log.count_as_whole();
         let (Removals { below, source, .. }, end) =
             (self.log.removals(), self.log.log_end_offset());
         // Other records will get the offsets from the end on.
@@ -101,13 +103,14 @@ impl Partition {
     }
 
     /// Takes note of what the `leader` says with its `answer` to the fetch at `sent`. Returns `None` if the answer can be
-    /// used, and otherwise the argument for [`prepare`](Self::prepare).
+    /// used, and otherwise the argument for [`prepare`](Self::prepare). `is_short_of_space` is asked about
+    /// the bytes of the answer.
     pub(in crate::runtime) fn on_leader_removals(
         &self,
         sent: FetchPosition,
         answer: &FetchedRecords,
         leader: LeaderRemovals,
-        is_short_of_space: impl FnOnce(&Log) -> bool,
+        is_short_of_space: impl FnOnce(&Log, u64) -> bool,
     ) -> Option<Preparation> {
         let log = &self.log;
         if log.removal_limit() != leader.limit {
@@ -128,20 +131,29 @@ impl Partition {
             Some(hole) => (hole.start < leader.below).then_some(RemovalStep::CopyAnew),
             None => removal_step(own, leader),
         };
-        let outdated = log.outdated_log().and_then(|old| {
-            let last = Batches::new(&answer.records).map_while(Result::ok).last();
-            outdated_step(NewCopy {
-                end_offset: sent.fetch_offset,
-                next_end_offset: last.map_or(sent.fetch_offset, |(header, _)| header.next_offset()),
-                committed: answer.high_watermark.max(leader.compacted_below()),
-                outdated_end_offset: old.end_offset,
-                needed_below: old.needed_below,
-                is_short_of_space: is_short_of_space(log),
-            })
-        });
-        (step.is_some() || outdated.is_some()).then_some(Preparation {
+        let told_whole_from = leader.whole_from.unwrap_or(0).max(leader.compacted_below());
+        let whole_from =
+            Some(told_whole_from).filter(|it| *it > sent.fetch_offset.max(log.whole_from()));
+        let outdated = match log.outdated_log() {
+            Some(old) => {
+                let last = Batches::new(&answer.records).map_while(Result::ok).last();
+                outdated_step(NewCopy {
+                    next_end_offset: last
+                        .map_or(sent.fetch_offset, |(header, _)| header.next_offset()),
+                    committed: answer.high_watermark.max(leader.compacted_below()),
+                    // An earlier leader may have compacted further.
+                    whole_from: (leader.whole_from).map(|_| told_whole_from.max(log.whole_from())),
+                    outdated_end_offset: old.end_offset,
+                    needed_below: old.needed_below,
+                    is_short_of_space: is_short_of_space(log, answer.records.len() as u64),
+                })
+            }
+            None => log.has_outdated_files().then_some(OutdatedStep::Delete),
+        };
+        (step.is_some() || outdated.is_some() || whole_from.is_some()).then_some(Preparation {
             step,
             outdated,
+            whole_from,
             leader,
             leader_start_offset: answer.log_start_offset,
         })
@@ -154,19 +166,18 @@ impl Partition {
         sent: FetchPosition,
         preparation: Preparation,
     ) -> Result<bool, FollowError> {
+        // Unlinking a large log takes a while, and a change of the role must not wait for it.
+        if preparation.outdated == Some(OutdatedStep::Delete) {
+            drop(self.follow_in(sent.leader_epoch)?);
+            self.log.delete_outdated_log()?;
+        }
         let role = self.follow_in(sent.leader_epoch)?;
+        if let Some(offset) = preparation.whole_from {
+            self.log.raise_whole_from(offset)?;
+        }
         match preparation.outdated {
-            None => {}
+            None | Some(OutdatedStep::Delete) => {}
             Some(OutdatedStep::KeepUntil(offset)) => self.log.keep_outdated_log_until(offset)?,
-            Some(OutdatedStep::GiveUp) => {
-                tracing::warn!(
-                    topic_partition = %self.topic_partition, copied_to = sent.fetch_offset,
-                    "the disk is nearly full, so the outdated log is given up before the new copy is complete; an \
-                     unclean election of this replica would lose the keys that it has not copied yet"
-                );
-                // Truncated records are deleted as their space is needed.
-                self.log.set_aside_outdated_log(clock::now_ms())?;
-            }
             Some(OutdatedStep::SetAside) => self.log.set_aside_outdated_log(clock::now_ms())?,
         }
         match preparation.step {

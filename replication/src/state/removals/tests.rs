@@ -5,6 +5,7 @@ const LEADER: LeaderRemovals = LeaderRemovals {
     version: 7,
     clean_below: 30,
     limit: 0,
+    whole_from: Some(35),
 };
 
 fn own(end_offset: i64, source: Option<CopySource>) -> OwnLog {
@@ -76,10 +77,30 @@ fn a_log_that_ends_before_a_removal_goes_on_only_if_it_cannot_have_needed_it() {
     assert_eq!(removal_step(own(0, None), LeaderRemovals::NONE), None);
 }
 
+/// A marker can go after later ones, so "removed below" may stay while the leader removes what the copy needs.
+#[test]
+fn a_copy_does_not_go_on_unchecked_with_another_version_of_the_leaders_log() {
+    let copy = own(10, source(LEADER.version, 0, 0));
+    assert_eq!(removal_step(copy, LEADER), None);
+    let later = LeaderRemovals {
+        version: 8,
+        ..LEADER
+    };
+    assert_eq!(removal_step(copy, later), Some(RemovalStep::CopyAnew));
+}
+
 #[test]
 fn the_field_may_grow_but_not_shrink() {
     let bytes = [LEADER.encode(), vec![1]].concat();
     assert_eq!(LeaderRemovals::decode(&bytes), Some(LEADER));
+    let of_earlier_release = LeaderRemovals {
+        whole_from: None,
+        ..LEADER
+    };
+    assert_eq!(
+        LeaderRemovals::decode(&bytes[..32]),
+        Some(of_earlier_release)
+    );
     assert_eq!(LeaderRemovals::decode(&bytes[..31]), None);
 }
 
@@ -87,13 +108,12 @@ fn the_field_may_grow_but_not_shrink() {
 fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
     const NONE: i64 = i64::MAX;
     // Each step has a time, the follower's log end, and the limit.
-    let play = |is_fenced, delete_retention_ms, steps: &[(i64, i64, i64)]| {
+    let play = |delete_retention_ms, steps: &[(i64, i64, i64)]| {
         let mut wait = RemovalWait::default();
         for &(now_ms, end_offset, limit) in steps {
             let outsider = Outsider {
                 broker: BrokerId(2),
                 end_offset,
-                is_fenced,
             };
             let input = WaitInput {
                 now_ms,
@@ -110,7 +130,6 @@ fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
         }
     };
     play(
-        false,
         0,
         &[
             (0, -1, 0),
@@ -122,7 +141,6 @@ fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
         ],
     );
     play(
-        false,
         1000,
         &[
             (0, 20, 20),
@@ -132,38 +150,56 @@ fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
             (1101, 21, NONE),
         ],
     );
-    play(false, 0, &[(0, 50, 50), (9000, 50, 50)]);
-    play(true, 1000, &[(0, 50, 50), (99, 50, 50), (100, 50, NONE)]);
-    play(true, 0, &[(0, -1, NONE)]);
+    play(0, &[(0, 50, 50), (9000, 50, 50)]);
+    // A follower that has stopped, and one that never returns.
+    play(0, &[(0, 40, 40), (99, 40, 40), (100, 40, NONE)]);
+    play(1000, &[(0, -1, 0), (99, -1, 0), (100, -1, NONE)]);
 }
 
 const COPY: NewCopy = NewCopy {
-    end_offset: 5,
     next_end_offset: 8,
     committed: 50,
+    whole_from: Some(30),
     outdated_end_offset: 10,
     needed_below: 30,
     is_short_of_space: false,
 };
 
 #[test]
-fn the_outdated_log_is_needed_up_to_what_the_present_leader_has_committed() {
+fn the_outdated_log_is_needed_until_the_copy_is_a_whole_table() {
     use OutdatedStep::{KeepUntil, SetAside};
-    for (end_offset, next_end_offset, committed, step) in [
-        (5, 29, 50, None),
-        (5, 30, 50, Some(KeepUntil(50))),
-        (5, 30, 30, None),
-        // The high watermark of a new leader lags.
-        (5, 8, 29, Some(KeepUntil(29))),
-        (5, 8, 9, Some(SetAside)),
-        (20, 20, 20, Some(SetAside)),
+    for (next_end_offset, whole_from, committed, step) in [
+        (30, Some(30), 50, None),
+        // The leader has compacted further.
+        (29, Some(40), 50, None),
+        (30, Some(40), 50, Some(KeepUntil(40))),
+        // A whole table that is older than the outdated log does not replace it.
+        (8, Some(3), 50, Some(KeepUntil(10))),
+        // A leader of an earlier release may have compacted all that is committed.
+        (30, None, 50, Some(KeepUntil(50))),
+        (30, None, 30, None),
+        // The high watermark of a new leader lags, or the election was unclean.
+        (8, Some(30), 29, Some(KeepUntil(29))),
+        (8, Some(30), 9, Some(SetAside)),
     ] {
         let copy = NewCopy {
-            end_offset,
             next_end_offset,
             committed,
+            whole_from,
             ..COPY
         };
         assert_eq!(outdated_step(copy), step, "{copy:?}");
+    }
+}
+
+#[test]
+fn the_outdated_log_is_deleted_for_space_only_if_the_leader_has_committed_its_offsets() {
+    for (committed, step) in [(10, OutdatedStep::Delete), (9, OutdatedStep::SetAside)] {
+        let copy = NewCopy {
+            committed,
+            is_short_of_space: true,
+            ..COPY
+        };
+        assert_eq!(outdated_step(copy), Some(step));
     }
 }

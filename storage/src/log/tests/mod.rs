@@ -15,6 +15,7 @@ mod large_offsets;
 mod many_segments;
 mod model;
 mod mutation;
+mod outdated;
 mod read_ahead;
 mod read_errors;
 mod recovery_marks;

@@ -3,7 +3,9 @@
 use highwater_host::testing::Syncs;
 
 use super::compaction::{compacted, keyed, pass, table};
+use super::transactions::{ABORT, end, write};
 use super::*;
+use crate::TxnCheck;
 use crate::checkpoint::PARTITION_METADATA;
 use crate::types::TopicId;
 
@@ -43,6 +45,20 @@ fn only_the_first_flush_after_a_roll_syncs_the_directory() {
         log.flush().expect("flushed");
         assert_eq!(syncs(), log.segment_count() - segments);
     }
+}
+
+#[test]
+fn the_flush_of_a_segments_first_abort_syncs_the_name_of_its_transaction_index() {
+    let disk = FaultyDisk::default();
+    let fixture = Fixture::on(disk.clone(), LogConfig::default());
+    let log = fixture.open();
+    write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+    log.flush().expect("flushed");
+    disk.take_syncs_of(&fixture.dir());
+    end(&log, (7, 0), ABORT, 1).expect("ended");
+    log.flush().expect("flushed");
+    let synced = disk.take_syncs_of(&fixture.dir()).concat();
+    assert_eq!(with_suffix(&synced, ".txnindex").len(), 1);
 }
 
 #[test]

@@ -12,11 +12,11 @@ use crate::record_batch::EndTransactionMarker;
 /// A producer's id and epoch.
 type Producer = (i64, i16);
 
-const COMMIT: bool = true;
-const ABORT: bool = false;
+pub(super) const COMMIT: bool = true;
+pub(super) const ABORT: bool = false;
 
 /// Appends one transactional record, and gives its offset. The high watermark stays.
-fn write(
+pub(super) fn write(
     log: &Log,
     (id, epoch): Producer,
     sequence: i32,
@@ -42,7 +42,12 @@ fn marker((id, epoch): Producer, is_commit: bool) -> Bytes {
 }
 
 /// Appends a marker of a transaction version. The high watermark stays.
-fn end(log: &Log, producer: Producer, is_commit: bool, version: i16) -> Result<(), AppendError> {
+pub(super) fn end(
+    log: &Log,
+    producer: Producer,
+    is_commit: bool,
+    version: i16,
+) -> Result<(), AppendError> {
     let (batch, check) = (marker(producer, is_commit), TxnCheck::for_marker(version));
     log.append_transactional(
         &batch,
@@ -55,7 +60,7 @@ fn end(log: &Log, producer: Producer, is_commit: bool, version: i16) -> Result<(
 }
 
 /// Moves the high watermark to the end, and gives the last stable offset.
-fn replicate(log: &Log) -> i64 {
+pub(super) fn replicate(log: &Log) -> i64 {
     log.set_high_watermark(log.log_end_offset());
     log.last_stable_offset()
 }

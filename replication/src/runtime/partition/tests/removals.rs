@@ -117,8 +117,8 @@ impl Trio {
             diverging_epoch: None,
             records: read.unwrap().records,
         };
-        let preparation =
-            follower.on_leader_removals(sent, &answer, told.unwrap(), |_| self.is_short_of_space);
+        let preparation = follower
+            .on_leader_removals(sent, &answer, told.unwrap(), |_, _| self.is_short_of_space);
         assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));
         if preparation.is_none_or(|it| it.keeps_answer()) {
             follower
@@ -245,17 +245,54 @@ fn the_old_log_stays_while_the_leader_compacts_ahead_of_the_copy() {
     assert_eq!(trio.table(0), before);
 }
 
-/// A pass of the leader's cleaner may be under way, of which its checkpoint says nothing yet.
 #[test]
-fn the_old_log_stays_until_the_copy_has_all_that_is_committed() {
+fn a_copy_that_has_passed_the_compacted_part_replaces_the_old_log() {
     let mut trio = Trio::with_missed_tombstone();
+    (5..7).for_each(|key| trio.put(key, true));
+    trio.compact(1, |_| {});
+    let whole = trio.table(1);
+    let compacted_below = trio.replicas[1].log_end_offset();
+    (7..10).for_each(|key| trio.put(key, true));
     trio.fetch(0);
-    (1..5).for_each(|key| trio.put(key, true));
-    while trio.replicas[0].log_end_offset() < trio.replicas[1].log_end_offset() {
+    while trio.replicas[0].log_end_offset() < compacted_below {
+        trio.restart_first();
+        assert!(trio.has_outdated_files() && trio.fetch(0));
+    }
+    trio.elect(0);
+    assert_eq!(trio.table(0), whole);
+    assert!(!whole.contains_key(&0) && !trio.has_outdated_files());
+}
+
+#[test]
+fn the_old_log_stays_until_the_copy_has_passed_what_an_earlier_leader_had_compacted() {
+    let mut trio = Trio::with_missed_tombstone();
+    (0..3).for_each(|_| trio.put(1, true));
+    trio.compact(1, |_| {});
+    let compacted_below = trio.replicas[1].log_end_offset();
+    // The first batch that it copies is that of key 2.
+    (0..3).for_each(|_| _ = trio.fetch(0));
+    trio.elect(2);
+    while !trio.table(0).contains_key(&1) || trio.replicas[0].log_end_offset() < compacted_below {
         trio.restart_first();
         assert!(trio.has_outdated_files() && trio.fetch(0));
     }
     assert!(!trio.has_outdated_files());
+}
+
+#[test]
+fn a_replica_whose_broker_has_stopped_is_waited_for_however_short_the_retention() {
+    let trio = Trio::new();
+    (0..5).for_each(|key| trio.put(key, true));
+    trio.catch_up(0);
+    let leader = &trio.replicas[1];
+    leader.context.set_image(image(&[B1]));
+    trio.put(0, false);
+    (0..3).for_each(|_| trio.compact(1, |_| {}));
+    assert_eq!(leader.partition.log().removals().below, 0);
+    trio.fetch(0);
+    assert!(!trio.has_outdated_files());
+    trio.catch_up(0);
+    assert_eq!(trio.table(0), trio.table(1));
 }
 
 #[test]
@@ -264,7 +301,15 @@ fn the_old_log_makes_way_for_the_copy_on_a_disk_that_is_nearly_full() {
     (0..3).for_each(|_| _ = trio.fetch(0));
     assert!(trio.has_outdated_files());
     trio.is_short_of_space = true;
+    let log = trio.replicas[0].partition.log();
     trio.fetch(0);
+    let names = std::fs::read_dir(log.dir()).unwrap();
+    let names = names.map(|it| it.unwrap().file_name().into_string().unwrap());
+    assert_eq!(
+        names.filter(|name| name.contains(".log")).count(),
+        1,
+        "the space is free without a sweep"
+    );
     assert_eq!((trio.table(0).len(), trio.has_outdated_files()), (2, false));
     trio.restart_first();
     trio.catch_up(0);

@@ -16,9 +16,18 @@ use crate::raw::{Connection, code, group_id, topic_name};
 /// # Errors
 /// When the coordinator refuses, as it does until it has loaded.
 pub fn begin_at_start(coordinator: &mut Connection, group: &str, topic: &str) -> Result<()> {
+    begin_at(coordinator, group, topic, 0)
+}
+
+/// Has a group without members begin partition 0 of `topic` at `offset`.
+///
+/// # Errors
+/// When the coordinator refuses, as it does until it has loaded.
+pub fn begin_at(coordinator: &mut Connection, group: &str, topic: &str, offset: i64) -> Result<()> {
+    let partition = AlterShareGroupOffsetsRequestPartition::default().with_start_offset(offset);
     let topic = AlterShareGroupOffsetsRequestTopic::default()
         .with_topic_name(topic_name(topic))
-        .with_partitions(vec![AlterShareGroupOffsetsRequestPartition::default()]);
+        .with_partitions(vec![partition]);
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(group_id(group))
         .with_topics(vec![topic]);

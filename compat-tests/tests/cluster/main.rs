@@ -36,6 +36,7 @@ mod replicas;
 mod restarts;
 mod schema_registry;
 mod share_consumer;
+mod share_elections;
 mod share_groups;
 mod support;
 mod tools;

@@ -459,6 +459,14 @@ impl Log {
             .end_offset_for(epoch, self.log_end_offset())
     }
 
+    /// All leader epochs of the log with their start offsets, in order.
+    #[doc(hidden)]
+    pub fn epoch_starts(&self) -> Vec<(i32, i64)> {
+        let epochs = self.epochs.read();
+        let entries = epochs.entries().iter();
+        entries.map(|it| (it.epoch, it.start_offset)).collect()
+    }
+
     /// The epoch `offset` was written in.
     pub fn epoch_for_offset(&self, offset: i64) -> Option<LeaderEpoch> {
         self.epochs.read().epoch_for_offset(offset)

@@ -71,15 +71,14 @@ impl ShareCoordinator {
         });
         let image = Arc::<RwLock<Option<Arc<ClusterImage>>>>::default();
         let latest = Arc::clone(&image);
-        let exists = move |key: &SharePartitionKey| {
-            latest.read().as_ref().is_some_and(|image| {
-                let topic = image.topic_by_id(TopicId(key.topic_id));
-                topic.is_some_and(|topic| topic.partition(key.partition).is_some())
-            })
+        let leader_epoch_of = move |key: &SharePartitionKey| {
+            let image = latest.read();
+            let topic = image.as_ref()?.topic_by_id(TopicId(key.topic_id))?;
+            Some(topic.partition(key.partition)?.leader_epoch.0)
         };
         let context = Arc::new(Context {
             config,
-            exists: Box::new(exists),
+            leader_epoch_of: Box::new(leader_epoch_of),
             writes: AtomicU64::new(0),
             group_ids: Default::default(),
         });
@@ -136,7 +135,7 @@ impl ShareCoordinator {
 
     /// Whether the newest metadata of this broker has the partition that a share partition reads.
     pub fn has_partition(&self, key: &SharePartitionKey) -> bool {
-        (self.context.exists)(key)
+        self.context.exists(key)
     }
 
     /// Runs an operation. With one replica its answer is ready at once, unless its record shares a batch with others.

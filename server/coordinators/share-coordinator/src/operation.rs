@@ -1,7 +1,8 @@
 //! The five calls to the share coordinator.
 
 use highwater_share::{
-    Failure, MAX_STATE_BATCHES, SharePartitionKey, StateBatch, StoredState, UNKNOWN_OFFSET,
+    Failure, LogEpochs, MAX_STATE_BATCHES, SharePartitionKey, StateBatch, StoredState,
+    UNKNOWN_OFFSET,
 };
 use kafka_protocol::ResponseError;
 
@@ -31,13 +32,15 @@ pub enum Operation {
     Read {
         /// The epoch of the partition leader that asks.
         leader_epoch: i32,
+        /// The epochs of its log. Apache Kafka and earlier releases send none.
+        epochs: Option<LogEpochs>,
     },
     /// WriteShareGroupState.
     Write(StoredState),
     /// DeleteShareGroupState.
     Delete,
-    /// ReadShareGroupStateSummary.
-    Summary,
+    /// ReadShareGroupStateSummary, perhaps with the epochs of the leader's log.
+    Summary(Option<LogEpochs>),
 }
 
 /// The state after an [`Operation`]. Only a read returns the batches.
@@ -98,7 +101,7 @@ impl Operation {
                 state_epoch,
                 start_offset,
             } => not_negative("state epoch", *state_epoch).and(check_start(*start_offset)),
-            Self::Read { leader_epoch } => not_negative("leader epoch", *leader_epoch),
+            Self::Read { leader_epoch, .. } => not_negative("leader epoch", *leader_epoch),
             Self::Write(change) => {
                 not_negative("leader epoch", change.leader_epoch)?;
                 not_negative("state epoch", change.state_epoch)?;
@@ -114,7 +117,7 @@ impl Operation {
                     not_negative("delivery count", batch.delivery_count.into())
                 })
             }
-            Self::Delete | Self::Summary => Ok(()),
+            Self::Delete | Self::Summary(_) => Ok(()),
         }
     }
 }

@@ -3,17 +3,20 @@
 use highwater_replication::primitives::{
     Prefix, ReadError, Reader, write_bytes, write_length, write_tagged_fields,
 };
-use highwater_share::{DeliveryState, SharePartitionKey, StateBatch, StoredState};
+use highwater_share::{DeliveryState, LOG_EPOCHS_TAG, SharePartitionKey, StateBatch, StoredState};
 use uuid::Uuid;
 
 use crate::operation::NO_STATE;
+use crate::state::Origin;
 
 const SNAPSHOT: i16 = 0;
 const UPDATE: i16 = 1;
 const VALUE_VERSION: i16 = 0;
 const DELIVERY_COMPLETE_COUNT: u32 = 0;
-/// The size of the key and value of a snapshot, without the group id and the batches.
-const FIXED_BYTES: usize = 72;
+/// Highwater's own tagged field of a snapshot, which Apache Kafka ignores.
+const ORIGIN: u32 = LOG_EPOCHS_TAG.unsigned_abs();
+/// The size of the key and value of a snapshot, without the group id, the batches and the origin.
+const FIXED_BYTES: usize = 77;
 const BATCH_BYTES: usize = 20;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,6 +27,8 @@ pub(crate) enum RecordError {
     GroupId,
     #[error("unknown delivery state {0}")]
     State(i8),
+    #[error("the leader epochs of the log are malformed")]
+    Origin,
     #[error("unknown version {0} of the value")]
     Version(i16),
     /// Written by a later release.
@@ -44,6 +49,8 @@ pub(crate) struct Value {
     /// Counts the snapshots of a key.
     pub(crate) snapshot_epoch: i32,
     pub(crate) state: StoredState,
+    /// Only a snapshot has another than [`Origin::LeaderEpoch`].
+    pub(crate) origin: Origin,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,8 +64,9 @@ pub(crate) enum Kind {
 impl ShareRecord {
     /// An upper bound on the encoded size of the key and value.
     pub(crate) fn size(&self) -> usize {
-        let batches = self.value.as_ref().map(|value| value.state.batches.len());
-        FIXED_BYTES + self.key.group_id.len() + batches.unwrap_or(0) * BATCH_BYTES
+        let varying =
+            |value: &Value| value.state.batches.len() * BATCH_BYTES + value.origin.encoded_len();
+        FIXED_BYTES + self.key.group_id.len() + self.value.as_ref().map_or(0, varying)
     }
 
     pub(crate) fn key(&self) -> Vec<u8> {
@@ -105,7 +113,12 @@ impl ShareRecord {
         let has_count = state.delivery_complete_count != NO_STATE.delivery_complete_count;
         let count = state.delivery_complete_count.to_be_bytes();
         let count = has_count.then_some(&count[..]);
-        write_tagged_fields(&[(DELIVERY_COMPLETE_COUNT, count)], &mut out);
+        let origin = value.origin.encode();
+        let fields = [
+            (DELIVERY_COMPLETE_COUNT, count),
+            (ORIGIN, origin.as_deref()),
+        ];
+        write_tagged_fields(&fields, &mut out);
         Some(out)
     }
 
@@ -160,15 +173,19 @@ fn read_value(reader: &mut Reader<'_>, is_snapshot: bool) -> Result<Value, Recor
         });
         reader.skip_tagged_fields()?;
     }
+    let mut origin = Origin::LeaderEpoch;
     reader.tagged_fields(|tag, mut field| {
-        if tag == DELIVERY_COMPLETE_COUNT {
-            state.delivery_complete_count = field.int32()?;
+        match tag {
+            DELIVERY_COMPLETE_COUNT => state.delivery_complete_count = field.int32()?,
+            ORIGIN => origin = Origin::decode(field.remaining()).ok_or(RecordError::Origin)?,
+            _ => {}
         }
-        Ok::<_, ReadError>(())
+        Ok::<_, RecordError>(())
     })?;
     Ok(Value {
         kind,
         snapshot_epoch,
         state,
+        origin,
     })
 }

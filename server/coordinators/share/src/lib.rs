@@ -2,15 +2,18 @@
 //!
 //! - [`SharePartition`]: which records of one partition are acquired by which member of one group;
 //! - [`Sessions`]: the partitions that each member fetches from a broker;
-//! - [`StoredState`] and [`Persister`]: the state that survives a leader change, and the calls that store it.
+//! - [`StoredState`] and [`Persister`]: the state that survives a leader change, and the calls that store it;
+//! - [`LogEpochs`]: which part of that state still holds after a log has lost records.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod epochs;
 mod partition;
 mod persister;
 mod sessions;
 mod stored;
 
+pub use epochs::{LOG_EPOCHS_TAG, LogEpochs};
 pub use partition::{
     Acknowledgement, Acquired, Demand, GivenUp, Limits, LogBatch, SharePartition, Tally,
 };

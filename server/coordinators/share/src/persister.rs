@@ -4,6 +4,7 @@ use std::pin::Pin;
 
 use kafka_protocol::ResponseError;
 
+use crate::epochs::LogEpochs;
 use crate::stored::{SharePartitionKey, StateSummary, StoredState};
 
 /// Why a request, or its part for one partition, is refused.
@@ -51,8 +52,14 @@ pub trait Persister: Send + Sync + 'static {
         start_offset: i64,
     ) -> Call<'_, ()>;
 
-    /// Returns the state, and fences the leaders of lower epochs.
-    fn read(&self, key: &SharePartitionKey, leader_epoch: i32) -> Call<'_, StoredState>;
+    /// Returns the state, and fences the leaders of lower epochs. First drops from the state what is about records that
+    /// the leader's log, which has `epochs`, has lost.
+    fn read(
+        &self,
+        key: &SharePartitionKey,
+        leader_epoch: i32,
+        epochs: LogEpochs,
+    ) -> Call<'_, StoredState>;
 
     /// [Merges](StoredState::merge) `change` into the state, unless its leader epoch or state epoch is fenced.
     fn write(&self, key: &SharePartitionKey, change: StoredState) -> Call<'_, ()>;
@@ -60,6 +67,8 @@ pub trait Persister: Send + Sync + 'static {
     /// Removes the state, if there is any.
     fn delete(&self, key: &SharePartitionKey) -> Call<'_, ()>;
 
-    /// Returns the state without its batches, and fences nobody.
-    fn summary(&self, key: &SharePartitionKey) -> Call<'_, StateSummary>;
+    /// Returns the state without its batches, and changes nothing. With `epochs`, it is the state that a read with them would
+    /// return.
+    fn summary(&self, key: &SharePartitionKey, epochs: Option<LogEpochs>)
+    -> Call<'_, StateSummary>;
 }

@@ -99,6 +99,24 @@ impl StoredState {
         self.batches.extend_from_slice(&change.batches);
         self.batches = combine(std::mem::take(&mut self.batches), self.start_offset);
     }
+
+    /// The offset after the last one that a merged state says anything about.
+    pub fn end_offset(&self) -> i64 {
+        let last = self.batches.last();
+        last.map_or(self.start_offset, |it| it.last_offset.saturating_add(1))
+    }
+
+    /// Makes all offsets from `offset` on available and never delivered, in a merged state.
+    pub fn truncate(&mut self, offset: i64) {
+        self.start_offset = self.start_offset.min(offset);
+        self.batches.retain(|batch| batch.first_offset < offset);
+        if let Some(last) = self.batches.last_mut() {
+            last.last_offset = last.last_offset.min(offset - 1);
+        }
+        let complete = self.batches.iter().filter(|batch| batch.state.is_final());
+        let complete = complete.map(|batch| batch.last_offset.abs_diff(batch.first_offset) + 1);
+        self.delivery_complete_count = i32::try_from(complete.sum::<u64>()).unwrap_or(i32::MAX);
+    }
 }
 
 /// A share partition's state without its batches. If there is no state, the state epoch is 0 and all other fields are

@@ -74,7 +74,7 @@ impl Round {
         }
         // Read the stored epoch first. State left by an earlier group with this id may have any epoch, and an
         // Initialize with an equal epoch would leave that state unchanged.
-        let stored = persister.summary(&key).await?;
+        let stored = persister.summary(&key, None).await?;
         let start_offset = match call {
             Call::Check if is_missing(&stored) => return Ok(Ended::NoState),
             Call::Check => return Ok(Ended::AsExpected),

@@ -1,13 +1,15 @@
 //! The state of one share partition, and the record for each change of it.
 
-use highwater_share::{Failure, StateBatch, StoredState, UNKNOWN_OFFSET};
+use highwater_share::{Failure, LogEpochs, StateBatch, StoredState, UNKNOWN_OFFSET};
 
+use super::origin::Origin;
 use crate::operation::{NO_STATE, check_batch_count};
 use crate::records::{Kind, Value};
 
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) state: StoredState,
+    pub(super) origin: Origin,
     snapshot_epoch: i32,
     /// When the latest snapshot was first written.
     create_ms: i64,
@@ -20,6 +22,7 @@ impl Entry {
     pub(super) fn new() -> Self {
         Entry {
             state: NO_STATE,
+            origin: Origin::Unknown,
             snapshot_epoch: -1,
             create_ms: 0,
             updates: 0,
@@ -29,11 +32,18 @@ impl Entry {
     pub(super) fn replay(&mut self, value: &Value) {
         match value.kind {
             Kind::Snapshot { create_ms, .. } => {
+                self.origin = self.origin_of_snapshot(value);
                 self.state = without_batches(&value.state);
                 self.snapshot_epoch = value.snapshot_epoch;
                 (self.create_ms, self.updates) = (create_ms, 0);
             }
             Kind::Update => {
+                // Apache Kafka stores a read as an update.
+                if value.state.leader_epoch > self.state.leader_epoch
+                    || self.origin == Origin::Unknown
+                {
+                    self.origin = Origin::LeaderEpoch;
+                }
                 self.state.leader_epoch = self.state.leader_epoch.max(value.state.leader_epoch);
                 self.updates = self.updates.saturating_add(1);
             }
@@ -41,8 +51,47 @@ impl Entry {
         self.state.merge(&value.state);
     }
 
-    /// Resets the state to `start_offset`. The leader epoch is kept, so fenced leaders stay fenced.
-    pub(super) fn reset(&mut self, state_epoch: i32, start_offset: i64) {
+    /// The origin after the snapshot `value`. Apache Kafka and earlier releases store none, and their resets keep a
+    /// leader epoch that says nothing about the new start offset.
+    fn origin_of_snapshot(&self, value: &Value) -> Origin {
+        let is_reset = match self.snapshot_epoch {
+            -1 => value.snapshot_epoch == 0,
+            _ => value.state.state_epoch != self.state.state_epoch,
+        };
+        let is_cold = matches!(value.kind, Kind::Snapshot { create_ms, write_ms }
+            if create_ms == self.create_ms && write_ms != create_ms);
+        let is_still_unread = is_cold && self.origin == Origin::Unknown;
+        match value.origin {
+            Origin::LeaderEpoch if is_reset || is_still_unread => Origin::Unknown,
+            _ => value.origin.clone(),
+        }
+    }
+
+    /// Makes this the state of the leader in `leader_epoch`, whose log has `epochs` if it has sent them. Returns the
+    /// offset that the state has gone back to, if that log has lost records.
+    pub(super) fn hand_to(&mut self, leader_epoch: i32, epochs: Option<&LogEpochs>) -> Option<i64> {
+        let lost = epochs.and_then(|epochs| self.origin.first_lost_offset(&self.state, epochs));
+        if let Some(offset) = lost {
+            self.state.truncate(offset);
+        }
+        self.origin = self.origin.after_read(epochs);
+        self.state.leader_epoch = leader_epoch;
+        lost
+    }
+
+    /// The summary that the state would have on a log with `epochs`, if that log has lost records of the state.
+    pub(super) fn summary_after_loss(&self, epochs: &LogEpochs) -> Option<StoredState> {
+        let offset = self.origin.first_lost_offset(&self.state, epochs)?;
+        let mut state = self.state.clone();
+        state.truncate(offset);
+        Some(without_batches(&state))
+    }
+
+    /// Resets the state to `start_offset`, which refers to the log of the partition's `current_leader_epoch`. The state's
+    /// leader epoch is kept, so fenced leaders stay fenced.
+    pub(super) fn reset(&mut self, state_epoch: i32, start_offset: i64, current_leader_epoch: i32) {
+        let latest_epoch = current_leader_epoch.max(self.state.leader_epoch);
+        self.origin = Origin::Log(LogEpochs::of_leader(latest_epoch));
         self.state = StoredState {
             state_epoch,
             leader_epoch: self.state.leader_epoch,
@@ -80,6 +129,7 @@ impl Entry {
             kind: Kind::Update,
             snapshot_epoch: self.snapshot_epoch,
             state: update,
+            origin: Origin::LeaderEpoch,
         })
     }
 
@@ -100,6 +150,7 @@ impl Entry {
             },
             snapshot_epoch: self.snapshot_epoch,
             state: self.state.clone(),
+            origin: self.origin.clone(),
         }
     }
 

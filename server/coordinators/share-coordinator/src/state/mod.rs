@@ -4,8 +4,10 @@
 //! - `shard`: fencing, the timing of replies, and the pruning of the log.
 
 mod entry;
+mod origin;
 mod shard;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use origin::Origin;
 pub(crate) use shard::{Append, Context, Prune, ShareShard};

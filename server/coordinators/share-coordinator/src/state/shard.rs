@@ -13,7 +13,8 @@ use highwater_coordinator::{
     Charge, Count, Effects, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
 };
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
-use highwater_share::{Failure, SharePartitionKey, StateBatch, StoredState};
+use highwater_share::{Failure, LogEpochs, SharePartitionKey, StateBatch, StoredState};
+use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
 
@@ -26,11 +27,13 @@ const ENTRY_BYTES: usize = 384;
 /// A state may have this many batches even when the budget is used up, so that its group can make progress.
 const FEW_BATCHES: usize = 8;
 
+/// Looks up the leader epoch of the partition that a share partition reads; `None` if the metadata lacks the partition.
+type LeaderEpochOf = Box<dyn Fn(&SharePartitionKey) -> Option<i32> + Send + Sync>;
+
 /// What all shards of a broker have in common.
 pub(crate) struct Context {
     pub(crate) config: ShareCoordinatorConfig,
-    /// Whether the metadata has the partition that a share partition reads.
-    pub(crate) exists: Box<dyn Fn(&SharePartitionKey) -> bool + Send + Sync>,
+    pub(crate) leader_epoch_of: LeaderEpochOf,
     /// Counts the writes that were committed.
     pub(crate) writes: AtomicU64,
     /// Interned group ids. A group has partitions in every shard, and each record and request brings its own copy of
@@ -39,6 +42,11 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Whether the metadata has the partition that a share partition reads.
+    pub(crate) fn exists(&self, key: &SharePartitionKey) -> bool {
+        (self.leader_epoch_of)(key).is_some()
+    }
+
     /// Returns `key` with its group id interned, for storing in a table.
     fn kept(&self, key: &SharePartitionKey) -> SharePartitionKey {
         let mut ids = self.group_ids.lock();
@@ -138,7 +146,7 @@ impl ShareShard {
         // As in Kafka, a read or a write of a share partition without state is refused as uninitialized, even if its
         // partition does not exist.
         let needs_state = matches!(operation, Operation::Read { .. } | Operation::Write(_));
-        if !(self.context.exists)(key) && (!needs_state || self.entries.contains_key(key)) {
+        if !self.context.exists(key) && (!needs_state || self.entries.contains_key(key)) {
             let unknown = failure(ResponseError::UnknownTopicOrPartition);
             effects.replies.push((token, Err(unknown)));
             return effects;
@@ -148,12 +156,14 @@ impl ShareShard {
                 state_epoch,
                 start_offset,
             } => self.initialize(key, state_epoch, start_offset, now),
-            Operation::Read { leader_epoch } => self.read(key, leader_epoch, now),
+            Operation::Read {
+                leader_epoch,
+                ref epochs,
+            } => self.read(key, leader_epoch, epochs.as_ref(), now),
             Operation::Write(ref change) => self.write(key, change, now),
             Operation::Delete => Ok(self.delete(key)),
-            Operation::Summary => {
-                let committed = self.committed.get(key);
-                let summary = committed.map_or(NO_STATE, |it| it.summary.clone());
+            Operation::Summary(ref epochs) => {
+                let summary = self.summary(key, epochs.as_ref());
                 effects.replies.push((token, Ok(summary)));
                 return effects;
             }
@@ -166,6 +176,13 @@ impl ShareShard {
             Err(refused) => effects.replies_after_commit.push((token, Err(refused))),
         }
         effects
+    }
+
+    fn summary(&self, key: &SharePartitionKey, epochs: Option<&LogEpochs>) -> StoredState {
+        let after_loss =
+            epochs.and_then(|epochs| self.entries.get(key)?.summary_after_loss(epochs));
+        let committed = || Some(self.committed.get(key)?.summary.clone());
+        after_loss.or_else(committed).unwrap_or(NO_STATE)
     }
 
     fn initialize(
@@ -184,11 +201,12 @@ impl ShareShard {
             let bytes = ENTRY_BYTES + key.group_id.len();
             self.admit(Failure::NEEDS_ROOM, bytes, Growth::New)?;
         }
+        let current_leader_epoch = (self.context.leader_epoch_of)(key).unwrap_or(0);
         let entry = self.entry(key);
         // Reset only for a higher epoch. Apache Kafka also resets at an equal epoch, so a late retry loses
         // acknowledgements there.
         if stored_epoch < Some(state_epoch) {
-            entry.reset(state_epoch, start_offset);
+            entry.reset(state_epoch, start_offset, current_leader_epoch);
         }
         let is_read = false;
         let purpose = Purpose::Fence { before, is_read };
@@ -199,11 +217,18 @@ impl ShareShard {
         &mut self,
         key: &SharePartitionKey,
         leader_epoch: i32,
+        epochs: Option<&LogEpochs>,
         now: Now,
     ) -> Result<Append, Failure> {
         let entry = self.entry_for_leader(key, leader_epoch, "Read")?;
         let (before, is_read) = (Some(entry.clone()), true);
-        entry.state.leader_epoch = leader_epoch;
+        let end_offset = entry.state.end_offset();
+        if let Some(offset) = entry.hand_to(leader_epoch, epochs) {
+            tracing::warn!(
+                group_id = &*key.group_id, topic_id = %TopicId(key.topic_id), key.partition, from = end_offset, to = offset,
+                "a share group goes back, because the partition's log has lost records that the group had reached"
+            );
+        }
         let purpose = Purpose::Fence { before, is_read };
         Ok(append(key, Some(entry.snapshot(now.wall_ms)), purpose))
     }
@@ -269,7 +294,7 @@ impl ShareShard {
     /// Deletes the states of partitions that the metadata no longer has.
     pub(crate) fn drop_deleted_topics(&mut self) -> Effects<Self> {
         let keys = self.entries.keys();
-        let gone = Vec::from_iter(keys.filter(|key| !(self.context.exists)(key)).cloned());
+        let gone = Vec::from_iter(keys.filter(|key| !self.context.exists(key)).cloned());
         Effects {
             appends: gone.iter().map(|key| self.delete(key)).collect(),
             ..Effects::default()
@@ -400,7 +425,8 @@ impl StateMachine for ShareShard {
     fn count(&self) -> Count {
         let each = self.entries.iter().map(|(key, entry)| {
             let batches = entry.state.batches.capacity() * size_of::<StateBatch>();
-            ENTRY_BYTES + 3 * key.group_id.len() / Arc::strong_count(&key.group_id) + batches
+            let group_id = 3 * key.group_id.len() / Arc::strong_count(&key.group_id);
+            ENTRY_BYTES + group_id + batches + 2 * entry.origin.encoded_len()
         });
         Count::new(each.sum(), 0)
     }

@@ -1,4 +1,4 @@
-//! Asks the leaders of partitions for their high watermarks, from which the lag of a share group is counted.
+//! Asks the leaders of partitions for their high watermarks and epochs, from which the lag of a share group is counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -10,9 +10,10 @@ use highwater_config::BrokerConfig;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_metadata::MetadataPublisher;
-use highwater_replication::cluster::ClusterImage;
-use highwater_replication::runtime::partition::{PartitionView, RoleView};
+use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
+use highwater_replication::runtime::partition::{Partition, PartitionView, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_share::{LogEpochs, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
 use highwater_storage::{BrokerId, Log, TopicId, TopicPartition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -21,12 +22,13 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::timeout_at;
 use uuid::Uuid;
 
+use super::leader_epochs::{EpochsCall, epochs_of_leader};
 use crate::links::{Call, Links};
 
 /// How long the leaders may take, which are all asked at once.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The replica id of a consumer.
-const CONSUMER: i32 = -1;
+pub(super) const CONSUMER: i32 = -1;
 /// The timestamp that asks for the end.
 const LATEST: i64 = -1;
 
@@ -47,6 +49,13 @@ pub struct LatestOffsets {
     metadata: Arc<MetadataPublisher>,
     replicas: Arc<ReplicaManager>,
     links: Links<LatestCall>,
+    epoch_links: Links<EpochsCall>,
+}
+
+/// Where a partition is led.
+enum Leader<'a> {
+    Here(Arc<Partition>),
+    Elsewhere(&'a BrokerRegistration, TopicPartition),
 }
 
 impl LatestOffsets {
@@ -61,6 +70,7 @@ impl LatestOffsets {
             metadata,
             replicas,
             links: Links::new(config, "share-lag"),
+            epoch_links: Links::new(config, "share-lag"),
         }
     }
 
@@ -75,12 +85,69 @@ impl LatestOffsets {
         join_all(Vec::from_iter(asked)).await
     }
 
+    /// The summary of a share partition as its leader would load it. That differs from the `stored` one if the log has
+    /// lost records since the group last fetched. Asks nobody unless there has been an election since then.
+    pub async fn current_summary(
+        &self,
+        persister: &dyn Persister,
+        key: &SharePartitionKey,
+        stored: StateSummary,
+    ) -> Result<StateSummary, ResponseError> {
+        let image = self.metadata.image();
+        let topic = image.topic_by_id(TopicId(key.topic_id));
+        let partition = topic.and_then(|topic| topic.partition(key.partition));
+        let has_had_election = partition.is_some_and(|it| it.leader_epoch.0 > stored.leader_epoch);
+        if !has_had_election || stored.start_offset == UNKNOWN_OFFSET {
+            return Ok(stored);
+        }
+        let answered = timeout_at(clock::now() + TIMEOUT, self.ask_epochs(&image, key)).await;
+        let Some(epochs) = answered.unwrap_or(Err(ResponseError::RequestTimedOut))? else {
+            return Ok(stored);
+        };
+        let summary = persister.summary(key, Some(epochs)).await;
+        summary.map_err(|failure| failure.error)
+    }
+
     async fn ask(
         &self,
         image: &ClusterImage,
         topic_id: Uuid,
         index: i32,
     ) -> Result<i64, ResponseError> {
+        match self.leader(image, topic_id, index)? {
+            Leader::Here(hosted) => end_for_consumers(&hosted.view(), hosted.log())
+                .ok_or(ResponseError::OffsetNotAvailable),
+            Leader::Elsewhere(leader, partition) => {
+                let answered = self.links.call(leader, LatestCall(partition)).await;
+                answered.unwrap_or(Err(ResponseError::NetworkException))
+            }
+        }
+    }
+
+    /// The epochs of the leader's log; `None` if the leader runs Apache Kafka or an earlier release.
+    async fn ask_epochs(
+        &self,
+        image: &ClusterImage,
+        key: &SharePartitionKey,
+    ) -> Result<Option<LogEpochs>, ResponseError> {
+        match self.leader(image, key.topic_id, key.partition)? {
+            Leader::Here(hosted) => {
+                let epochs = epochs_of_leader(&hosted, hosted.leader_epoch());
+                epochs.map(Some).ok_or(ResponseError::NotLeaderOrFollower)
+            }
+            Leader::Elsewhere(leader, partition) => {
+                let answered = self.epoch_links.call(leader, EpochsCall(partition)).await;
+                answered.unwrap_or(Err(ResponseError::NetworkException))
+            }
+        }
+    }
+
+    fn leader<'a>(
+        &self,
+        image: &'a ClusterImage,
+        topic_id: Uuid,
+        index: i32,
+    ) -> Result<Leader<'a>, ResponseError> {
         use ResponseError::*;
         let topic = image.topic_by_id(TopicId(topic_id));
         let topic = topic.ok_or(UnknownTopicOrPartition)?;
@@ -89,13 +156,22 @@ impl LatestOffsets {
         let leader = leader.ok_or(LeaderNotAvailable)?;
         if leader.id == self.own_id {
             let hosted = self.replicas.partition(&topic.name, index);
-            let hosted = hosted.map_err(|error| error.error_code())?;
-            return end_for_consumers(&hosted.view(), hosted.log()).ok_or(OffsetNotAvailable);
+            return hosted.map(Leader::Here).map_err(|error| error.error_code());
         }
-        let call = LatestCall(TopicPartition::new(Arc::clone(&topic.name), index));
-        let answered = self.links.call(leader, call).await;
-        answered.unwrap_or(Err(NetworkException))
+        let partition = TopicPartition::new(Arc::clone(&topic.name), index);
+        Ok(Leader::Elsewhere(leader, partition))
     }
+}
+
+/// The indexes of `partitions`, each once, by the name of their topic.
+pub(super) fn by_topic<'a>(
+    partitions: impl Iterator<Item = &'a TopicPartition>,
+) -> BTreeMap<&'a str, BTreeSet<i32>> {
+    let mut topics = BTreeMap::<&str, BTreeSet<i32>>::new();
+    for TopicPartition { topic, partition } in partitions {
+        topics.entry(topic).or_default().insert(*partition);
+    }
+    topics
 }
 
 /// One partition, as part of a ListOffsets request.
@@ -118,10 +194,7 @@ impl Call for LatestCall {
     }
 
     fn request(calls: &[Self]) -> ListOffsetsRequest {
-        let mut topics = BTreeMap::<&str, BTreeSet<i32>>::new();
-        for Self(TopicPartition { topic, partition }) in calls {
-            topics.entry(topic).or_default().insert(*partition);
-        }
+        let topics = by_topic(calls.iter().map(|Self(asked)| asked));
         let topics = topics.into_iter().map(|(name, indexes)| {
             let partitions = indexes.into_iter().map(|index| {
                 ListOffsetsPartition::default()

@@ -8,7 +8,9 @@ use highwater_host::clock;
 use highwater_metadata::MetadataPublisher;
 use highwater_network::StopFlag;
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
-use highwater_share::{Call, Failure, Persister, SharePartitionKey, StateSummary, StoredState};
+use highwater_share::{
+    Call, Failure, LogEpochs, Persister, SharePartitionKey, StateSummary, StoredState,
+};
 use highwater_share_coordinator::{
     NO_STATE, Operation, Outcome, ShareCoordinator, coordinator_of, failure,
 };
@@ -88,7 +90,8 @@ impl SharePersister {
                     // A coordinator calls a state that went with its topic "uninitialized", and this broker may not know
                     // of the deletion yet. A summary tells whether the coordinator still has the topic.
                     Err(failed) if failed.error == ResponseError::InvalidRequest && needs_state => {
-                        let summary = Box::pin(self.ask(broker, key, &Operation::Summary)).await;
+                        let summary =
+                            Box::pin(self.ask(broker, key, &Operation::Summary(None))).await;
                         summary.err().unwrap_or(failed)
                     }
                     Err(failed) => failed,
@@ -146,7 +149,7 @@ impl SharePersister {
         let image = self.metadata.image();
         if image.topic(SHARE_GROUP_STATE_TOPIC).is_none() {
             return match operation {
-                Operation::Delete | Operation::Summary => Ok(NO_STATE),
+                Operation::Delete | Operation::Summary(_) => Ok(NO_STATE),
                 _ => Err(unavailable(&self.create_topic().await)),
             };
         }
@@ -224,8 +227,21 @@ impl Persister for SharePersister {
         self.call(key, operation, drop)
     }
 
-    fn read(&self, key: &SharePartitionKey, leader_epoch: i32) -> Call<'_, StoredState> {
-        self.call(key, Operation::Read { leader_epoch }, |state| state)
+    fn read(
+        &self,
+        key: &SharePartitionKey,
+        leader_epoch: i32,
+        epochs: LogEpochs,
+    ) -> Call<'_, StoredState> {
+        let epochs = Some(epochs);
+        self.call(
+            key,
+            Operation::Read {
+                leader_epoch,
+                epochs,
+            },
+            |state| state,
+        )
     }
 
     fn write(&self, key: &SharePartitionKey, change: StoredState) -> Call<'_, ()> {
@@ -236,8 +252,12 @@ impl Persister for SharePersister {
         self.call(key, Operation::Delete, drop)
     }
 
-    fn summary(&self, key: &SharePartitionKey) -> Call<'_, StateSummary> {
-        self.call(key, Operation::Summary, |state| StateSummary {
+    fn summary(
+        &self,
+        key: &SharePartitionKey,
+        epochs: Option<LogEpochs>,
+    ) -> Call<'_, StateSummary> {
+        self.call(key, Operation::Summary(epochs), |state| StateSummary {
             state_epoch: state.state_epoch,
             leader_epoch: state.leader_epoch,
             start_offset: state.start_offset,

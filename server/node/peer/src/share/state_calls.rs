@@ -6,10 +6,13 @@ use std::sync::Arc;
 
 use highwater_config::BrokerConfig;
 use highwater_replication::cluster::BrokerRegistration;
-use highwater_share::{DeliveryState, Failure, SharePartitionKey, StateBatch, StoredState};
+use highwater_share::{
+    DeliveryState, Failure, LOG_EPOCHS_TAG, LogEpochs, SharePartitionKey, StateBatch, StoredState,
+};
 use highwater_share_coordinator::{NO_STATE, Operation, Outcome, failure};
 use highwater_wire::messages::{
-    read_share_group_state_summary_request as summary, write_share_group_state_request as write,
+    Opaque, read_share_group_state_summary_request as summary,
+    write_share_group_state_request as write,
 };
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
@@ -58,15 +61,22 @@ impl StateLinks {
                 let call = InitializeCall(key, (state_epoch, start_offset));
                 self.initialize.call(broker, call).await
             }
-            Operation::Read { leader_epoch } => {
-                self.read.call(broker, ReadCall(key, leader_epoch)).await
+            Operation::Read {
+                leader_epoch,
+                ref epochs,
+            } => {
+                let call = ReadCall(key, (leader_epoch, epochs.clone()));
+                self.read.call(broker, call).await
             }
             Operation::Write(ref change) => {
                 let call = WriteCall(key, change.clone());
                 self.write.call(broker, call).await
             }
             Operation::Delete => self.delete.call(broker, DeleteCall(key, ())).await,
-            Operation::Summary => self.summary.call(broker, SummaryCall(key, ())).await,
+            Operation::Summary(ref epochs) => {
+                let call = SummaryCall(key, epochs.clone());
+                self.summary.call(broker, call).await
+            }
         }
     }
 }
@@ -149,13 +159,16 @@ state_call! {
 }
 
 state_call! {
-    ReadCall(i32): read::ReadShareGroupStateRequest, read::ReadStateData, 0..=0;
+    ReadCall((i32, Option<LogEpochs>)): read::ReadShareGroupStateRequest, read::ReadStateData, 0..=0;
     entry: |(partition, calls)| {
+        let (leader_epoch, epochs) = calls[0];
+        let field = epochs.as_ref().map(|epochs| (LOG_EPOCHS_TAG, epochs.encode().into()));
         read::PartitionData::default()
             .with_partition(partition)
-            .with_leader_epoch(*calls[0])
+            .with_leader_epoch(*leader_epoch)
+            .with_unknown_tagged_fields(field.into_iter().collect())
     };
-    state(leader_epoch, result): read_state(*leader_epoch, result);
+    state((leader_epoch, _), result): read_state(*leader_epoch, result);
 }
 
 state_call! {
@@ -178,8 +191,12 @@ state_call! {
 }
 
 state_call! {
-    SummaryCall(()): summary::ReadShareGroupStateSummaryRequest, summary::ReadStateSummaryData, 0..=1;
-    entry: |(partition, _)| summary::PartitionData { partition, leader_epoch: 0 };
+    SummaryCall(Option<LogEpochs>): summary::ReadShareGroupStateSummaryRequest, summary::ReadStateSummaryData, 0..=1;
+    entry: |(partition, calls)| summary::PartitionData {
+        partition,
+        leader_epoch: 0,
+        log_epochs: calls[0].as_ref().map(|epochs| Opaque(epochs.encode().into())),
+    };
     state(_, result): Ok(StoredState {
         state_epoch: result.state_epoch,
         leader_epoch: result.leader_epoch,

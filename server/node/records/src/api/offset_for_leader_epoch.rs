@@ -1,11 +1,16 @@
 //! OffsetForLeaderEpoch: where a leader epoch ends, for consumers that look for truncation
-//! (KIP-320) and for followers.
+//! (KIP-320) and for followers. A broker that reports a share group's lag asks for all epochs of a log, in a tagged
+//! field.
+
+use std::collections::HashSet;
 
 use highwater_authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
+use highwater_peer::share::epochs_of_leader;
+use highwater_share::{LOG_EPOCHS_TAG, LogEpochs};
 use highwater_storage::LeaderEpoch;
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
@@ -26,6 +31,8 @@ pub fn handle(
     ctx: &RequestContext,
     request: OffsetForLeaderEpochRequest,
 ) -> Reply {
+    let wants_epochs = request.unknown_tagged_fields.contains_key(&LOG_EPOCHS_TAG);
+    let mut listed = HashSet::new();
     let topics = request.topics.into_iter().map(|topic| {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.topic));
         let partitions = topic.partitions.iter().map(|asked| {
@@ -33,16 +40,22 @@ pub fn handle(
                 .with_partition(asked.partition)
                 .with_leader_epoch(UNDEFINED)
                 .with_end_offset(UNDEFINED.into());
-            match allowed.and_then(|()| look_up(part, &topic.topic, asked)) {
-                Ok(None) => answer,
-                Ok(Some((epoch, end_offset))) => answer
-                    .with_leader_epoch(epoch.0)
-                    .with_end_offset(end_offset),
-                Err(error) => {
-                    ctx.refuse(error, About::topic(&topic.topic), "");
-                    answer.with_error_code(error.code())
+            let found = allowed.and_then(|()| {
+                let mut found = answer.clone();
+                if let Some((epoch, end_offset)) = look_up(part, &topic.topic, asked)? {
+                    (found.leader_epoch, found.end_offset) = (epoch.0, end_offset);
                 }
-            }
+                // Once for each partition, so that a request cannot multiply the epochs.
+                if wants_epochs && listed.insert((topic.topic.clone(), asked.partition)) {
+                    let field = all_epochs(part, &topic.topic, asked.partition)?.encode();
+                    found = found.with_unknown_tagged_field(LOG_EPOCHS_TAG, field.into());
+                }
+                Ok(found)
+            });
+            found.unwrap_or_else(|error| {
+                ctx.refuse(error, About::topic(&topic.topic), "");
+                answer.with_error_code(error.code())
+            })
         });
         OffsetForLeaderTopicResult::default()
             .with_partitions(partitions.collect())
@@ -50,6 +63,12 @@ pub fn handle(
     });
     let response = OffsetForLeaderEpochResponse::default().with_topics(topics.collect());
     Reply::Ready(ctx.encode(&response))
+}
+
+/// The epochs of the log of a partition that this broker leads.
+fn all_epochs(part: &RecordsPart, topic: &str, index: i32) -> Result<LogEpochs, ResponseError> {
+    let partition = partitions::by_name(part, topic, index)?;
+    epochs_of_leader(&partition, partition.leader_epoch()).ok_or(ResponseError::NotLeaderOrFollower)
 }
 
 /// The largest epoch up to the asked one that the partition's log has, and the offset at which it ends; `None` if there

@@ -53,6 +53,8 @@ pub(crate) struct LedPartition {
     pub(super) partition: Arc<Partition>,
     /// The latest leader epoch up to which this broker is known to have led without a break.
     leader_epoch: AtomicI32,
+    /// The leader epoch in which the state was last read from the share coordinator.
+    pub(super) read_epoch: AtomicI32,
     /// Set when the share partition takes no more requests, and only finishes its writes and dead letters.
     is_retired: AtomicBool,
     /// Set when a retired share partition has finished. Its successor waits for that, so that it loads all that was
@@ -124,6 +126,7 @@ impl LedPartition {
             context,
             key,
             leader_epoch: partition.leader_epoch().0.into(),
+            read_epoch: (-1).into(),
             is_retired: false.into(),
             has_ended: watch::Sender::new(false),
             on_end,
@@ -174,8 +177,9 @@ impl LedPartition {
     /// leader epoch means that another broker may have led in between, and changed the state.
     pub(super) fn follow_leadership(&self) {
         let view = self.partition.view();
-        let known = self.leader_epoch.fetch_max(view.leader_epoch.0, Relaxed);
-        if !view.is_leader() || view.leader_epoch.0.saturating_sub(known) > 1 {
+        if view.is_leader() && view.leader_epoch.0.saturating_sub(self.leader_epoch()) <= 1 {
+            self.leader_epoch.fetch_max(view.leader_epoch.0, Relaxed);
+        } else {
             let cause = "The partition's leader has changed.";
             self.close(&Failure::new(ResponseError::NotLeaderOrFollower, cause));
         }
@@ -427,7 +431,7 @@ impl LedPartition {
         (change, waiters): (StoredState, Vec<Waiter>),
     ) -> impl Future<Output = ()> + Send {
         async move {
-            let written = self.context.persister.write(&self.key, change).await;
+            let written = self.write_state(change).await;
             let written = written.map_err(|failure| self.on_write_failed(failure));
             let settings = self.settings();
             self.change(&settings, |guarded| {

@@ -62,7 +62,7 @@ async fn attempt(
     end_offset: &mut Option<i64>,
 ) -> Result<SharePartition, Failure> {
     let leader_epoch = led.leader_epoch();
-    let mut stored = led.context.persister.read(&led.key, leader_epoch).await?;
+    let mut stored = led.read_state(leader_epoch).await?;
     let settings = led.settings();
     if stored.start_offset < 0 {
         let partition = &led.partition;
@@ -100,8 +100,8 @@ async fn attempt(
     if known_end_offset > log_end_offset {
         tracing::warn!(
             group_id = &*led.key.group_id, topic_partition = %led.partition.topic_partition(), known_end_offset, log_end_offset,
-            "a share group is ahead of the log end offset and will skip records; if the log has lost its latest \
-             records, reset the group's offsets"
+            "a share group is ahead of the log end offset and will skip records; unless its offsets were set that \
+             way on purpose, reset them"
         );
     }
     Ok(state)

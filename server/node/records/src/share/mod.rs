@@ -29,6 +29,7 @@ mod led;
 mod load;
 mod read;
 mod settings;
+mod storing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -33,10 +33,11 @@ APIS = [
 ]
 # Of these responses kafka-protocol has every version.
 COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
-# Highwater's own tagged fields, by struct. Their tags are far from Apache Kafka's, which count from 0.
+# Highwater's own tagged fields, by struct, or by `Parent.Struct`. Their tags are far from Apache Kafka's, which count from 0.
 OWN_FIELDS = {
     "WritableTxnMarkerTopic": {"Stamp": 0x4857},
     "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859},
+    "ReadStateSummaryData.PartitionData": {"LogEpochs": 0x4857},
 }
 TYPES = {
     "bool": "bool",
@@ -85,11 +86,11 @@ def field_line(field: Schema, present: range, valid: range) -> str:
     return f"    {line};"
 
 
-def structs(name: str, fields: list[Schema], valid: range) -> list[str]:
+def structs(name: str, fields: list[Schema], valid: range, parent: str = "") -> list[str]:
     """The lines of a struct, and then those of the structs in it."""
-    if name in OWN_FIELDS:
+    if tags := OWN_FIELDS.get(f"{parent}.{name}") or OWN_FIELDS.get(name):
         own = {"type": "Opaque", "versions": "0+", "nullableVersions": "0+", "default": "null"}
-        fields = [*fields, *({"name": key, "tag": tag, **own} for key, tag in OWN_FIELDS[name].items())]
+        fields = [*fields, *({"name": key, "tag": tag, **own} for key, tag in tags.items())]
     plain: list[str] = []
     tagged: list[str] = []
     nested: list[str] = []
@@ -97,7 +98,7 @@ def structs(name: str, fields: list[Schema], valid: range) -> list[str]:
         if present := versions(field["versions"], valid):
             (tagged if "tag" in field else plain).append(field_line(field, present, valid))
             if "fields" in field:
-                nested += structs(field["type"].removeprefix("[]"), field["fields"], valid)
+                nested += structs(field["type"].removeprefix("[]"), field["fields"], valid, name)
     return [f"{name} {{", *plain, *(["} [", *tagged, "]"] if tagged else ["}"]), *nested]
 
 

@@ -605,7 +605,9 @@ pub mod read_share_group_state_summary_request {
         PartitionData {
             partition: i32;
             leader_epoch: i32;
-        }
+        } [
+            18519 => log_epochs: Option<Opaque>;
+        ]
     }
 }
 pub use read_share_group_state_summary_request::ReadShareGroupStateSummaryRequest;

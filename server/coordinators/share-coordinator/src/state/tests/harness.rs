@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 
 use highwater_config::share::ShareCoordinatorConfig;
 use highwater_coordinator::{Effects, Now, ReplyToken, StateMachine};
@@ -52,13 +52,18 @@ pub(super) fn initialize(state_epoch: i32, start_offset: i64) -> Operation {
 }
 
 pub(super) fn read(leader_epoch: i32) -> Operation {
-    Operation::Read { leader_epoch }
+    Operation::Read {
+        leader_epoch,
+        epochs: None,
+    }
 }
 
 pub(super) struct World {
     pub(super) shard: ShareShard,
     pub(super) context: Arc<Context>,
     pub(super) has_topic: Arc<AtomicBool>,
+    /// The leader epoch of all partitions in the metadata.
+    pub(super) leader_epoch: Arc<AtomicI32>,
     /// The committed records, from offset 0.
     pub(super) log: Vec<ShareRecord>,
     pub(super) log_start: usize,
@@ -76,12 +81,17 @@ impl World {
     pub(super) fn new(updates_per_snapshot: i32) -> Self {
         let has_topic = Arc::new(AtomicBool::new(true));
         let flag = Arc::clone(&has_topic);
+        let leader_epoch = Arc::new(AtomicI32::new(0));
+        let current = Arc::clone(&leader_epoch);
         let context = Arc::new(Context {
             config: ShareCoordinatorConfig {
                 updates_per_snapshot,
                 ..ShareCoordinatorConfig::default()
             },
-            exists: Box::new(move |key| flag.load(Ordering::Relaxed) && key.partition < PARTITIONS),
+            leader_epoch_of: Box::new(move |key| {
+                let exists = flag.load(Ordering::Relaxed) && key.partition < PARTITIONS;
+                exists.then(|| current.load(Ordering::Relaxed))
+            }),
             group_ids: Default::default(),
             writes: 0.into(),
         });
@@ -89,6 +99,7 @@ impl World {
             shard: ShareShard::new(Arc::clone(&context)),
             context,
             has_topic,
+            leader_epoch,
             log: Vec::new(),
             log_start: 0,
             refuses: false,

@@ -1,4 +1,5 @@
 mod harness;
 mod kafka_records;
+mod lost_records;
 mod model;
 mod rules;

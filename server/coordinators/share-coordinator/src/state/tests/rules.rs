@@ -47,11 +47,11 @@ fn bad_calls_get_kafkas_errors_and_write_nothing() {
         (0, of_batch(batch(11, 11, Available, -1)), 42),
         (1, read(0), 42),
         (1, write((0, 0)), 42),
-        (-1, Summary, 42),
+        (-1, Summary(None), 42),
         (PARTITIONS, read(0), 42),
         (PARTITIONS, initialize(1, 0), 3),
         (PARTITIONS, Delete, 3),
-        (PARTITIONS, Summary, 3),
+        (PARTITIONS, Summary(None), 3),
     ] {
         let outcome = world.ask(partition, operation.clone());
         assert_eq!(outcome, Err(code), "{operation:?}");
@@ -68,7 +68,7 @@ fn bad_calls_get_kafkas_errors_and_write_nothing() {
 fn only_a_read_raises_the_leader_epoch() {
     let mut world = led(500);
     world.ask(0, Write(state((2, 9), 11, &[]))).unwrap();
-    assert_eq!(world.ask(0, Summary), Ok(state((2, 3), 11, &[])));
+    assert_eq!(world.ask(0, Summary(None)), Ok(state((2, 3), 11, &[])));
     assert_eq!(world.context.writes.load(Ordering::Relaxed), 1);
 }
 
@@ -103,10 +103,10 @@ fn no_answer_rests_on_what_is_not_committed_even_if_nothing_changes() {
     world.begin(0, &Delete);
     let token = world.begin(0, &read(3));
     assert!(!world.replies.contains_key(&token));
-    let token = world.begin(0, &Summary);
+    let token = world.begin(0, &Summary(None));
     assert_eq!(world.replies[&token], Ok(state((2, 3), 10, &[])));
     world.commit_all();
-    assert_eq!(world.ask(0, Summary), Ok(NO_STATE));
+    assert_eq!(world.ask(0, Summary(None)), Ok(NO_STATE));
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn an_idle_log_shrinks_to_a_snapshot_for_each_state_and_then_has_no_timer() {
     world.settle();
     assert_eq!(kinds(&world), "ss");
     world.reload_from(world.log_start);
-    assert_eq!(world.ask(0, Summary), Ok(state((2, 3), 11, &[])));
+    assert_eq!(world.ask(0, Summary(None)), Ok(state((2, 3), 11, &[])));
     for partition in [0, 2] {
         world.ask(partition, Delete).unwrap();
     }

@@ -80,12 +80,7 @@ pub(super) fn handle(
     let ctx = ctx.clone();
     let answer = async move {
         let _draft = draft;
-        let found = look_up(
-            &*persister,
-            (ctx.api_version >= LAG).then_some(&*latest),
-            keys,
-        )
-        .await;
+        let found = look_up(&*persister, &latest, ctx.api_version >= LAG, keys).await;
         for group in &mut response.groups {
             let group_id = owned(&group.group_id);
             for topic in &mut group.topics {
@@ -166,15 +161,25 @@ type Found = Result<(StateSummary, i64), Refusal>;
 
 async fn look_up(
     persister: &dyn Persister,
-    latest: Option<&LatestOffsets>,
+    latest: &LatestOffsets,
+    wants_lag: bool,
     keys: BTreeSet<SharePartitionKey>,
 ) -> BTreeMap<SharePartitionKey, Found> {
-    let summaries = join_all(keys.iter().map(|key| persister.summary(key))).await;
     let has_lag = |summary: &StateSummary| {
         summary.start_offset != UNKNOWN_OFFSET && summary.delivery_complete_count >= 0
     };
+    let summaries = keys.iter().map(|key| async move {
+        let stored = persister.summary(key, None).await.map_err(refusal)?;
+        // Boxed, since few partitions need the room.
+        match Box::pin(latest.current_summary(persister, key, stored)).await {
+            Err(error) if wants_lag && has_lag(&stored) => Err(Refusal::from(error)),
+            // Without a lag, Apache Kafka answers even for a partition that has no leader.
+            current => Ok(current.unwrap_or(stored)),
+        }
+    });
+    let summaries = join_all(Vec::from_iter(summaries)).await;
     let mut ends = BTreeMap::new();
-    if let Some(latest) = latest {
+    if wants_lag {
         let lagging = (keys.iter().zip(&summaries))
             .filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag))
             .map(|(key, _)| (key.topic_id, key.partition));
@@ -183,11 +188,9 @@ async fn look_up(
         ends.extend(partitions.into_iter().zip(offsets));
     }
     let found = keys.into_iter().zip(summaries).map(|(key, summary)| {
-        let found = summary.map_err(refusal).and_then(|summary| {
-            match ends.get(&(key.topic_id, key.partition)) {
-                Some(end) if has_lag(&summary) => Ok((summary, lag(&summary, (*end)?))),
-                _ => Ok((summary, UNKNOWN_LAG)),
-            }
+        let found = summary.and_then(|summary| match ends.get(&(key.topic_id, key.partition)) {
+            Some(end) if has_lag(&summary) => Ok((summary, lag(&summary, (*end)?))),
+            _ => Ok((summary, UNKNOWN_LAG)),
         });
         (key, found)
     });

@@ -1,7 +1,8 @@
 //! The handler of all five requests, which have one layout: a group, its topics, and an operation for each partition.
 
+use bytes::Bytes;
 use highwater_network::RequestContext;
-use highwater_share::{Failure, SharePartitionKey};
+use highwater_share::{Failure, LogEpochs, SharePartitionKey};
 use highwater_share_coordinator::{Answer, Operation, Outcome, ShareCoordinator, failure};
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
@@ -69,6 +70,16 @@ macro_rules! state_request {
     };
 }
 pub(super) use state_request;
+
+/// Reads the tagged field with the epochs of the leader's log, if a partition's entry has it.
+pub(super) fn log_epochs(field: Option<&Bytes>) -> Result<Option<LogEpochs>, Failure> {
+    let malformed = || {
+        let message = "The leader epochs of the log are malformed.";
+        Failure::new(ResponseError::InvalidRequest, message)
+    };
+    let epochs = field.map(|field| LogEpochs::decode(field).ok_or_else(malformed));
+    epochs.transpose()
+}
 
 /// Begins every operation before it waits for the first, so that their records can share batches.
 pub(super) fn handle<R: StateRequest>(

@@ -1,5 +1,6 @@
 //! ReadShareGroupState (key 84): gives a leader the state of share partitions, and fences earlier leaders.
 
+use highwater_share::LOG_EPOCHS_TAG;
 use highwater_share_coordinator::Operation;
 use kafka_protocol::messages::ReadShareGroupStateRequest;
 use kafka_protocol::messages::read_share_group_state_response::{
@@ -8,7 +9,8 @@ use kafka_protocol::messages::read_share_group_state_response::{
 
 super::layout::state_request! {
     ReadShareGroupStateRequest => ReadStateResult, PartitionResult;
-    operation(entry): Ok(Operation::Read { leader_epoch: entry.leader_epoch });
+    operation(entry): super::layout::log_epochs(entry.unknown_tagged_fields.get(&LOG_EPOCHS_TAG))
+        .map(|epochs| Operation::Read { leader_epoch: entry.leader_epoch, epochs });
     result(result, state): {
         let batches = state.batches.iter().map(|batch| {
             StateBatch::default()

@@ -8,7 +8,7 @@ use highwater_wire::messages::read_share_group_state_summary_response::{
 
 super::layout::state_request! {
     ReadShareGroupStateSummaryRequest => ReadStateSummaryResult, PartitionResult;
-    operation(_): Ok(Operation::Summary);
+    operation(entry): super::layout::log_epochs(entry.log_epochs.as_ref().map(|it| &it.0)).map(Operation::Summary);
     result(result, state): {
         result.state_epoch = state.state_epoch;
         result.leader_epoch = state.leader_epoch;

@@ -45,8 +45,10 @@ impl Lags {
         let image = broker.image();
         let (own, at) = (Arc::clone(broker), Arc::clone(&image));
         let mut offsets = task::spawn_blocking(move || GroupOffsets::read(&own, &at)).await?;
-        let persister = &*broker.parts.groups.persister;
-        offsets.ask_share_offsets(&image, persister).await;
+        let groups = &broker.parts.groups;
+        offsets
+            .ask_share_offsets(&image, &*groups.persister, &groups.latest_offsets)
+            .await;
         let (own, at) = (Arc::clone(broker), Arc::clone(&image));
         let read_ends = move || {
             let ends = Ends::read_own(&own, &at, &offsets.groups);

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_groups::{GroupId, Partitions, by_topic};
+use highwater_peer::share::LatestOffsets;
 use highwater_replication::cluster::ClusterImage;
-use highwater_share::{Persister, SharePartitionKey};
+use highwater_share::{Persister, SharePartitionKey, StateSummary};
 use highwater_storage::TopicId;
 use tokio::time::timeout;
 
@@ -18,6 +19,9 @@ use crate::node::Broker;
 
 /// The longest id of a group that is shown. An id may have 32 KiB, and each of the group's series repeats it.
 const MAX_ID_BYTES: usize = 255;
+
+/// The offset of a share group in a partition that it has not begun to read.
+const NOT_BEGUN: Option<i64> = Some(-1);
 
 /// A topic, and its partitions with their offsets. That of a share group is `None` until its share coordinator has told it.
 pub(super) type Commits = (Arc<str>, Vec<(i32, Option<i64>)>);
@@ -75,8 +79,8 @@ impl GroupOffsets {
         &mut self,
         image: &ClusterImage,
         persister: &dyn Persister,
+        latest: &LatestOffsets,
     ) {
-        const NOT_BEGUN: Option<i64> = Some(-1);
         let calls = FuturesUnordered::new();
         for Group { id, topics, .. } in &mut self.groups {
             for (name, offsets) in topics {
@@ -84,18 +88,21 @@ impl GroupOffsets {
                     let Some(topic) = image.topic(name) else {
                         continue;
                     };
-                    let call = persister.summary(&SharePartitionKey {
+                    let key = SharePartitionKey {
                         group_id: Arc::clone(id),
                         topic_id: topic.id.0,
                         partition: *index,
-                    });
+                    };
                     calls.push(async move {
-                        *offset = call.await.ok().and_then(|state| match state.start_offset {
-                            ..0 => NOT_BEGUN,
-                            start => Some(
-                                start.saturating_add(state.delivery_complete_count.max(0).into()),
-                            ),
-                        });
+                        let Ok(stored) = persister.summary(&key, None).await else {
+                            return;
+                        };
+                        // This stays if the partition's leader does not answer.
+                        *offset = share_offset(&stored);
+                        let current = Box::pin(latest.current_summary(persister, &key, stored));
+                        if let Ok(current) = current.await {
+                            *offset = share_offset(&current);
+                        }
                     });
                 }
             }
@@ -111,6 +118,13 @@ impl GroupOffsets {
                 !offsets.is_empty()
             });
         }
+    }
+}
+
+fn share_offset(state: &StateSummary) -> Option<i64> {
+    match state.start_offset {
+        ..0 => NOT_BEGUN,
+        start => Some(start.saturating_add(state.delivery_complete_count.max(0).into())),
     }
 }
 

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use futures_util::FutureExt;
 use highwater_coordinator::{Commit, LoadedChunk};
-use highwater_share::{Call, Failure, Persister, SharePartitionKey, StateSummary, StoredState};
+use highwater_share::{
+    Call, Failure, LogEpochs, Persister, SharePartitionKey, StateSummary, StoredState,
+};
 use parking_lot::Mutex;
 
 use super::*;
@@ -195,7 +197,7 @@ impl Persister for ShareCoordinator {
         self.change(key, None)
     }
 
-    fn summary(&self, key: &SharePartitionKey) -> Call<'_, StateSummary> {
+    fn summary(&self, key: &SharePartitionKey, _: Option<LogEpochs>) -> Call<'_, StateSummary> {
         let partition = (key.topic_id, key.partition);
         Box::pin(async move {
             let mut states = self.0.lock();
@@ -214,7 +216,7 @@ impl Persister for ShareCoordinator {
         })
     }
 
-    fn read(&self, _: &SharePartitionKey, _: i32) -> Call<'_, StoredState> {
+    fn read(&self, _: &SharePartitionKey, _: i32, _: LogEpochs) -> Call<'_, StoredState> {
         unreachable!("only a partition's leader reads")
     }
 

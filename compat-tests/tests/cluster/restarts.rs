@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
@@ -348,7 +348,7 @@ fn a_stray_directory_is_brought_back_by_renaming_it() {
 }
 
 #[test]
-fn after_a_lost_disk_groups_come_back_and_an_unclean_election_begins_a_topic_anew() {
+fn after_a_lost_disk_only_an_unclean_election_begins_a_topic_anew() {
     let options = options().set("offsets.topic.replication.factor", 1);
     for_highwater_cluster(&options, |cluster| {
         let id = offsets_replicas(cluster)[0];
@@ -359,22 +359,61 @@ fn after_a_lost_disk_groups_come_back_and_an_unclean_election_begins_a_topic_ane
             .set_property(id, "offsets.topic.replication.factor", 3)
             .unwrap();
         cluster.start_again(id).unwrap();
-        cluster.wait_for_leader_and_isr(OFFSETS, 0, id, &[id]);
         wait_for_log_line(cluster, id, "__consumer_offsets has replication factor 1");
 
-        cluster.wait_for_partition("t", 0, "nobody leads", |view| view.leader == -1);
-        wait_for_log_line(
-            cluster,
-            id,
-            "--election-type unclean --topic t --partition 0",
-        );
-        assert_eq!(elect(cluster, "t", UNCLEAN), code::NONE);
-        cluster.wait_for_leader_and_isr("t", 0, id, &[id]);
-        wait_for_log_line(cluster, id, "are lost topic_partition=t-0");
+        for topic in [OFFSETS, "t"] {
+            cluster.wait_for_partition(topic, 0, "nobody leads", |view| view.leader == -1);
+            let remedy = format!("--election-type unclean --topic {topic} --partition 0");
+            wait_for_log_line(cluster, id, &remedy);
+            assert_eq!(elect(cluster, topic, UNCLEAN), code::NONE);
+            cluster.wait_for_leader_and_isr(topic, 0, id, &[id]);
+            wait_for_log_line(cluster, id, &format!("are lost topic_partition={topic}-0"));
+        }
         assert_eq!(
             produce_all(&mut cluster.connect(id).unwrap(), "t", "new"),
             0
         );
+    });
+}
+
+#[test]
+fn the_only_replica_of_the_offsets_waits_for_its_disk_unless_unclean_elections_are_allowed() {
+    let options = options()
+        .set("offsets.topic.replication.factor", 1)
+        .set("offsets.topic.num.partitions", 1);
+    for_highwater_cluster(&options, |cluster| {
+        let id = offsets_replicas(cluster)[0];
+        let [first, disk, unmounted] =
+            ["", "disk", "unmounted"].map(|it| cluster.data(id).unwrap().with_extension(it));
+        let log_dirs = format!("{},{}", first.display(), disk.display());
+        let restart_after = |cluster: &mut Cluster, from: &Path, to: &Path| {
+            cluster.stop(id).unwrap();
+            fs::rename(from, to).unwrap();
+            cluster.start_again(id).unwrap();
+        };
+        cluster.set_property(id, "log.dirs", log_dirs).unwrap();
+        cluster.stop(id).unwrap();
+        cluster.start_again(id).unwrap();
+        let log = format!("{OFFSETS}-0");
+        restart_after(cluster, &first.join(&log), &disk.join(&log));
+        cluster.wait_for_leader_and_isr(OFFSETS, 0, id, &[id]);
+
+        restart_after(cluster, &disk, &unmounted);
+        wait_for_log_line(cluster, id, "that it stores have no coordinator");
+        assert!(!first.join(&log).exists() && !disk.join(&log).exists());
+
+        // The mount hides what the broker has written to the empty mount point.
+        cluster.stop(id).unwrap();
+        fs::remove_dir_all(&disk).unwrap();
+        fs::rename(&unmounted, &disk).unwrap();
+        cluster.start_again(id).unwrap();
+        cluster.wait_for_leader_and_isr(OFFSETS, 0, id, &[id]);
+        assert!(!cluster.node(id).unwrap().log().contains("begins anew"));
+
+        set_topic_config(cluster, OFFSETS, "unclean.leader.election.enable", "true");
+        restart_after(cluster, &disk, &unmounted);
+        cluster.wait_for_leader_and_isr(OFFSETS, 0, id, &[id]);
+        wait_for_log_line(cluster, id, "begins anew");
     });
 }
 

@@ -25,8 +25,6 @@ pub(crate) enum Cause {
 pub(crate) enum Role {
     /// There is no other replica.
     Only,
-    /// As [`Self::Only`], of `__consumer_offsets` in a cluster of several brokers.
-    OnlyOfOffsetsTopic,
     /// Another replica leads, and the log can be copied from it.
     Follower,
     /// This replica has been elected.
@@ -65,10 +63,8 @@ pub(crate) fn decide(cause: Cause, role: Role) -> Verdict {
         (_, Role::Follower) => Verdict::Copy,
         // An unclean election could take the empty log, and the other replicas would truncate to it.
         (_, Role::Behind) => Verdict::WaitForLeader,
-        // Consumer groups go on without their committed offsets, as in Kafka, rather than stop.
-        (_, Role::OnlyOfOffsetsTopic)
         // Nothing can bring the records back, or an unclean election has given them up.
-        | (Cause::Removed, Role::Only | Role::Leader) => Verdict::BeginAnew,
+        (Cause::Removed, Role::Only | Role::Leader) => Verdict::BeginAnew,
         (_, Role::Electable) | (Cause::DirectoryGone, Role::Only | Role::Leader) => {
             Verdict::WaitForOperator
         }
@@ -90,7 +86,6 @@ mod tests {
             (Role::Electable, WaitForOperator, WaitForOperator),
             (Role::Leader, BeginAnew, WaitForOperator),
             (Role::Only, BeginAnew, WaitForOperator),
-            (Role::OnlyOfOffsetsTopic, BeginAnew, BeginAnew),
         ] {
             let causes = [
                 Cause::New,

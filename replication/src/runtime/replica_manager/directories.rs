@@ -26,7 +26,7 @@ use crate::cluster::directories::{
     LOST_DIRECTORY, ReplicaLocation, is_unassigned, wanted_directory,
 };
 use crate::cluster::image::PartitionImage;
-use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
+use crate::cluster::topic_name::is_internal;
 use crate::runtime::disk_space::has_room;
 use crate::runtime::partition::Partition;
 use crate::state::missing_log::{Cause, Role, Verdict, decide};
@@ -149,7 +149,7 @@ impl ReplicaManager {
         };
         let known = partition.directory_of(self.local_broker());
         let cause = self.cause_of_missing_log(topic_id, topic_partition, known);
-        match decide(cause, self.role_in(topic_partition, partition)) {
+        match decide(cause, self.role_in(partition)) {
             Verdict::Create => {}
             Verdict::Copy => {
                 tracing::info!(%topic_partition, "the log is missing, copying it from the leader");
@@ -184,10 +184,17 @@ impl ReplicaManager {
                     ),
                 };
                 let TopicPartition { topic, partition } = topic_partition;
+                let consequence = if is_internal(topic) {
+                    ". Until then, the groups or transactions that it stores have no coordinator. With \
+                     --all-topic-partitions, one election covers all partitions without a leader, of every topic"
+                } else {
+                    ""
+                };
                 return Err(offline(&format!(
                     "{reason}, and no other replica has all records for certain. Restore the log and restart the \
                      broker, or continue without it by an unclean election: highwater leader-election \
-                     --bootstrap-server HOST:PORT --election-type unclean --topic {topic} --partition {partition}"
+                     --bootstrap-server HOST:PORT --election-type unclean --topic {topic} --partition {partition}\
+                     {consequence}"
                 )));
             }
         }
@@ -233,15 +240,10 @@ impl ReplicaManager {
     /// Classifies this broker's replica of `partition`, whose log is missing: the only replica, the
     /// leader, a follower or, without a leader, electable or not. That decides whether an empty log
     /// in its place could lose records.
-    fn role_in(&self, topic_partition: &TopicPartition, partition: &PartitionImage) -> Role {
+    fn role_in(&self, partition: &PartitionImage) -> Role {
         let own = self.local_broker();
         if partition.replicas.len() == 1 {
-            let is_cluster = self.context.image().brokers().len() > 1;
-            return if is_cluster && *topic_partition.topic == *GROUP_METADATA_TOPIC {
-                Role::OnlyOfOffsetsTopic
-            } else {
-                Role::Only
-            };
+            return Role::Only;
         }
         let electable = [
             &partition.isr,

@@ -172,6 +172,7 @@ impl Log {
         extent.epochs.write_copy(future.dir())?;
         future.sync(&self.location().dir, future.truncations())?;
         target.recovery_points.set(partition, extent.end_offset)?;
+        target.log_start_offsets.create_if_absent()?;
         match extent.start_offset {
             Some(offset) => target.log_start_offsets.set(partition, offset),
             None => target.log_start_offsets.remove(partition),

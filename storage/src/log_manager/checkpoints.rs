@@ -99,6 +99,20 @@ impl LogManager {
         }
     }
 
+    /// Writes the log start checkpoint and its backup in each directory with logs where either is missing, damaged or
+    /// outdated.
+    pub(super) fn restore_log_start_checkpoints(&self) {
+        let logs = self.logs_where(|log| *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC);
+        for log_dir in &self.dirs {
+            if logs.iter().any(|log| log.lies_in(log_dir))
+                && let Err(error) = log_dir.log_start_offsets.create_if_absent()
+            {
+                tracing::warn!(%error, "cannot write the log start offset checkpoint and its backup");
+                log_dir.note_error(&error);
+            }
+        }
+    }
+
     /// Rewrites the high watermark checkpoints that lie beyond the end of one of the `logs` just opened. Such a log has
     /// lost its tail, and after another crash the old value would commit whatever records got those offsets.
     pub(super) fn lower_high_watermark_checkpoints(&self, logs: &[Arc<Log>]) {

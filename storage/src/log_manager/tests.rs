@@ -1,6 +1,7 @@
 mod checkpoints;
 mod cordon;
 mod links;
+mod log_starts;
 mod many_logs;
 mod moves;
 mod reconfiguring;

@@ -85,7 +85,7 @@ impl Log {
     }
 
     /// Validates a produced batch against the topic's settings: the first half of [`Log::append_transactional`], which
-    /// takes no lock of the log.
+    /// holds no lock of the log while it works. It also looks the batch's producer up on disk if that was evicted.
     ///
     /// Returns `None`, with nothing done, if the batch takes more than `effort` allows.
     ///
@@ -99,6 +99,7 @@ impl Log {
         now_ms: i64,
         effort: Effort<'_>,
     ) -> Result<Option<ValidatedBatch>, AppendError> {
+        self.look_up_producer_of(records, now_ms)?;
         let config = self.config.load();
         let Some(_turn) = turn_to_validate(records, &config, effort) else {
             return Ok(None);
@@ -161,7 +162,7 @@ impl Log {
             partition_leader_epoch: leader_epoch.0,
             ..batch.header()
         };
-        let mut writer = aside::lock(&self.writer);
+        let mut writer = self.lock_with_producer(first.header().producer_id, now_ms)?;
         self.check_open()?;
         let header = header_at(first, self.log_end_offset());
         let checked = self.check_producer(&mut writer.producers, &header, first.bytes(), origin);

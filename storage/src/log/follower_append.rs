@@ -66,7 +66,11 @@ impl Log {
             )
             // Epochs are noted before their batches are written.
             .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()));
+        let is_eviction_due = writer.producers.is_eviction_due();
         drop(writer);
+        if is_eviction_due {
+            aside::run(|| self.write_evicted());
+        }
         appended.inspect_err(|error| self.on_append_error(error))
     }
 

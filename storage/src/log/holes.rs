@@ -14,6 +14,7 @@
 //! 100. The next start finds that segment 0 ends at 100 and the next begins at 200, and records the hole `100..200`. A
 //! follower then fetches those records again if its leader has them; otherwise readers skip from 99 to 200.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -40,6 +41,8 @@ pub(super) struct Hole {
     may_hide_marker: bool,
     /// Whether a reader fails at the end of the range, instead of skipping to the next record.
     is_damaged: bool,
+    /// Whether the range ends with [abort markers](super::lost_markers) that stand in for lost ones.
+    has_stand_in: bool,
 }
 
 /// What tells, besides its segments, which offsets a log should have.
@@ -147,7 +150,8 @@ pub(crate) fn check_complete(
 ) -> Result<(), ReadError> {
     let dir: Arc<Path> = Arc::from(log_dir.path().join(topic_partition.to_string()));
     // For reading, the settings only size the maps.
-    let (config, listing) = (LogConfig::default(), Listing::of(&dir)?);
+    let (config, mut listing) = (LogConfig::default(), Listing::of(&dir)?);
+    listing.take_stand_ins(&dir)?;
     let mut segments = Vec::new();
     for base_offset in &listing.logs {
         segments.push(Segment::open(&dir, *base_offset, &config)?);
@@ -243,20 +247,24 @@ pub(super) fn remember_holes(
 
 impl Log {
     /// Stores the offset ranges that the start has found lost or doubtful (the holes). It reads the log now to see
-    /// which have no records at all, so that a leader election need not.
-    pub(super) fn set_holes(&self, holes: Vec<Range<i64>>) {
+    /// which have no records at all, so that a leader election need not. The markers in the
+    /// [stand-in segments](super::lost_markers), which begin at the offsets `stand_ins`, do not count as records.
+    pub(super) fn set_holes(&self, holes: Vec<Range<i64>>, stand_ins: &BTreeSet<i64>) {
         let look_into = |offsets: Range<i64>| {
             let from = offsets.start.max(self.log_start_offset());
-            let read = self.read(from, 1, offsets.end, true);
+            let stand_in = stand_ins.iter().find(|at| offsets.contains(at));
+            let end = stand_in.map_or(offsets.end, |at| *at);
+            let read = self.read(from, 1, end, true);
             let is_empty = !read.is_ok_and(|read| !read.records.is_empty());
             let may_hide_marker = self
                 .first_undecided_offset()
                 .is_some_and(|first| first < offsets.end);
-            let at_end = self.read(offsets.end.saturating_sub(1), 1, offsets.end, true);
+            let at_end = self.read(end.saturating_sub(1), 1, end, true);
             Hole {
                 offsets,
                 is_empty,
                 may_hide_marker,
+                has_stand_in: stand_in.is_some(),
                 is_damaged: matches!(at_end, Err(ReadError::CorruptMessage(_))),
             }
         };
@@ -289,6 +297,11 @@ impl Log {
     #[doc(hidden)]
     pub fn lacks_records(&self) -> bool {
         self.holes.read().iter().any(|hole| hole.is_empty)
+    }
+
+    /// Whether a transaction counts as aborted only until the hole with its marker is filled.
+    pub(super) fn has_provisional_aborts(&self) -> bool {
+        self.holes.read().iter().any(|hole| hole.has_stand_in)
     }
 
     /// Gives up on fetching the lost offset ranges (holes) that end at or before `offset` again: they are no longer

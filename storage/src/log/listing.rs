@@ -10,6 +10,7 @@ use super::recovery_mark::RECOVERY_MARK;
 use super::truncated_file::TruncatedFile;
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::{StorageError, if_found};
+use crate::producer_state::evicted_file::EVICTED_SUFFIX;
 use crate::producer_state::snapshot_file;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchError, BatchHeader, verify_crc};
 use crate::segment::{
@@ -32,8 +33,8 @@ pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
 pub(super) const OUTDATED_SUFFIX: &str = ".outdated";
 pub(super) const OUTDATED_LOG_SUFFIX: &str = ".log.outdated";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
-/// The suffix of an empty file that marks an empty segment as the placeholder for lost ones. The mark is needed because
-/// a crash leaves empty segments too.
+/// The suffix of an empty file that marks a segment as the placeholder for lost ones: an empty one, which a crash can
+/// leave too, or one with [abort markers](super::lost_markers).
 pub(super) const LOST_SUFFIX: &str = ".lost";
 
 /// The files in a partition's directory, by kind. The sets hold the offsets in the files' names.
@@ -49,6 +50,7 @@ pub(super) struct Listing {
     pub(super) snapshots: BTreeSet<i64>,
     pub(super) has_metadata: bool,
     pub(super) has_mark: bool,
+    pub(super) has_evicted: bool,
     pub(super) has_holes: bool,
     pub(super) has_gaps: bool,
     pub(super) has_removals: bool,
@@ -61,7 +63,7 @@ pub(super) struct Listing {
     /// The base offsets of segments whose batches were removed from outside, as their time indexes or a
     /// [`LOST_SUFFIX`] tell.
     pub(super) removed_logs: Vec<i64>,
-    placeholders: BTreeSet<i64>,
+    pub(super) placeholders: BTreeSet<i64>,
     swapped_logs: BTreeSet<i64>,
     swapped_txn_indexes: BTreeSet<i64>,
     leftovers: Vec<String>,
@@ -91,6 +93,8 @@ impl Listing {
                 listing.placeholders.insert(base_offset);
             } else if let Some(offset) = snapshot_file::snapshot_offset(name) {
                 listing.snapshots.insert(offset);
+            } else if name.ends_with(EVICTED_SUFFIX) {
+                listing.has_evicted = true;
             } else if name == PARTITION_METADATA {
                 listing.has_metadata = true;
             } else if name == RECOVERY_MARK {

@@ -41,6 +41,7 @@ mod compaction_types;
 mod damage;
 mod ended_transactions;
 mod epoch_check;
+mod evicted_producers;
 mod flush;
 mod follower_append;
 mod future;
@@ -50,6 +51,7 @@ mod holes;
 mod idle;
 mod listing;
 mod lookup;
+mod lost_markers;
 mod old_format;
 pub(crate) mod open;
 mod outdated;
@@ -193,6 +195,8 @@ pub struct Log {
     idleness: idle::Idleness,
     /// The bytes that were appended since the log was opened.
     appended_bytes: AtomicU64,
+    /// Whether any [`evicted_producers`] are on disk. It spares the callers of an append the writer lock.
+    has_evicted_files: AtomicBool,
     /// Whether there may be a recovery mark to remove.
     has_mark: AtomicBool,
     /// Whether `leader-epoch-checkpoint` could not be written when the log start moved. Each sweep tries again.

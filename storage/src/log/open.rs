@@ -4,8 +4,9 @@
 //! 2. [Verify the segments](super::recovery) from the recovery point on, and cut off a torn tail.
 //! 3. Look for [changes from outside](super::outside_changes) and for [holes](super::holes). If the files contradict
 //!    the checkpoint, verify again from further back.
-//! 4. [Check the leader epochs](super::epoch_check) against the batches.
-//! 5. [Rebuild producer state](super::producer_recovery) from the latest snapshot and the batches after it.
+//! 4. [Abort the transactions](super::lost_markers) whose markers may have been in a hole.
+//! 5. [Check the leader epochs](super::epoch_check) against the batches.
+//! 6. [Rebuild producer state](super::producer_recovery) from the latest snapshot and the batches after it.
 //!
 //! Afterwards the offsets from the checkpoints lie within the log. For example, if the checkpoint has a high watermark
 //! of 130 and a power cut left batches up to offset 119 only, the log opens with both its end offset and its high
@@ -21,6 +22,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
+use super::evicted_producers::load_evicted_files;
 use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
 use super::listing::{Listing, remove};
@@ -68,6 +70,7 @@ impl OpenLog {
         listing.refuse_old_formats(&dir)?;
         listing.finish_swaps(&dir)?;
         listing.remove_leftovers(&dir, self.recovery_point)?;
+        let mut stand_ins = listing.take_stand_ins(&dir)?;
         let mut epochs = LeaderEpochCache::open(&dir)?;
         let segments = self.open_segments(&dir, &listing)?;
         let mut mark = (listing.has_mark && !self.was_clean)
@@ -104,6 +107,8 @@ impl OpenLog {
             let lost_txn_indexes = listing.lost_txn_indexes;
             listing = Listing::of(&dir)?;
             listing.lost_txn_indexes.extend(lost_txn_indexes);
+            stand_ins.extend(listing.take_stand_ins(&dir)?);
+            listing.logs.retain(|at| !stand_ins.contains_key(at));
             let all = self.open_segments(&dir, &listing)?;
             (segments, tail) =
                 self.recover_segments(&dir, &listing, all, Trust::NothingFrom(offset))?;
@@ -152,10 +157,19 @@ impl OpenLog {
                 index_builder: IndexBuilder::new(),
             };
         }
+        let mut segments = Vec::from_iter(segments.into_iter().map(Arc::new));
+        let (stand_ins, is_any_new) = self.abort_transactions_in_holes(
+            &mut listing,
+            stand_ins,
+            &mut segments,
+            &holes,
+            &epochs,
+        )?;
+        mark.take_if(|_| is_any_new);
         let now_ms = self.now_ms;
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         let has_holes = !holes.is_empty();
-        log.set_holes(holes);
+        log.set_holes(holes, &stand_ins);
         if listing.has_removals {
             log.load_removals()?;
         }
@@ -363,15 +377,15 @@ impl OpenLog {
         self,
         listing: &Listing,
         topic_id: Option<crate::types::TopicId>,
-        segments: Vec<Segment>,
+        segments: Vec<Arc<Segment>>,
         tail: Tail,
         mut epochs: LeaderEpochCache,
         mark: Option<&RecoveryMark>,
     ) -> Result<Log, StorageError> {
-        let first_offset = segments.first().map_or(0, Segment::base_offset);
+        let first_offset = segments.first().map_or(0, |first| first.base_offset());
         let log_start_offset = self.log_start_offset.unwrap_or(0).max(first_offset);
         let log_end_offset = tail.next_offset;
-        let segments = SegmentList::new(segments.into_iter().map(Arc::new).collect());
+        let segments = SegmentList::new(segments);
         let check = EpochCheck {
             topic_partition: &self.topic_partition,
             segments: &segments,
@@ -387,7 +401,7 @@ impl OpenLog {
             .high_watermark
             .unwrap_or(log_start_offset)
             .clamp(log_start_offset, log_end_offset);
-        let replay = Replay {
+        let mut replay = Replay {
             dir: &self.dir,
             may_have_snapshots: !listing.snapshots.is_empty(),
             latest_snapshot: log_end_offset,
@@ -398,6 +412,11 @@ impl OpenLog {
             now_ms: self.now_ms,
             expiration_ms: self.producer_id_expiration_ms,
         };
+        if listing.has_evicted {
+            load_evicted_files(&mut producers, &mut replay, first_offset)?;
+        } else {
+            producers.set_evicted_files([]);
+        }
         let crashed_at = (!self.was_clean).then_some(self.recovery_point);
         recover_producers(&mut producers, &segments, listing, replay, crashed_at)?;
         let is_covered = self.was_clean || mark.is_some_and(|mark| mark.offset() == log_end_offset);
@@ -436,6 +455,7 @@ impl OpenLog {
             idleness: Idleness::default(),
             has_unreplicated_txns: AtomicBool::new(false),
             appended_bytes: AtomicU64::new(0),
+            has_evicted_files: AtomicBool::new(false),
             has_mark: AtomicBool::new(mark.is_some()),
             owes_epochs: AtomicBool::new(false),
             has_unsynced_deletion: AtomicBool::new(false),

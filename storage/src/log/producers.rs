@@ -1,5 +1,6 @@
 //! What a log does with its producers' state: replay, snapshots, expiry, and the read side of transactions.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -8,14 +9,15 @@ use highwater_host::{aside, fs};
 use super::aborts::find_aborted;
 use super::damage::keep_file;
 use super::ended_transactions::end_compacted_transactions;
+use super::evicted_producers::write_evicted_if_due;
 use super::listing::remove;
 use super::recovery_mark::RecoveryMark;
 use super::{AppendOrigin, Log, ProducerStateView, Writer};
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::producer_state::{
-    BatchMetadata, CompletedTxn, HistoryScan, ProducerStateManager, SequenceCheck,
-    VerificationGuard, snapshot_file,
+    BatchMetadata, CompletedTxn, HistoryScan, ProducerSnapshot, ProducerStateManager,
+    SequenceCheck, VerificationGuard, snapshot_file,
 };
 use crate::record_batch::{BatchHeader, verify_crc};
 use crate::segment::Segment;
@@ -24,6 +26,8 @@ use crate::segment::list::SegmentList;
 /// The size of the first piece of the log that is searched for a producer's older batches. Each further piece is twice
 /// as large.
 const FIRST_HISTORY_BYTES: u32 = 256;
+/// So many producers of a snapshot are loaded before the evicted ones are written.
+const RESTORED_AT_ONCE: usize = 1024;
 
 impl Log {
     /// Checks a batch's producer epoch and sequence. Returns the original batch if this one is a duplicate, and `None`
@@ -151,7 +155,7 @@ impl Log {
         sequence: i32,
         now_ms: i64,
     ) -> Result<Option<VerificationGuard>, AppendError> {
-        let producers = &mut aside::lock(&self.writer).producers;
+        let producers = &mut self.lock_with_producer(producer_id, now_ms)?.producers;
         producers.begin_verification(producer_id, producer_epoch, sequence, now_ms)
     }
 
@@ -162,21 +166,34 @@ impl Log {
         producers.last_sequence(producer_id, producer_epoch)
     }
 
-    /// Whether the log keeps the state of this producer.
+    /// Whether the log keeps the state of this producer, in memory or on disk. If the disk does not tell, the answer is
+    /// yes, and an append reports the error.
     #[doc(hidden)]
-    pub fn knows_producer(&self, producer_id: i64) -> bool {
-        aside::lock(&self.writer).producers.has(producer_id)
+    pub fn knows_producer(&self, producer_id: i64, now_ms: i64) -> bool {
+        let writer = self.lock_with_producer(producer_id, now_ms);
+        writer.map_or(true, |writer| writer.producers.has(producer_id))
     }
 
-    /// Frees memory: forgets the producers without an open transaction that have written nothing since an earlier call
+    /// The epoch of the producer's open transaction, and the offsets from its first batch to its last.
+    #[doc(hidden)]
+    pub fn open_transaction(&self, producer_id: i64) -> Option<(i16, RangeInclusive<i64>)> {
+        let writer = aside::lock(&self.writer);
+        let entry = writer.producers.last_entry(producer_id)?;
+        let first_offset = entry.current_txn_first_offset?;
+        let last_offset = entry.last_data_offset().unwrap_or(first_offset);
+        Some((entry.producer_epoch, first_offset..=last_offset))
+    }
+
+    /// Frees memory: evicts the producers without an open transaction that have written nothing since an earlier call
     /// at least `idle_ms` ago, and returns their number. The first call only starts that period.
     #[doc(hidden)]
     pub fn forget_idle_producers(&self, now_ms: i64, idle_ms: i64) -> usize {
-        let mut writer = self.writer.lock();
-        let removed = writer.producers.remove_idle(now_ms, idle_ms);
+        let removed = self.writer.lock().producers.remove_idle(now_ms, idle_ms);
         // Without a snapshot, recovery would bring them all back. It is synced because it may replace one that is on
         // disk.
         if removed > 0 {
+            self.write_evicted();
+            let writer = self.writer.lock();
             let (offset, snapshot) = (self.log_end_offset(), writer.producers.snapshot());
             let dir = &self.location().dir;
             if let Err(error) = snapshot_file::write_snapshot(dir, offset, &snapshot, true) {
@@ -186,10 +203,11 @@ impl Log {
         removed
     }
 
-    /// Frees memory that replication needs: forgets the older half of the producers without an open transaction.
+    /// Frees memory that replication needs: evicts the older half of the producers without an open transaction.
     #[doc(hidden)]
     pub fn forget_older_producers(&self) {
         self.writer.lock().producers.remove_older_half();
+        self.write_evicted();
     }
 
     pub fn producer_count(&self) -> usize {
@@ -270,6 +288,7 @@ impl Log {
                         }
                     }
                     producers.thin_out(replay.now_ms);
+                    write_evicted_if_due(producers, replay.dir);
                 }
             })?;
         }
@@ -282,6 +301,8 @@ impl Log {
         let high_watermark = self.high_watermark.load(Ordering::Acquire);
         producers.on_high_watermark_updated(high_watermark);
         self.publish_unstable_offset(producers, high_watermark);
+        let has_files = !producers.evicted_files().is_empty();
+        self.has_evicted_files.store(has_files, Ordering::Relaxed);
     }
 }
 
@@ -347,7 +368,7 @@ fn load_snapshot(
         }
         match snapshot_file::read_snapshot(&path) {
             Ok(snapshot) => {
-                producers.load(&snapshot, offset, replay.now_ms, replay.expiration_ms);
+                load(producers, &snapshot, offset, replay, replay.expiration_ms);
                 return Ok(offset);
             }
             Err(StorageError::Corrupt { reason, .. }) => keep_file(&path, &reason)?,
@@ -357,11 +378,26 @@ fn load_snapshot(
     if let Some(mark) = replay.mark {
         // Loaded as of `first_offset`, not the mark's offset, so that a snapshot stays due: no snapshot file has this
         // state. As in a replay, expired producers stay unless they are many.
-        producers.load(&mark.producers, first_offset, replay.now_ms, i64::MAX);
+        load(producers, &mark.producers, first_offset, replay, i64::MAX);
         return Ok(mark.offset());
     }
     producers.clear(first_offset);
     Ok(first_offset)
+}
+
+/// As [`ProducerStateManager::load`], but writes the producers that find no room in memory to disk as it goes.
+fn load(
+    producers: &mut ProducerStateManager,
+    snapshot: &ProducerSnapshot,
+    offset: i64,
+    replay: &Replay<'_>,
+    expiration_ms: i64,
+) {
+    producers.clear(offset);
+    for entries in snapshot.entries.chunks(RESTORED_AT_ONCE) {
+        producers.restore(entries, replay.now_ms, expiration_ms);
+        write_evicted_if_due(producers, replay.dir);
+    }
 }
 
 /// The transaction index's entry for an aborted transaction.

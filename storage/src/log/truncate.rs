@@ -11,6 +11,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::evicted_producers::load_evicted_files;
 use super::listing::{LOST_SUFFIX, remove};
 use super::producers::Replay;
 use super::recovery::{Trust, recover_segment};
@@ -228,7 +229,7 @@ impl Log {
 
     /// Rebuilds producer state for a log that was truncated to `end_offset`.
     fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
-        let replay = Replay {
+        let mut replay = Replay {
             dir: &self.location().dir,
             may_have_snapshots: true,
             latest_snapshot: end_offset,
@@ -241,6 +242,10 @@ impl Log {
             expiration_ms: i64::MAX,
         };
         let segments = self.segments.load_full();
+        if !writer.producers.evicted_files().is_empty() {
+            let first_offset = segments.as_slice()[0].base_offset();
+            load_evicted_files(&mut writer.producers, &mut replay, first_offset)?;
+        }
         Self::rebuild_producers(&mut writer.producers, &segments, &replay, |_, _| {})?;
         self.on_producers_rebuilt(&mut writer.producers);
         Ok(())
@@ -292,6 +297,7 @@ impl Log {
         writer.roll_clock = RollClock::of_old_segment(0);
         writer.tail_is_dirty = false;
         writer.producers.clear(offset);
+        writer.producers.set_evicted_files([]);
         self.on_producers_rebuilt(&mut writer.producers);
         self.on_shortened.call();
         {
@@ -325,6 +331,7 @@ impl Log {
         self.remove_failed_append(writer, &active)?;
         let discard = || {
             self.remove_snapshots(|_| true);
+            self.remove_evicted_files()?;
             self.remove_epoch_checkpoint()?;
             self.sync_dir()?;
             let segments = self.segments.load_full();
@@ -360,6 +367,7 @@ impl Log {
         let replace = || {
             self.cut_off(self.segments.load_full().as_slice(), kept_at_ms)?;
             self.remove_snapshots(|_| true);
+            self.remove_evicted_files()?;
             self.remove_epoch_checkpoint()?;
             self.sync_dir()?;
             Segment::rename_files(

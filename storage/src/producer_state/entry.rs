@@ -1,9 +1,14 @@
 //! One producer's state.
 
+use bytes::{Buf as _, BufMut as _};
+
 use crate::record_batch::{BatchHeader, NO_SEQUENCE, decrement_sequence};
 
 /// How many batches of a producer are remembered: as many as a client may have in flight.
 pub const RETAINED_BATCHES: usize = 5;
+
+/// The size of an [encoded](ProducerStateEntry::encode_to) entry.
+pub(super) const ENCODED_ENTRY_BYTES: usize = 17 + 24 * RETAINED_BATCHES;
 
 /// What is remembered of an appended batch: enough to recognise a retry of it, and to answer with its offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,6 +94,49 @@ impl ProducerStateEntry {
             batches: last_batch.into_iter().collect(),
             has_seen_epoch_begin: false,
         }
+    }
+
+    /// Appends the state of a producer without an open transaction to `out`, in [`ENCODED_ENTRY_BYTES`].
+    pub(super) fn encode_to(&self, out: &mut Vec<u8>) {
+        let end = out.len() + ENCODED_ENTRY_BYTES;
+        out.put_i16(self.producer_epoch);
+        out.put_i32(self.coordinator_epoch);
+        out.put_i64(self.last_timestamp);
+        out.put_u8(self.history_complete.into());
+        out.put_u8(self.has_seen_epoch_begin.into());
+        out.put_u8(self.batches.len() as u8);
+        for batch in &self.batches {
+            out.put_i32(batch.last_sequence);
+            out.put_i64(batch.last_offset);
+            out.put_i32(batch.offset_delta);
+            out.put_i64(batch.timestamp);
+        }
+        out.resize(end, 0);
+    }
+
+    /// Reads the [`ENCODED_ENTRY_BYTES`] that [`Self::encode_to`] has written.
+    pub(super) fn decode(mut fields: &[u8]) -> Self {
+        Self {
+            producer_epoch: fields.get_i16(),
+            coordinator_epoch: fields.get_i32(),
+            last_timestamp: fields.get_i64(),
+            current_txn_first_offset: None,
+            history_complete: fields.get_u8() != 0,
+            has_seen_epoch_begin: fields.get_u8() != 0,
+            batches: (0..usize::from(fields.get_u8()).min(RETAINED_BATCHES))
+                .map(|_| BatchMetadata {
+                    last_sequence: fields.get_i32(),
+                    last_offset: fields.get_i64(),
+                    offset_delta: fields.get_i32(),
+                    timestamp: fields.get_i64(),
+                })
+                .collect(),
+        }
+    }
+
+    /// Notes that the log may have batches of this epoch before the known ones.
+    pub(super) fn doubt_history(&mut self) {
+        self.history_complete = false;
     }
 
     /// The last batches of this epoch, oldest first.

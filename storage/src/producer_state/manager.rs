@@ -9,7 +9,6 @@ use tracing::warn;
 use super::entry::{BatchMetadata, ProducerStateEntry};
 use super::history::HistoryScan;
 use super::memory::{ProducerMemory, count_of};
-use super::snapshot::{ProducerSnapshot, SnapshotEntry};
 use super::verification::{TxnCheck, VerificationGuard, Verifications};
 use crate::errors::AppendError;
 use crate::record_batch::{
@@ -18,7 +17,9 @@ use crate::record_batch::{
 };
 use crate::types::{AppendOrigin, TopicPartition};
 
+mod evicted;
 mod forgetting;
+mod snapshots;
 
 /// What is to be done with a batch that passed the checks.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +56,7 @@ pub struct ProducerStateManager {
     topic_partition: TopicPartition,
     /// A tree, because a hash table takes twice its memory at once when it grows.
     producers: BTreeMap<i64, ProducerStateEntry>,
+    evicted: evicted::Evicted,
     /// First offset of each open transaction, and whose it is.
     ongoing_txns: BTreeMap<i64, i64>,
     /// First offset of each ended transaction whose marker is not below the high watermark yet, and
@@ -86,6 +88,7 @@ impl ProducerStateManager {
         Self {
             topic_partition,
             producers: BTreeMap::new(),
+            evicted: evicted::Evicted::default(),
             ongoing_txns: BTreeMap::new(),
             unreplicated_txns: BTreeMap::new(),
             verifications: Verifications::default(),
@@ -116,7 +119,7 @@ impl ProducerStateManager {
         if !header.has_producer_id() || origin == AppendOrigin::Replication {
             return Ok(SequenceCheck::Append);
         }
-        let entry = self.producers.get(&header.producer_id);
+        let entry = self.last_entry(header.producer_id);
         if header.is_control() {
             let marker = read_marker(batch)?;
             if let (Some(marker), Some(entry)) = (marker, entry) {
@@ -154,7 +157,7 @@ impl ProducerStateManager {
 
     /// The producer's last sequence number, if it has written a batch in `epoch` and that is its current epoch.
     pub(crate) fn last_sequence(&self, producer_id: i64, epoch: i16) -> Option<i32> {
-        let entry = self.producers.get(&producer_id)?;
+        let entry = self.last_entry(producer_id)?;
         let batch = entry.last_batch().filter(|_| entry.producer_epoch == epoch);
         batch.map(|batch| batch.last_sequence)
     }
@@ -168,7 +171,7 @@ impl ProducerStateManager {
         sequence: i32,
         now_ms: i64,
     ) -> Result<Option<VerificationGuard>, AppendError> {
-        let entry = self.producers.get(&producer_id);
+        let entry = (self.producers.get(&producer_id)).or(self.evicted.waiting.get(&producer_id));
         let guard = (self.verifications).begin(entry, producer_id, epoch, sequence, now_ms);
         self.count();
         guard
@@ -186,7 +189,8 @@ impl ProducerStateManager {
         let mut count = self.producers.len() + self.verifications.len();
         let entry = self.producers.entry(header.producer_id).or_insert_with(|| {
             count += 1;
-            ProducerStateEntry::new(header.producer_epoch)
+            let evicted = self.evicted.waiting.remove(&header.producer_id);
+            evicted.unwrap_or_else(|| ProducerStateEntry::new(header.producer_epoch))
         });
         if let Some((_, tally)) = &mut self.memory {
             tally.set(count_of(count));
@@ -196,7 +200,7 @@ impl ProducerStateManager {
 
     /// Whether the state of this producer is known.
     pub(crate) fn has(&self, producer_id: i64) -> bool {
-        self.producers.contains_key(&producer_id)
+        self.last_entry(producer_id).is_some()
     }
 
     /// Checks a batch that is no duplicate against what `check` requires (KIP-890): an open transaction of its epoch, a
@@ -206,7 +210,7 @@ impl ProducerStateManager {
         header: &BatchHeader,
         check: TxnCheck,
     ) -> Result<(), AppendError> {
-        let entry = self.producers.get(&header.producer_id);
+        let entry = self.last_entry(header.producer_id);
         self.verifications.check(entry, header, check)
     }
 
@@ -266,7 +270,8 @@ impl ProducerStateManager {
     /// Adds the older batches that `scan` has found in the log to its producer's state, so that retries of them are
     /// recognised as duplicates.
     pub fn complete_history(&mut self, scan: HistoryScan) {
-        if let Some(entry) = self.producers.get_mut(&scan.producer_id()) {
+        let id = scan.producer_id();
+        if let Some(entry) = (self.producers.get_mut(&id)).or(self.evicted.waiting.get_mut(&id)) {
             entry.complete_history(&scan.into_batches());
         }
     }
@@ -307,8 +312,13 @@ impl ProducerStateManager {
             };
         }
         // Compaction keeps a producer's last batch without its records, so the header alone counts.
+        let may_be_evicted = header.base_sequence > 0 && self.needs_look_up(header.producer_id);
         let entry = self.entry(header);
         entry.add_batch(header.producer_epoch, BatchMetadata::of(header));
+        if may_be_evicted {
+            // Replication does not wait for a look-up.
+            entry.doubt_history();
+        }
         if header.is_transactional() && entry.current_txn_first_offset.is_none() {
             entry.current_txn_first_offset = Some(header.base_offset);
             self.ongoing_txns
@@ -394,52 +404,6 @@ impl ProducerStateManager {
         self.update_map_end_offset(log_start_offset);
     }
 
-    /// Forgets all producers and transactions, and continues as if the batches below `offset` were applied.
-    pub fn clear(&mut self, offset: i64) {
-        self.producers.clear();
-        self.thinned_len = 0;
-        self.ongoing_txns.clear();
-        self.unreplicated_txns.clear();
-        self.verifications.clear();
-        self.map_end_offset = offset;
-        self.last_snapshot_offset = offset;
-        self.watched_since = None;
-        self.count();
-    }
-
-    /// Replaces everything by a snapshot that was taken at `offset`, less the producers that have
-    /// expired meanwhile. The batches from `offset` on are to be [applied](Self::apply) next.
-    pub fn load(
-        &mut self,
-        snapshot: &ProducerSnapshot,
-        offset: i64,
-        now_ms: i64,
-        expiration_ms: i64,
-    ) {
-        self.clear(offset);
-        for restored in &snapshot.entries {
-            let entry = restored.to_entry();
-            if is_expired(&entry, now_ms, expiration_ms) {
-                continue;
-            }
-            if let Some(first_offset) = entry.current_txn_first_offset {
-                self.ongoing_txns.insert(first_offset, restored.producer_id);
-            }
-            self.producers.insert(restored.producer_id, entry);
-            self.count();
-            self.thin_out(now_ms);
-        }
-    }
-
-    /// The state as a snapshot at [`ProducerStateManager::map_end_offset`], by producer id.
-    pub fn snapshot(&self) -> ProducerSnapshot {
-        let entries = self
-            .entries()
-            .map(|(id, entry)| SnapshotEntry::of(id, entry))
-            .collect();
-        ProducerSnapshot { entries }
-    }
-
     /// Offset up to which batches have been applied.
     pub fn map_end_offset(&self) -> i64 {
         self.map_end_offset
@@ -450,24 +414,9 @@ impl ProducerStateManager {
         self.map_end_offset = self.map_end_offset.max(offset);
     }
 
-    /// Offset of the latest snapshot that was taken or loaded.
-    pub fn last_snapshot_offset(&self) -> i64 {
-        self.last_snapshot_offset
-    }
-
-    /// Whether batches have been applied since the latest snapshot.
-    pub fn is_snapshot_due(&self) -> bool {
-        self.map_end_offset > self.last_snapshot_offset
-    }
-
-    /// Takes note that a snapshot at the end is on disk.
-    pub fn on_snapshot_taken(&mut self) {
-        self.last_snapshot_offset = self.map_end_offset;
-    }
-
     /// What is known of one producer.
     pub fn last_entry(&self, producer_id: i64) -> Option<&ProducerStateEntry> {
-        self.producers.get(&producer_id)
+        (self.producers.get(&producer_id)).or_else(|| self.evicted.waiting.get(&producer_id))
     }
 
     /// All producers, by id.

@@ -10,7 +10,7 @@
 //! - A producer has at most one open transaction.
 //! - A transaction holds back the last stable offset until its marker is below the high watermark.
 //! - A marker fences older epochs, but says nothing of sequences unless it ends a transaction of an earlier epoch.
-//! - Only [`snapshot_file`] touches files, and the time is an argument.
+//! - Only [`snapshot_file`] and `evicted_file` touch files, and the time is an argument.
 //!
 //! # Example
 //!
@@ -25,6 +25,7 @@
 
 mod compaction;
 mod entry;
+pub(crate) mod evicted_file;
 mod history;
 mod manager;
 mod memory;

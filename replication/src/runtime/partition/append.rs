@@ -98,6 +98,9 @@ impl Partition {
         check: TxnCheck,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
+        self.check_leader(leader_epoch)?;
+        // Before the role lock is taken, since it may wait for the disk.
+        self.log.look_up_producer_of(records, now_ms)?;
         let append = |epoch| {
             let info = (self.log).append_transactional(records, epoch, origin, check, now_ms)?;
             Ok([info])

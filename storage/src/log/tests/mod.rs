@@ -7,6 +7,7 @@ mod damage;
 mod derived_state;
 mod disk_full;
 mod epochs;
+mod evicted_producers;
 mod failed_flush;
 mod full_index;
 mod holes;

@@ -1,6 +1,7 @@
 //! Transactions in a log: what a leader refuses, and what a `read_committed` consumer gets.
 
 mod lost_index;
+mod lost_markers;
 mod many_aborts;
 mod reading;
 mod verifying;

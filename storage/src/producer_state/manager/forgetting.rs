@@ -1,4 +1,5 @@
-//! When a partition forgets producers: once they have expired, and earlier if memory is short.
+//! When producers leave a partition's memory: they are forgotten once they have expired, and
+//! [evicted](super::evicted) earlier if memory is short.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,15 +14,24 @@ const ALWAYS_SPARED: usize = 16;
 /// mirror of another cluster is.
 const EXPIRED_SPARED: usize = 1024;
 
+/// Why producers leave the memory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Removal {
+    Expiry,
+    Eviction,
+}
+
 impl ProducerStateManager {
     /// Forgets producers without an open transaction whose last batch is `producer.id.expiration.ms`
     /// old. Gives how many there were.
     pub fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
         self.verifications.remove_expired(now_ms, expiration_ms);
-        self.remove(|entry| is_expired(entry, now_ms, expiration_ms))
+        let has_expired = |entry: &ProducerStateEntry| is_expired(entry, now_ms, expiration_ms);
+        self.evicted.waiting.retain(|_, entry| !has_expired(entry));
+        self.remove(Removal::Expiry, has_expired)
     }
 
-    /// When memory is short: forgets the producers without an open transaction that have written nothing since a call at
+    /// When memory is short: evicts the producers without an open transaction that have written nothing since a call at
     /// least `idle_ms` ago. Offsets tell that, since the timestamps of batches are the clients' own.
     pub(crate) fn remove_idle(&mut self, now_ms: i64, idle_ms: i64) -> usize {
         let now = (now_ms, self.map_end_offset);
@@ -31,7 +41,7 @@ impl ProducerStateManager {
         }
         self.watched_since = Some(now);
         self.verifications.remove_expired(now_ms, idle_ms);
-        self.remove(|entry| match entry.last_batch() {
+        self.remove(Removal::Eviction, |entry| match entry.last_batch() {
             Some(batch) => {
                 batch.last_offset < end_offset && entry.current_txn_first_offset.is_none()
             }
@@ -41,14 +51,19 @@ impl ProducerStateManager {
 
     /// Keeps the producers within bounds where batches cannot be refused: in replication and recovery. To be called after
     /// each batch; it looks again whenever the producers have grown by an eighth. Its mark is above those at which a
-    /// leader refuses, so that a restart forgets nobody who may be at work.
+    /// leader refuses, so that a restart evicts nobody who may be at work.
     pub(crate) fn thin_out(&mut self, now_ms: i64) {
         let is_due = self.len() > self.thinned_len + self.thinned_len / 8 + ALWAYS_SPARED;
         let Some((memory, _)) = self.memory.as_ref().filter(|_| is_due) else {
             return;
         };
         let memory = Arc::clone(memory);
-        self.remove_oldest(EXPIRED_SPARED, now_ms, memory.expiration_ms.load(Relaxed));
+        self.remove_oldest(
+            Removal::Expiry,
+            EXPIRED_SPARED,
+            now_ms,
+            memory.expiration_ms.load(Relaxed),
+        );
         if memory.are_too_many(Growth::Member) {
             memory.needs_room.store(true, Relaxed);
             // A log with few producers waits for the large ones to make room, for as long as there is any.
@@ -60,19 +75,25 @@ impl ProducerStateManager {
         self.thinned_len = self.len();
     }
 
-    /// For want of memory: forgets the older half of the producers, but not this log's part of those that are assured.
+    /// For want of memory: evicts the older half of the producers, but not this log's part of those that are assured.
     pub(crate) fn remove_older_half(&mut self) {
         let Some(memory) = self.memory.as_ref().map(|(memory, _)| Arc::clone(memory)) else {
             return;
         };
         let spared = (self.len() / 2).max(memory.assured_in_a_log());
-        let removed = self.remove_oldest(spared.max(ALWAYS_SPARED), 0, i64::MIN);
+        let removed = self.remove_oldest(Removal::Eviction, spared.max(ALWAYS_SPARED), 0, i64::MIN);
         memory.forgotten_at_work.fetch_add(removed, Relaxed);
     }
 
-    /// Forgets the producers that have [expired](is_expired), except the `spared` latest. Offsets tell which those are,
+    /// Removes the producers that have [expired](is_expired), except the `spared` latest. Offsets tell which those are,
     /// since timestamps are the clients' own. A producer whose epoch began with its last marker has only a timestamp.
-    fn remove_oldest(&mut self, spared: usize, now_ms: i64, expiration_ms: i64) -> usize {
+    fn remove_oldest(
+        &mut self,
+        removal: Removal,
+        spared: usize,
+        now_ms: i64,
+        expiration_ms: i64,
+    ) -> usize {
         let Some(last_unspared) = self.len().checked_sub(spared + 1) else {
             return 0;
         };
@@ -80,13 +101,23 @@ impl ProducerStateManager {
             |it: &ProducerStateEntry| (it.last_data_offset().unwrap_or(-1), it.last_timestamp);
         let mut ages = Vec::from_iter(self.producers.values().map(age));
         let last_unspared = *ages.select_nth_unstable(last_unspared).1;
-        self.remove(|it| age(it) <= last_unspared && is_expired(it, now_ms, expiration_ms))
+        self.remove(removal, |it| {
+            age(it) <= last_unspared && is_expired(it, now_ms, expiration_ms)
+        })
     }
 
-    /// Forgets the producers for which `is_meant` holds, and returns their number.
-    fn remove(&mut self, is_meant: impl Fn(&ProducerStateEntry) -> bool) -> usize {
+    /// Removes the producers for which `is_meant` holds, and returns their number.
+    fn remove(
+        &mut self,
+        removal: Removal,
+        is_meant: impl Fn(&ProducerStateEntry) -> bool,
+    ) -> usize {
         let before = self.producers.len();
-        self.producers.retain(|_, entry| !is_meant(entry));
+        for (id, entry) in self.producers.extract_if(.., |_, entry| is_meant(entry)) {
+            if removal == Removal::Eviction {
+                self.evicted.add(id, entry, self.map_end_offset);
+            }
+        }
         self.thinned_len = self.thinned_len.min(self.producers.len());
         self.count();
         before - self.producers.len()

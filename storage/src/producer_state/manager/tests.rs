@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::*;
+use crate::producer_state::ProducerSnapshot;
 use crate::producer_state::snapshot_file::{list_snapshots, read_snapshot, write_snapshot};
 use crate::record_batch::{Batches, RecordBatchBuilder};
 

@@ -1,4 +1,4 @@
-//! Looks at a broker's memory every few seconds: warns before anybody is refused, and forgets idle producers early.
+//! Looks at a broker's memory every few seconds: warns before anybody is refused, and evicts idle producers early.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use highwater_storage::Log;
 
 use crate::node::Broker;
 
-/// The default time for which librdkafka repeats a batch; Java's is shorter. A batch that is repeated after its producer
-/// was forgotten is stored twice.
+/// The default time for which librdkafka repeats a batch; Java's is shorter. So retries seldom need a look-up
+/// on disk.
 const IDLE_PRODUCER_MS: i64 = 300_000;
 
 #[derive(Default)]
@@ -48,7 +48,7 @@ impl MemoryWatch {
     }
 
     /// Tracks which producers are idle once there is no room for twice as many. When there is none for an eighth more,
-    /// forgets those that have been idle for [`IDLE_PRODUCER_MS`].
+    /// evicts those that have been idle for [`IDLE_PRODUCER_MS`].
     fn forget_producers(&mut self, broker: &Broker, now_ms: i64) {
         let memory = &broker.parts.records.producer_memory;
         let max_bytes = memory.account.bound.limit;
@@ -82,7 +82,7 @@ impl MemoryWatch {
             tracing::warn!(
                 producers,
                 "replication or recovery had no memory for all producers, so the state of the oldest producers was \
-                 evicted: if one of them retries a batch on this broker, the batch is stored twice"
+                 moved to disk, where it is looked up when they write again"
             );
         }
         let refusal = memory.admit().err();

@@ -7,17 +7,17 @@ use proptest::prelude::*;
 use super::*;
 use crate::log::tests::compaction::{compacted, pass};
 
-fn put(log: &Log, producer: Producer, sequence: i32, key: u8) -> i64 {
+pub(super) fn put(log: &Log, producer: Producer, sequence: i32, key: u8) -> i64 {
     write(log, producer, sequence, key, TxnCheck::None).unwrap()
 }
 
-fn roll(log: &Log) {
+pub(super) fn roll(log: &Log) {
     log.roll(&mut log.writer.lock(), &log.config(), NOW_MS)
         .unwrap();
 }
 
 /// The offsets that a `read_committed` consumer is left with, filtering each fetch as clients do.
-fn consume(log: &Log, mut offset: i64, max_bytes: usize) -> Vec<i64> {
+pub(super) fn consume(log: &Log, mut offset: i64, max_bytes: usize) -> Vec<i64> {
     let (mut seen, stable) = (Vec::new(), log.last_stable_offset());
     while offset < stable {
         let read = log.read(offset, max_bytes, stable, true).unwrap();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::partition::Partition;
@@ -50,7 +51,7 @@ pub(super) fn admit<'a>(
     if part.producer_memory.is_short_after(0)
         && let Some(Sequenced { producer_id, .. }) = Sequenced::of(records)
         && partition.check_leader(None).is_ok()
-        && !partition.log().knows_producer(producer_id)
+        && !partition.log().knows_producer(producer_id, clock::now_ms())
         && let Err(message) = part.producer_memory.admit()
     {
         // Every client retries this error, and idle producers expire in the meantime.

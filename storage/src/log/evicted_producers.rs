@@ -1,0 +1,269 @@
+//! Writes the producers that are evicted from memory to [files](EvictedFile), and looks them up there, so that their
+//! retries are still recognised.
+//!
+//! # Invariants
+//!
+//! - Each producer that has not expired is in memory or in a file, and a snapshot lacks it only once that file is on
+//!   disk. The state in memory counts before that in any file, and a later file before an earlier one.
+//! - Files change under the rewriting lock, and never under the writer lock except in a truncation. A look-up holds no
+//!   lock.
+//! - A producer whose id is outside the range of every file, as a new one's mostly is, costs no read. Any other costs a
+//!   binary search in each file, and sweeps merge the files so that each has over twice the producers of all later ones.
+//! - If a file is damaged or has the state of truncated batches, it is removed together with the snapshots, which lack
+//!   its producers. The replay then begins at the first segment.
+
+use std::path::Path;
+use std::sync::atomic::Ordering;
+
+use highwater_host::{aside, fs};
+use parking_lot::MutexGuard;
+
+use super::listing::remove;
+use super::producers::Replay;
+use super::recovery_mark::RECOVERY_MARK;
+use super::{Log, Writer};
+use crate::errors::StorageError;
+use crate::producer_state::evicted_file::{EVICTED_SUFFIX, EvictedFile, Producer, merged};
+use crate::producer_state::{ProducerStateEntry, ProducerStateManager, snapshot_file};
+use crate::record_batch::BatchHeader;
+use crate::segment::base_offset_of;
+
+/// The most files in one merge, each of which takes a buffer.
+const MAX_MERGED_FILES: usize = 32;
+
+impl Log {
+    /// Brings the producer of the batch `records` back into memory if it was evicted. An append does that too, but its
+    /// caller may hold a lock.
+    ///
+    /// # Errors
+    /// When the state of the evicted producers cannot be read.
+    #[doc(hidden)]
+    pub fn look_up_producer_of(&self, records: &[u8], now_ms: i64) -> Result<(), StorageError> {
+        if self.has_evicted_files.load(Ordering::Relaxed)
+            && let Ok(header) = BatchHeader::parse(records)
+            && header.has_producer_id()
+        {
+            drop(self.lock_with_producer(header.producer_id, now_ms)?);
+        }
+        Ok(())
+    }
+
+    /// Takes the writer lock, at a moment when this producer's state is in memory if the log has any.
+    pub(super) fn lock_with_producer(
+        &self,
+        producer_id: i64,
+        now_ms: i64,
+    ) -> Result<MutexGuard<'_, Writer>, StorageError> {
+        let mut writer = aside::lock(&self.writer);
+        while writer.producers.needs_look_up(producer_id) {
+            let is_due = writer.producers.is_eviction_due();
+            drop(writer);
+            writer = aside::run(|| {
+                if is_due {
+                    self.write_evicted();
+                }
+                // A merge or a move may take a file away, but not under the rewriting lock.
+                self.look_up(producer_id, now_ms).or_else(|_| {
+                    let _rewriting = self.rewriting.lock();
+                    self.look_up(producer_id, now_ms)
+                })
+            })?;
+        }
+        Ok(writer)
+    }
+
+    /// Searches the files for a producer, and takes the writer lock to note the result.
+    fn look_up(
+        &self,
+        producer_id: i64,
+        now_ms: i64,
+    ) -> Result<MutexGuard<'_, Writer>, StorageError> {
+        self.check_open()?;
+        let files = self.writer.lock().producers.evicted_files().clone();
+        let found = {
+            let _call = self.begin_call();
+            find(&self.location().dir, &files, producer_id)?
+        };
+        let mut writer = self.writer.lock();
+        (writer.producers).on_looked_up(producer_id, &files, found, now_ms);
+        self.note_use();
+        Ok(writer)
+    }
+
+    /// Writes the evicted producers that wait in memory to a new file. After an error they go on waiting.
+    pub(super) fn write_evicted(&self) {
+        if !self.writer.lock().producers.has_waiting() {
+            return;
+        }
+        let _rewriting = self.rewriting.lock();
+        let mut writer = self.writer.lock();
+        if self.check_open().is_err() || !writer.producers.has_waiting() {
+            return;
+        }
+        let number = writer.producers.next_evicted_number();
+        let (waiting, end_offset) = writer.producers.begin_eviction();
+        let write = || write_file(&self.location().dir, number, end_offset, &waiting);
+        if let Some(file) = MutexGuard::unlocked(&mut writer, write) {
+            writer.producers.finish_eviction(&waiting, file);
+            self.has_evicted_files.store(true, Ordering::Relaxed);
+        }
+        self.note_use();
+    }
+
+    /// A sweep's work: writes the waiting producers, merges files, and removes those whose producers have all expired.
+    pub(super) fn sweep_evicted(&self, now_ms: i64) -> Result<(), StorageError> {
+        self.write_evicted();
+        while self.has_evicted_files.load(Ordering::Relaxed) {
+            let _rewriting = self.rewriting.lock();
+            if self.check_open().is_err() {
+                break;
+            }
+            let writer = self.writer.lock();
+            let mut files = writer.producers.evicted_files().to_vec();
+            let number = writer.producers.next_evicted_number();
+            let expired_up_to = now_ms.saturating_sub(writer.producers.expiration_ms());
+            drop(writer);
+            let dir = &self.location().dir;
+            let expired = files
+                .iter()
+                .take_while(|it| it.last_timestamp <= expired_up_to);
+            let (expired, kept) = (expired.count(), files.len() - files_to_merge(&files));
+            let gone = if expired > 0 {
+                Vec::from_iter(files.drain(..expired))
+            } else if kept + 1 < files.len() {
+                let sources = files.split_off(kept);
+                let end_offset = sources.iter().map(|it| it.end_offset).max().unwrap_or(0);
+                let live = merged(dir, &sources).filter(|producer| {
+                    !matches!(producer, Ok((_, entry)) if entry.last_timestamp <= expired_up_to)
+                });
+                files.push(EvictedFile::write(dir, number, end_offset, live)?);
+                sources
+            } else {
+                break;
+            };
+            (self.has_evicted_files).store(!files.is_empty(), Ordering::Relaxed);
+            self.writer.lock().producers.set_evicted_files(files);
+            remove_files(dir, gone.iter().map(|file| file.number))?;
+        }
+        Ok(())
+    }
+
+    /// Durably removes all files, before the log begins anew.
+    pub(super) fn remove_evicted_files(&self) -> Result<(), StorageError> {
+        let dir = &self.location().dir;
+        remove_files(dir, list_files(dir)?)
+    }
+}
+
+/// How many of the last `files` to merge: up to the first one that is not much larger than all later ones together.
+fn files_to_merge(files: &[EvictedFile]) -> usize {
+    let (mut later, mut merged) = (0, 0);
+    for (position, file) in files.iter().rev().take(MAX_MERGED_FILES).enumerate() {
+        if file.count <= 2 * later {
+            merged = position + 1;
+        }
+        later += file.count;
+    }
+    merged
+}
+
+/// A producer's latest state in `files`, and the end offset of the file that has it.
+fn find(
+    dir: &Path,
+    files: &[EvictedFile],
+    producer_id: i64,
+) -> Result<Option<(ProducerStateEntry, i64)>, StorageError> {
+    for file in files.iter().rev() {
+        if let Some(entry) = file.find(dir, producer_id)? {
+            return Ok(Some((entry, file.end_offset)));
+        }
+    }
+    Ok(None)
+}
+
+/// Writes a new file. An error is logged, since it only keeps the producers in memory.
+fn write_file(
+    dir: &Path,
+    number: i64,
+    end_offset: i64,
+    producers: &[Producer],
+) -> Option<EvictedFile> {
+    let written = EvictedFile::write(dir, number, end_offset, producers.iter().cloned().map(Ok));
+    let warn = |error: &StorageError| {
+        tracing::warn!(%error, "cannot write the state of evicted producers, which therefore stays in memory");
+    };
+    written.inspect_err(warn).ok()
+}
+
+/// In a replay, writes the evicted producers that wait in memory if they are many.
+pub(super) fn write_evicted_if_due(producers: &mut ProducerStateManager, dir: &Path) {
+    if producers.is_eviction_due() {
+        let (waiting, end_offset) = producers.begin_eviction();
+        if let Some(file) = write_file(dir, producers.next_evicted_number(), end_offset, &waiting) {
+            producers.finish_eviction(&waiting, file);
+        }
+    }
+}
+
+/// Before `replay`, gives `producers` the files that fit the log, whose first segment begins at `first_offset`. If a
+/// file does not, the snapshots behind that offset and the recovery mark go with it.
+pub(super) fn load_evicted_files(
+    producers: &mut ProducerStateManager,
+    replay: &mut Replay<'_>,
+    first_offset: i64,
+) -> Result<(), StorageError> {
+    let (dir, mut files, mut unusable) = (replay.dir, Vec::new(), Vec::new());
+    for number in list_files(dir)? {
+        match EvictedFile::open(dir, number) {
+            Ok(file) if file.end_offset <= replay.end_offset => files.push(file),
+            Ok(_) | Err(StorageError::Corrupt { .. }) => unusable.push(number),
+            Err(error) => return Err(error),
+        }
+    }
+    if !unusable.is_empty() {
+        tracing::warn!(
+            dir = %dir.display(),
+            "the state of evicted producers is damaged or ahead of the log; rebuilding it from the whole log"
+        );
+        replay.mark = None;
+        remove(&dir.join(RECOVERY_MARK))?;
+        let snapshots = snapshot_file::list_snapshots(dir)?;
+        let mut later = snapshots
+            .iter()
+            .filter(|(offset, _)| *offset > first_offset);
+        later.try_for_each(|(_, path)| remove(path))?;
+        sync_dir(dir)?;
+        remove_files(dir, unusable)?;
+    }
+    producers.set_evicted_files(files);
+    Ok(())
+}
+
+/// The numbers of the files in `dir`, in ascending order.
+fn list_files(dir: &Path) -> Result<Vec<i64>, StorageError> {
+    let failed = |error| StorageError::io("list", dir, error);
+    let mut numbers = Vec::new();
+    for file in fs::read_dir(dir).map_err(failed)? {
+        let name = file.map_err(failed)?.file_name();
+        numbers.extend(
+            name.to_str()
+                .and_then(|it| base_offset_of(it, EVICTED_SUFFIX)),
+        );
+    }
+    numbers.sort_unstable();
+    Ok(numbers)
+}
+
+/// Durably removes the files with these `numbers`.
+fn remove_files(dir: &Path, numbers: impl IntoIterator<Item = i64>) -> Result<(), StorageError> {
+    let mut has_removed = false;
+    for number in numbers {
+        remove(&EvictedFile::path(dir, number))?;
+        has_removed = true;
+    }
+    if has_removed { sync_dir(dir) } else { Ok(()) }
+}
+
+fn sync_dir(dir: &Path) -> Result<(), StorageError> {
+    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
+}

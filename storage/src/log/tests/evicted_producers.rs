@@ -1,0 +1,148 @@
+//! Retries of producers that were evicted from memory.
+
+use highwater_host::memory::{Account, Bound, NodeMemory};
+
+use super::*;
+
+const PRODUCERS: i64 = 1500;
+/// The producers that the memory has room for.
+const ROOM: usize = 200;
+const DAY_MS: i64 = 86_400_000;
+
+fn numbered(producer_id: i64, sequence: i32) -> Bytes {
+    let mut builder = RecordBatchBuilder::new().producer(producer_id, 0, sequence);
+    builder.append(NOW_MS, None, Some(b"value"));
+    builder.build().expect("a batch")
+}
+
+/// Starts a broker's logs with little memory for producers.
+fn start(root: &Path) -> (LogManager, Arc<Log>) {
+    let bound = Bound {
+        key: "",
+        limit: Some(400 * ROOM),
+        is_set: true,
+        eighths: |_| 8,
+    };
+    let config = LogConfig {
+        segment_bytes: 50_000,
+        ..LogConfig::default()
+    };
+    let logs = open_manager(root);
+    logs.limit_producers(Account::new(&NodeMemory::new(1 << 30), bound));
+    assert!(logs.load_logs(&|_| config.clone(), NOW_MS).is_empty());
+    let log = logs.get_or_create(&TopicPartition::new("t", 0), None, config, NOW_MS);
+    let log = log.expect("online");
+    (logs, log)
+}
+
+/// Producers have the even ids. The one with the id `2 * n` writes the offsets `2 * n` and `2 * n + 1`.
+fn replicate_all(log: &Log) {
+    for offset in 0..2 * PRODUCERS {
+        replicate(log, offset / 2 * 2, (offset % 2) as i32);
+    }
+    assert!(log.producer_count() < 2 * ROOM);
+}
+
+fn replicate(log: &Log, producer_id: i64, sequence: i32) {
+    let batch = placed(&numbered(producer_id, sequence), log.log_end_offset(), 0);
+    (log.append_as_follower(&batch.into(), LeaderEpoch(0), NOW_MS)).expect("appended");
+}
+
+fn assert_retries_are_recognised(log: &Log, end_offset: i64) {
+    for offset in 0..end_offset {
+        let retry = append(log, &numbered(offset / 2 * 2, (offset % 2) as i32)).expect("answered");
+        assert_eq!((retry.base_offset, retry.duplicate), (offset, true));
+    }
+    assert!(log.producer_count() < 2 * ROOM);
+}
+
+#[test]
+fn retries_are_recognised_after_a_failover_a_merge_a_crash_and_a_clean_restart() {
+    let root = tempfile::tempdir().expect("a directory");
+    for run in 0..3 {
+        let (logs, log) = start(root.path());
+        if run == 0 {
+            replicate_all(&log);
+        }
+        assert_retries_are_recognised(&log, 2 * PRODUCERS);
+        logs.run_flush(NOW_MS);
+        assert!((1..=5).contains(&files(&log.dir(), ".evicted").len()));
+        assert_retries_are_recognised(&log, 2 * PRODUCERS);
+        if run == 1 {
+            logs.close(1).expect("closed");
+        }
+    }
+}
+
+#[test]
+fn an_evicted_producer_goes_on_in_sequence_and_a_new_one_starts_anywhere() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (_logs, log) = start(root.path());
+    replicate_all(&log);
+    replicate(&log, 2, 2);
+    assert_eq!(
+        append(&log, &numbered(2, 0)).expect("a retry").base_offset,
+        2
+    );
+    let gap = append(&log, &numbered(0, 3));
+    assert!(matches!(gap, Err(AppendError::OutOfOrderSequence(_))));
+    assert!(log.knows_producer(4, NOW_MS) && !log.knows_producer(5, NOW_MS));
+    for (producer_id, sequence) in [(0, 2), (1, 7)] {
+        let info = append(&log, &numbered(producer_id, sequence));
+        assert!(!info.expect("appended").duplicate);
+    }
+    // A producer with a newer id needs no file.
+    for path in files(&log.dir(), ".evicted") {
+        std::fs::write(path, "").expect("emptied");
+    }
+    append(&log, &numbered(2 * PRODUCERS, 0)).expect("appended");
+    let unjudged = append(&log, &numbered(6, 1));
+    assert!(matches!(unjudged, Err(AppendError::Storage(_))));
+}
+
+#[test]
+fn a_truncated_batch_of_an_evicted_producer_is_stored_again() {
+    for end_offset in [0, 1001] {
+        let root = tempfile::tempdir().expect("a directory");
+        let (logs, log) = start(root.path());
+        replicate_all(&log);
+        logs.run_flush(NOW_MS);
+        if end_offset == 0 {
+            log.truncate_fully_and_start_at(0).expect("emptied");
+        } else {
+            log.truncate_to(end_offset).expect("truncated");
+        }
+        assert_retries_are_recognised(&log, end_offset);
+        for (producer_id, sequence) in [(1000, 1), (1002, 0)] {
+            let info = append(&log, &numbered(producer_id, sequence));
+            assert!(!info.expect("appended").duplicate);
+        }
+    }
+}
+
+#[test]
+fn damaged_files_are_rebuilt_at_startup() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (logs, log) = start(root.path());
+    replicate_all(&log);
+    logs.close(1).expect("closed");
+    let path = &files(&log.dir(), ".evicted")[0];
+    std::fs::write(path, vec![0; 5000]).expect("zeroed");
+    drop((logs, log));
+    assert_retries_are_recognised(&start(root.path()).1, 2 * PRODUCERS);
+}
+
+#[test]
+fn idle_producers_are_recognised_until_they_expire() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (logs, log) = start(root.path());
+    for sequence in [0, 1] {
+        append(&log, &numbered(0, sequence)).expect("appended");
+    }
+    let evicted = [NOW_MS, NOW_MS + 1].map(|now_ms| log.forget_idle_producers(now_ms, 1));
+    assert_eq!((evicted, log.producer_count()), ([0, 1], 0));
+    assert_retries_are_recognised(&log, 2);
+    logs.run_flush(NOW_MS + DAY_MS);
+    assert!(files(&log.dir(), ".evicted").is_empty());
+    assert!(!append(&log, &numbered(0, 9)).expect("appended").duplicate);
+}

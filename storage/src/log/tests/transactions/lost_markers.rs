@@ -1,0 +1,184 @@
+//! Transactions that are open where a segment is lost.
+
+use super::reading::{consume, put, roll};
+use super::*;
+use crate::log::tests::compaction::{compacted, pass};
+use crate::segment::{LOG_FIRST, file_name};
+
+/// A closed log of three segments, which `parts` write. Returns it with the base offset of the middle one.
+fn three_segments(parts: [&dyn Fn(&Log); 3]) -> (Fixture, i64) {
+    let fixture = Fixture::new(compacted());
+    let log = fixture.open();
+    for part in parts {
+        roll(&log);
+        part(&log);
+    }
+    log.close().unwrap();
+    let middle = log.segments.load().as_slice()[1].base_offset();
+    (fixture, middle)
+}
+
+fn remove_all(fixture: &Fixture, suffix: &str) {
+    for path in files(&fixture.dir(), suffix) {
+        std::fs::remove_file(path).unwrap();
+    }
+}
+
+fn lose(fixture: &Fixture, base_offset: i64) {
+    for suffix in LOG_FIRST.into_iter().chain([".snapshot"]) {
+        crate::log::listing::remove(&fixture.dir().join(file_name(base_offset, suffix))).unwrap();
+    }
+}
+
+fn committed(log: &Log) -> Vec<i64> {
+    assert_eq!(replicate(log), log.log_end_offset());
+    let seen = consume(log, 0, 1 << 20);
+    assert_eq!(consume(log, 0, 1), seen);
+    seen
+}
+
+/// A log that has copied `leader` from its start.
+fn committed_on_follower(leader: &Log) -> Vec<i64> {
+    let fixture = Fixture::new(compacted());
+    let log = fixture.open();
+    while log.log_end_offset() < leader.log_end_offset() {
+        let read = leader.read(log.log_end_offset(), 1 << 20, i64::MAX, true);
+        (log.append_as_follower(&read.unwrap().records, LeaderEpoch(0), NOW_MS)).unwrap();
+    }
+    committed(&log)
+}
+
+/// Producer 1 writes offset 0 and ends it with offset 1, alone in its segment. It commits offset 2, with the same key.
+fn with_lone_marker(is_commit: bool) -> (Fixture, i64) {
+    three_segments([
+        &|log| _ = put(log, (1, 0), 0, 0),
+        &|log| end(log, (1, 0), is_commit, 1).unwrap(),
+        &|log| {
+            put(log, (1, 0), 1, 1);
+            end(log, (1, 0), COMMIT, 1).unwrap();
+        },
+    ])
+}
+
+#[test]
+fn a_transaction_whose_marker_is_lost_is_aborted_for_good() {
+    let empty = |fixture: &Fixture, at| {
+        std::fs::write(fixture.dir().join(file_name(at, ".log")), "").unwrap();
+    };
+    for damage in [&lose as &dyn Fn(&Fixture, i64), &empty] {
+        let (fixture, middle) = with_lone_marker(ABORT);
+        damage(&fixture, middle);
+        for removed in ["nothing", "nothing", "index", ".snapshot", "index"] {
+            remove_all(&fixture, removed);
+            let log = fixture.open();
+            assert_eq!((log.first_hole(), log.lacks_records()), (Some(1..2), true));
+            assert_eq!(committed(&log), [2], "without {removed}");
+            assert_eq!(committed_on_follower(&log), [2]);
+            log.close().unwrap();
+        }
+        let log = fixture.open_after_crash(0);
+        log.accept_holes_below(i64::MAX);
+        roll(&log);
+        assert_eq!(committed(&log), [2]);
+        assert!(pass(&log, NOW_MS));
+        log.close().unwrap();
+        remove_all(&fixture, "index");
+        assert_eq!(committed(&fixture.open()), [2]);
+    }
+}
+
+#[test]
+fn a_transaction_that_goes_on_behind_the_hole_is_decided_by_its_own_marker() {
+    // Without snapshots, only version 2 shows that both records are of one transaction.
+    for (version, has_snapshots, expected) in [
+        (1, true, &[0, 2][..]),
+        (2, true, &[0, 2]),
+        (2, false, &[0, 2]),
+        (1, false, &[2]),
+    ] {
+        for is_commit in [COMMIT, ABORT] {
+            let (fixture, middle) = three_segments([
+                &|log| _ = put(log, (1, 0), 0, 0),
+                &|log| _ = put(log, (1, 0), 1, 1),
+                &|log| {
+                    put(log, (1, 0), 2, 2);
+                    end(log, (1, version - 1), is_commit, version).unwrap();
+                },
+            ]);
+            lose(&fixture, middle);
+            if !has_snapshots {
+                remove_all(&fixture, ".snapshot");
+            }
+            let log = fixture.open();
+            let expected = if is_commit { expected } else { &[] };
+            assert_eq!(committed(&log), expected, "{version} {has_snapshots}");
+            assert_eq!(committed_on_follower(&log), expected);
+        }
+    }
+}
+
+#[test]
+fn an_abort_that_lay_wholly_in_the_hole_hides_no_later_commit() {
+    let (fixture, middle) = three_segments([
+        &|log| {
+            put(log, (2, 0), 0, 0);
+            end(log, (2, 0), COMMIT, 1).unwrap();
+        },
+        &|log| {
+            put(log, (1, 0), 0, 1);
+            end(log, (1, 0), ABORT, 1).unwrap();
+            put(log, (1, 0), 1, 2);
+        },
+        &|log| {
+            put(log, (1, 0), 2, 3);
+            end(log, (1, 0), COMMIT, 1).unwrap();
+        },
+    ]);
+    std::fs::write(fixture.dir().join(file_name(middle, ".log")), "").unwrap();
+    for _ in 0..2 {
+        let log = fixture.open();
+        assert_eq!(committed(&log), [0, 5]);
+        log.close().unwrap();
+    }
+}
+
+#[test]
+fn a_commit_counts_again_once_its_segment_is_restored_or_copied() {
+    for is_restored in [false, true] {
+        let (fixture, middle) = three_segments([
+            &|log| _ = put(log, (1, 0), 0, 0),
+            &|log| {
+                end(log, (1, 0), COMMIT, 1).unwrap();
+                put(log, (2, 0), 0, 1);
+            },
+            &|log| end(log, (2, 0), COMMIT, 1).unwrap(),
+        ]);
+        let path = fixture.dir().join(file_name(middle, ".log"));
+        let backup = Bytes::from(std::fs::read(&path).unwrap());
+        lose(&fixture, middle);
+        let mut log = fixture.open();
+        assert_eq!(committed(&log), [0; 0]);
+        assert!(!pass(&log, NOW_MS), "the leader may have the commit marker");
+        if is_restored {
+            log.close().unwrap();
+            std::fs::write(&path, &backup).unwrap();
+            log = fixture.open();
+        } else {
+            log.truncate_to(middle).unwrap();
+            (log.append_as_follower(&backup, LeaderEpoch(0), NOW_MS)).unwrap();
+            end(&log, (2, 0), COMMIT, 1).unwrap();
+        }
+        assert_eq!(committed(&log), [0, 2]);
+    }
+}
+
+#[test]
+fn a_marker_that_is_restored_in_the_place_of_its_stand_in_counts() {
+    let (fixture, middle) = with_lone_marker(COMMIT);
+    let path = fixture.dir().join(file_name(middle, ".log"));
+    let backup = std::fs::read(&path).unwrap();
+    lose(&fixture, middle);
+    fixture.open().close().unwrap();
+    std::fs::write(&path, backup).unwrap();
+    assert_eq!(committed(&fixture.open()), [0, 2]);
+}

@@ -12,6 +12,7 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerId, TopicPartition};
 use kafka_protocol::ResponseError;
 
+use crate::TxnPosition;
 use crate::actions::{Actions, MarkerRoom, ProducerIdSource};
 use crate::log::TransactionLog;
 use crate::markers::MarkerSender;
@@ -150,6 +151,21 @@ impl TransactionCoordinator {
         transactional_id: &str,
         producer: ProducerIdAndEpoch,
         partitions: &[TopicPartition],
+    ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
+        let unknown = partitions
+            .iter()
+            .map(|it| (it.clone(), TxnPosition::UNKNOWN));
+        self.verify_positions(transactional_id, producer, &Vec::from_iter(unknown))
+    }
+
+    /// As [`verify_partitions`](Self::verify_partitions), but also refuses a partition whose leader has an earlier
+    /// transaction of the producer open.
+    #[doc(hidden)]
+    pub fn verify_positions(
+        &self,
+        transactional_id: &str,
+        producer: ProducerIdAndEpoch,
+        partitions: &[(TopicPartition, TxnPosition)],
     ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
         self.shard(transactional_id)?
             .read(|state| state.verify(transactional_id, producer, partitions))?

@@ -24,3 +24,5 @@ pub use markers::{MarkerSender, TxnMarker};
 pub use metadata::{
     EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionMetadata, TransactionState,
 };
+#[doc(hidden)]
+pub use state::TxnPosition;

@@ -15,6 +15,7 @@ use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 
 use super::effects::{Action, Append, Step};
+use super::first_offsets::FirstOffsets;
 use super::transitions::{Context, Decision, Outcome, Request, complete, decide, fence};
 use crate::markers::TxnMarker;
 use crate::metadata::{TransactionMetadata, TransactionState, TransactionalId};
@@ -45,6 +46,7 @@ pub(super) struct Entry {
     /// The deadline under which this entry is registered in the shard's timers.
     pub(super) timer_ms: Option<i64>,
     pub(super) is_completion_unwritten: bool,
+    pub(super) first_offsets: FirstOffsets,
     pending: Option<Pending>,
     waiting: VecDeque<(ReplyToken, Request)>,
     unused_producer_id: Option<i64>,
@@ -60,6 +62,7 @@ impl Entry {
             metadata,
             timer_ms: None,
             is_completion_unwritten: false,
+            first_offsets: FirstOffsets::default(),
             pending: None,
             waiting: VecDeque::new(),
             unused_producer_id: None,
@@ -271,6 +274,7 @@ impl Entry {
             replies.push((*token, outcome));
             self.waiting.pop_front();
         }
+        self.first_offsets.on_write(self.metadata.as_ref(), &next);
         self.begin_transition(step);
         let record = step.record(&self.id, Some(next));
         self.append(vec![record], replies, step);

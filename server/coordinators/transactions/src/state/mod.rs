@@ -2,6 +2,7 @@
 
 mod effects;
 mod entry;
+mod first_offsets;
 mod shard;
 mod transitions;
 
@@ -9,5 +10,6 @@ mod transitions;
 mod tests;
 
 pub(crate) use effects::{Action, Append};
+pub use first_offsets::TxnPosition;
 pub(crate) use shard::TransactionShard;
 pub(crate) use transitions::{Outcome, Request};

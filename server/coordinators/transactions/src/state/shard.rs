@@ -15,6 +15,7 @@ use kafka_protocol::ResponseError;
 
 use super::effects::{Action, Append, Step};
 use super::entry::Entry;
+use super::first_offsets::TxnPosition;
 use super::transitions::{Outcome, Request, check_producer};
 use crate::markers::MARKER_BYTES;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
@@ -82,7 +83,7 @@ impl TransactionShard {
         &self,
         id: &str,
         producer: ProducerIdAndEpoch,
-        partitions: &[TopicPartition],
+        partitions: &[(TopicPartition, TxnPosition)],
     ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
         let metadata = self
             .metadata(id)
@@ -91,8 +92,10 @@ impl TransactionShard {
         if metadata.state.is_prepared() {
             return Err(ResponseError::ConcurrentTransactions);
         }
-        let verify = |partition| {
-            if metadata.partitions.contains(partition) {
+        let first_offsets = &self.entries[id].first_offsets;
+        let verify = |(partition, position): &(TopicPartition, TxnPosition)| {
+            if metadata.partitions.contains(partition) && first_offsets.admits(partition, *position)
+            {
                 Ok(())
             } else {
                 Err(ResponseError::TransactionAbortable)

@@ -71,6 +71,10 @@ impl MarkerWriter {
         let Ok(partition) = self.replicas.partition(topic, index) else {
             return Answer::Ready(Err(ResponseError::UnknownTopicOrPartition));
         };
+        let marker = TxnMarker {
+            is_commit: marker.is_commit && !has_earlier_transaction(&partition, marker),
+            ..marker
+        };
         if topic == GROUP_METADATA_TOPIC {
             return self.write_for_groups(marker, index);
         }
@@ -103,6 +107,14 @@ impl MarkerWriter {
             other => other,
         })
     }
+}
+
+/// Whether the transaction that the producer has open in `partition` is from before the one that `marker` ends, and so
+/// has lost its own marker. The later one has no records there, since the leader refuses them while the earlier is open.
+fn has_earlier_transaction(partition: &Partition, marker: TxnMarker) -> bool {
+    let open = partition.log().open_transaction(marker.producer.id);
+    // In version 2 of the protocol, a marker has the epoch after that of its transaction.
+    open.is_some_and(|(epoch, _)| epoch.saturating_add(1) < marker.producer.epoch)
 }
 
 fn append(

@@ -5,9 +5,12 @@ mod marker_call;
 mod marker_channel;
 mod marker_stamp;
 mod marker_writer;
+mod positions;
 mod verification_call;
 mod verifier;
 
 pub use marker_channel::{MarkerChannel, MarkerMetrics};
 pub use marker_writer::MarkerWriter;
+#[doc(hidden)]
+pub use positions::positions_of;
 pub use verifier::{TxnVerifier, TxnWrite, VerificationMetrics};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use highwater_storage::TopicPartition;
-use highwater_transactions::ProducerIdAndEpoch;
+use highwater_transactions::{ProducerIdAndEpoch, TxnPosition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -12,6 +12,7 @@ use kafka_protocol::messages::add_partitions_to_txn_request::{
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use kafka_protocol::protocol::StrBytes;
 
+use super::positions::with_positions;
 use crate::links::Call;
 
 /// What the coordinator says about each partition, or about all of them.
@@ -21,19 +22,27 @@ pub(super) struct VerificationCall {
     pub(super) transactional_id: StrBytes,
     pub(super) producer: ProducerIdAndEpoch,
     pub(super) verify_only: bool,
-    pub(super) partitions: Vec<TopicPartition>,
+    pub(super) partitions: Vec<(TopicPartition, TxnPosition)>,
 }
 
 impl VerificationCall {
     fn transaction(&self) -> AddPartitionsToTxnTransaction {
-        let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-        for TopicPartition { topic, partition } in &self.partitions {
-            topics.entry(topic).or_default().push(*partition);
+        let mut topics: BTreeMap<&str, (Vec<i32>, Vec<TxnPosition>)> = BTreeMap::new();
+        for (TopicPartition { topic, partition }, position) in &self.partitions {
+            topics
+                .entry(topic)
+                .or_default()
+                .extend([(*partition, *position)]);
         }
-        let topics = topics.into_iter().map(|(name, indexes)| {
-            AddPartitionsToTxnTopic::default()
+        let topics = topics.into_iter().map(|(name, (indexes, positions))| {
+            let topic = AddPartitionsToTxnTopic::default()
                 .with_name(StrBytes::from_string(name.to_owned()).into())
-                .with_partitions(indexes)
+                .with_partitions(indexes);
+            if self.verify_only {
+                with_positions(topic, &positions)
+            } else {
+                topic
+            }
         });
         AddPartitionsToTxnTransaction::default()
             .with_transactional_id(self.transactional_id.clone().into())
@@ -81,7 +90,7 @@ impl Call for VerificationCall {
         }
         let outcomes = calls.iter().map(|call| {
             let id = call.transactional_id.as_str();
-            let verdicts = call.partitions.iter().map(|partition| {
+            let verdicts = call.partitions.iter().map(|(partition, _)| {
                 let code = codes.get(&(id, &*partition.topic, partition.partition));
                 let code = code.ok_or(ResponseError::NetworkException)?;
                 ResponseError::try_from_code(*code).map_or(Ok(()), Err)
@@ -105,7 +114,9 @@ mod tests {
             transactional_id: text(id),
             producer: ProducerIdAndEpoch { id: 1, epoch: 0 },
             verify_only: true,
-            partitions: vec![TopicPartition::new("t", 0), TopicPartition::new("t", 1)],
+            partitions: [0, 1]
+                .map(|index| (TopicPartition::new("t", index), TxnPosition::UNKNOWN))
+                .into(),
         });
         let partitions = [(1, 120), (0, 0)].map(|(index, code)| {
             AddPartitionsToTxnPartitionResult::default()

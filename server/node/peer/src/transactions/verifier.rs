@@ -12,9 +12,9 @@ use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::NO_SEQUENCE;
-use highwater_storage::{BrokerId, TopicPartition, TxnCheck};
+use highwater_storage::{BrokerId, LeaderEpoch, TopicPartition, TxnCheck};
 use highwater_transactions::{
-    EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionCoordinator, coordinator_of,
+    EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionCoordinator, TxnPosition, coordinator_of,
 };
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
@@ -25,6 +25,9 @@ use crate::links::Links;
 
 /// How long the coordinator may take. The producer's connection stands still meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A partition about which the coordinator is asked.
+type Asked = (TopicPartition, TxnPosition);
 
 /// Who writes in a transaction.
 #[derive(Clone, Copy, Debug)]
@@ -83,7 +86,7 @@ impl TxnVerifier {
     }
 
     /// For each partition and first sequence in `batches`, what to append its batch with, or why not to. Partitions in
-    /// which the transaction is open cost no question.
+    /// which the transaction is open cost no question, except once after a change of leader in version 1 of the protocol.
     pub async fn verify(
         &self,
         write: TxnWrite<'_>,
@@ -100,10 +103,18 @@ impl TxnVerifier {
         let (mut places, mut unconfirmed) = (Vec::new(), Vec::new());
         for (place, (partition, sequence)) in batches.iter().enumerate() {
             let leader_epoch = partition.leader_epoch();
+            let end_offset = partition.log().log_end_offset();
             let check = take_guard(write, partition, *sequence).map_err(|error| error.error_code());
-            if let Ok(TxnCheck::Verified { .. }) = check {
+            let position = match check {
+                Ok(TxnCheck::Verified { .. }) => Some(TxnPosition::BeginsFrom(end_offset)),
+                Ok(TxnCheck::Open) if !write.adds_partitions => {
+                    inherited_transaction(partition, write.producer.id, leader_epoch)
+                }
+                _ => None,
+            };
+            if let Some(position) = position {
                 places.push((place, leader_epoch));
-                unconfirmed.push(partition.topic_partition().clone());
+                unconfirmed.push((partition.topic_partition().clone(), position));
             }
             checks.push(check.map(|check| if is_enabled { check } else { TxnCheck::None }));
         }
@@ -155,7 +166,7 @@ impl TxnVerifier {
     async fn ask_until_settled(
         &self,
         write: TxnWrite<'_>,
-        partitions: &[TopicPartition],
+        partitions: &[Asked],
     ) -> Vec<Result<(), ResponseError>> {
         let millis = |ms: i32| Duration::from_millis(ms.unsigned_abs().into());
         let started = clock::now();
@@ -176,7 +187,7 @@ impl TxnVerifier {
         }
     }
 
-    async fn ask(&self, write: TxnWrite<'_>, partitions: &[TopicPartition]) -> Verdicts {
+    async fn ask(&self, write: TxnWrite<'_>, partitions: &[Asked]) -> Verdicts {
         let id = write.transactional_id;
         loop {
             let image = self.metadata.image();
@@ -201,14 +212,15 @@ impl TxnVerifier {
         }
     }
 
-    async fn ask_here(&self, write: TxnWrite<'_>, partitions: &[TopicPartition]) -> Verdicts {
+    async fn ask_here(&self, write: TxnWrite<'_>, partitions: &[Asked]) -> Verdicts {
         let (id, producer) = (write.transactional_id, write.producer);
         if !write.adds_partitions {
-            return self.coordinator.verify_partitions(id, producer, partitions);
+            return self.coordinator.verify_positions(id, producer, partitions);
         }
+        let partitions = Vec::from_iter(partitions.iter().map(|(partition, _)| partition.clone()));
         let added =
             self.coordinator
-                .add_partitions(id, producer, partitions, EPOCH_PER_TRANSACTION);
+                .add_partitions(id, producer, &partitions, EPOCH_PER_TRANSACTION);
         Ok(vec![added.wait().await; partitions.len()])
     }
 }
@@ -225,6 +237,19 @@ fn take_guard(
         guard,
         bumps_epoch: write.adds_partitions,
     }))
+}
+
+/// The position of the producer's open transaction, unless that has a batch of this `leader_epoch`. It may be an earlier
+/// transaction than the ongoing one, whose marker was lost in an election or a power cut.
+fn inherited_transaction(
+    partition: &Partition,
+    producer_id: i64,
+    leader_epoch: LeaderEpoch,
+) -> Option<TxnPosition> {
+    let log = partition.log();
+    let (_, offsets) = log.open_transaction(producer_id)?;
+    let is_inherited = log.epoch_for_offset(*offsets.end()) != Some(leader_epoch);
+    is_inherited.then_some(TxnPosition::OpenSince(*offsets.start()))
 }
 
 /// Replaces the coordinator's errors that a writer does not expect.

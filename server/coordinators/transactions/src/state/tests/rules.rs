@@ -45,7 +45,11 @@ fn a_wrong_id_or_epoch_changes_nothing() {
         ] {
             assert_eq!(h.call(request), Err(error));
         }
-        assert_eq!(h.shard.verify(ID, p, &[partition(0)]), Err(error));
+        assert_eq!(
+            h.shard
+                .verify(ID, p, &[(partition(0), crate::TxnPosition::UNKNOWN)]),
+            Err(error)
+        );
         assert_eq!(h.call(init(Some(p))), Err(ProducerFenced));
     }
     assert_eq!(h.log.len(), 2);

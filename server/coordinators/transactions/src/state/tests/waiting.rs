@@ -47,7 +47,8 @@ fn waiting_is_bounded_in_time_and_number() {
 #[test]
 fn verification_goes_by_what_is_committed() {
     let (mut h, p) = Harness::ongoing(2, 0);
-    let verify = |h: &Harness| h.shard.verify(ID, p, &[0, 1].map(partition));
+    let asked = [0, 1].map(|index| (partition(index), crate::TxnPosition::UNKNOWN));
+    let verify = |h: &Harness| h.shard.verify(ID, p, &asked);
     h.send(add(p, 1));
     assert_eq!(verify(&h), Ok(vec![Ok(()), Err(TransactionAbortable)]));
     h.commit();
@@ -56,6 +57,31 @@ fn verification_goes_by_what_is_committed() {
     assert_eq!(verify(&h), Err(ConcurrentTransactions));
     h.settle();
     assert_eq!(verify(&h), Ok(vec![Err(TransactionAbortable); 2]));
+}
+
+#[test]
+fn a_transaction_that_is_open_from_before_the_first_verification_is_an_earlier_one() {
+    use crate::TxnPosition::{self, BeginsFrom, OpenSince};
+    let (mut h, p) = Harness::at_epoch(1, 0);
+    let admits = |h: &Harness, position| {
+        h.shard.verify(ID, p, &[(partition(0), position)]) == Ok(vec![Ok(())])
+    };
+    for _ in 0..2 {
+        let add = crate::state::Request::AddPartitions {
+            producer: p,
+            partitions: vec![partition(0)],
+            transaction_version: 0,
+        };
+        h.call(add).unwrap();
+        assert!(!admits(&h, OpenSince(50)));
+        assert!(admits(&h, BeginsFrom(10)) && admits(&h, BeginsFrom(20)));
+        assert!(admits(&h, OpenSince(10)) && !admits(&h, OpenSince(9)));
+        let loaded = h.replayed().verify(ID, p, &[(partition(0), OpenSince(9))]);
+        assert_eq!(loaded, Ok(vec![Ok(())]), "a new coordinator cannot tell");
+        assert!(admits(&h, TxnPosition::UNKNOWN) && admits(&h, OpenSince(9)));
+        h.call(end(p, true, 0)).unwrap();
+        h.settle();
+    }
 }
 
 #[test]

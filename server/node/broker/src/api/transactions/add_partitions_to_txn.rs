@@ -2,6 +2,7 @@
 
 use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
+use highwater_peer::transactions::positions_of;
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::TopicPartition;
 use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
@@ -115,9 +116,9 @@ fn add(
         epoch: transaction.producer_epoch,
     };
     if transaction.verify_only {
-        let verified = part
-            .transactions
-            .verify_partitions(id, producer, &partitions);
+        let positions = transaction.topics.iter().flat_map(positions_of);
+        let asked = Vec::from_iter(partitions.into_iter().zip(positions));
+        let verified = part.transactions.verify_positions(id, producer, &asked);
         return Answer::Ready(verified.unwrap_or_else(|error| vec![Err(error); count]));
     }
     let version = if is_from_client {

@@ -423,3 +423,25 @@ fn a_crash_at_any_step_of_a_new_copy_or_its_undoing_keeps_the_old_log() {
     });
     assert!(steps > 30, "{steps}");
 }
+
+#[test]
+fn a_crash_at_any_step_of_deleting_an_outdated_log_leaves_all_of_it_or_nothing() {
+    let work = |logs: &LogManager, _: &Disk| {
+        let log = logs.get(&name()).expect("online");
+        log.begin_new_copy(1, RECORDS).expect("begun");
+        log.delete_outdated_log().expect("deleted");
+    };
+    let steps = crash_at_each_step(work, |disk| {
+        let checked = with_logs(disk, |logs, _| {
+            let log = logs.get(&name()).expect("online");
+            log.restore_outdated_log(0).expect("restored");
+            assert_eq!((log.first_hole(), log.log_start_offset()), (None, 1));
+            if log.log_end_offset() > 1 {
+                log.set_high_watermark(RECORDS);
+                assert_whole(logs);
+            }
+        });
+        assert!(checked.is_some());
+    });
+    assert!(steps > 30, "{steps}");
+}

@@ -74,6 +74,8 @@ impl OpenLog {
                 log_dir.log_start_offsets.set(name, old.start_offset)?;
                 self.log_start_offset = Some(old.start_offset);
             }
+            // The process that crashed may have replaced a checkpoint without syncing its name.
+            log_dir.sync_names()?;
         }
         end_renames(&self.dir)?;
         Ok(listing)

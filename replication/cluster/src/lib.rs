@@ -78,6 +78,8 @@ mod placement;
 pub mod producer_ids;
 pub mod quotas;
 pub mod reassign;
+#[doc(hidden)]
+pub mod rebuilds;
 mod record_struct;
 pub mod records;
 mod recovery_wait;

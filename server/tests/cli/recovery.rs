@@ -5,9 +5,11 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use test_kit::http::HttpClient;
+
 use super::child::{RunToEnd as _, Running, program};
 use super::layout::Layout;
-use super::process::{highwater, printed, stderr, until_printed};
+use super::process::{highwater, printed, reserve_port, stderr, until_printed};
 
 const HINT: &str = "highwater recover-metadata";
 
@@ -263,4 +265,36 @@ fn nodes_of_three_keep_their_data_without_meta_properties() {
         cluster.produce(topic, "b\n");
         cluster.assert_records(topic, "a\nb\n");
     }
+}
+
+#[test]
+fn a_restored_registry_gives_no_id_of_a_lost_schema_to_another() {
+    let mut cluster = Cluster::new(&[1], &[1]);
+    let (_reserved, registry) = reserve_port();
+    let settings = fs::read_to_string(cluster.path("1.properties")).expect("read");
+    let settings = format!("{settings}schema.registry.listeners={registry}\n");
+    fs::write(cluster.path("1.properties"), settings).expect("written");
+    let register = |cluster: &mut Cluster, name: &str| {
+        cluster.start(&[1]);
+        let body = serde_json::json!({"schema": format!("{name:?}")}).to_string();
+        let mut client = HttpClient::connect(registry).expect("connected");
+        let answer = client.call(&format!("POST /subjects/{name}/versions"), &body);
+        let answer = answer.and_then(|it| it.json()).expect("JSON");
+        cluster.kill(&[1]);
+        answer["id"].as_i64().expect("an id")
+    };
+    assert_eq!(register(&mut cluster, "int"), 1);
+    let mut copy = program("cp");
+    copy.args(["-R", "1", "backup"])
+        .current_dir(cluster.root.path());
+    succeeded(copy.run_to_end());
+    assert_eq!(register(&mut cluster, "long"), 2);
+
+    fs::remove_dir_all(cluster.path("1")).expect("removed");
+    fs::rename(cluster.path("backup"), cluster.path("1")).expect("restored");
+    // Running it twice skips no more.
+    cluster.run("recover-metadata 1");
+    cluster.run("recover-metadata 1");
+    assert_eq!(register(&mut cluster, "string"), 1_000_002);
+    assert_eq!(register(&mut cluster, "bytes"), 1_000_003);
 }

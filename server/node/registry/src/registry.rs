@@ -35,6 +35,8 @@ impl Registry {
             cluster_id: broker.image().cluster_id().to_string(),
             default_level,
             cache: Cache::new(memory::for_cache(&account.memory)),
+            // A rebuild needs all nodes stopped.
+            rebuilds: highwater_cluster::rebuilds::count(&broker.image()),
         });
         Self {
             replica: Replica::new(broker, account),

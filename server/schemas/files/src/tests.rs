@@ -21,6 +21,7 @@ impl Registry for InMemory {
         let context = Context {
             cluster_id: String::new(),
             default_level: Level::Backward,
+            rebuilds: 0,
             cache: Cache::new(0),
         };
         let mut subjects = self.0.lock().unwrap();

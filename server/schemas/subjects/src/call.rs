@@ -25,6 +25,8 @@ pub struct Context {
     /// For subjects whose config names no level.
     pub default_level: Level,
     pub cache: Cache,
+    /// How often the cluster's metadata has been rebuilt, as in a restore from a backup.
+    pub rebuilds: u32,
 }
 
 pub struct Call {
@@ -184,7 +186,7 @@ fn state_after(subjects: &Subjects, records: &mut Vec<Record>) -> Result<Subject
     }
     let id = after.highest_id;
     if !records.is_empty() && id > after.saved_id && after.owner(id).is_none() {
-        records.insert(0, highest_id_record(id));
+        records.insert(0, highest_id_record(id, after.rebuilds));
         after.saved_id = id;
     }
     Ok(after)

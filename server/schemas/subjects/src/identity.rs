@@ -11,6 +11,7 @@ use crate::outline::Outline;
 use crate::parser::{Parsed, Parser};
 use crate::sent::Printed;
 use crate::state::{Link, Version};
+use crate::topic::highest_id_record;
 
 /// A property that repeats the version's number, so that an old text can become a new version.
 pub(crate) const VERSION_KEY: &str = "confluent:version";
@@ -116,11 +117,29 @@ impl<'a> Request<'a> {
         if let Some(known) = self.find(&[&new], printed, &owners)? {
             return Ok((known.id, known.content.clone()));
         }
-        match chosen_id.or(subjects.highest_id.checked_add(1)) {
-            Some(id) if subjects.owner(id).is_none() => Ok((id, new.into())),
-            Some(id) => Err(Error::IdTaken(id)),
-            None => Err(Error::NoIdsLeft),
+        let id = chosen_id.map_or_else(|| self.next_id(), Ok)?;
+        if subjects.owner(id).is_some() {
+            return Err(Error::IdTaken(id));
         }
+        Ok((id, new.into()))
+    }
+
+    /// The id for a new schema. The first one after a rebuild of the cluster skips ids, and adds a record of that: a
+    /// restored topic lacks the latest schemas, whose ids clients and records elsewhere still use.
+    fn next_id(&mut self) -> Result<i32> {
+        const IDS_PER_REBUILD: i32 = 1_000_000;
+
+        let (highest_id, rebuilds) = (self.subjects.highest_id, self.context.rebuilds);
+        let next = highest_id.checked_add(1).ok_or(Error::NoIdsLeft)?;
+        if rebuilds == self.subjects.rebuilds {
+            return Ok(next);
+        }
+        let new_rebuilds = rebuilds.saturating_sub(self.subjects.rebuilds);
+        let wanted = IDS_PER_REBUILD.saturating_mul(new_rebuilds.try_into().unwrap_or(i32::MAX));
+        // An import may have left few ids.
+        let id = next + wanted.min((i32::MAX - next) / 2);
+        self.records.push(highest_id_record(id, rebuilds));
+        Ok(id)
     }
 
     /// The ids that `new` may have, the preferred ones last.

@@ -25,6 +25,8 @@ pub struct Subjects {
     pub(crate) highest_id: i32,
     /// The id in the topic's `NOOP` record.
     pub(crate) saved_id: i32,
+    /// The number of rebuilds in that record, for which ids have been skipped.
+    pub(crate) rebuilds: u32,
     pub(crate) bytes: usize,
 }
 

@@ -25,6 +25,7 @@ impl Default for Context {
             cluster_id: "c".to_owned(),
             default_level: Level::Backward,
             cache: Cache::new(64 << 20),
+            rebuilds: 0,
         }
     }
 }

@@ -76,8 +76,11 @@ pub(crate) fn record(subject: &str, entry: Entry, members: &str) -> Record {
     (object(&key), Some(object(&(place + members))))
 }
 
-pub(crate) fn highest_id_record(id: i32) -> Record {
-    let value = object(&format!(r#""highestId":{id}"#));
+pub(crate) fn highest_id_record(id: i32, rebuilds: u32) -> Record {
+    let value = match rebuilds {
+        0 => object(&format!(r#""highestId":{id}"#)),
+        _ => object(&format!(r#""highestId":{id},"rebuilds":{rebuilds}"#)),
+    };
     (HIGHEST_ID_KEY.into(), Some(value))
 }
 
@@ -127,7 +130,7 @@ pub struct Change {
 
 enum Effect {
     Skip,
-    HighestId(i32),
+    HighestId { id: i32, rebuilds: u32 },
     Tombstone(Entry),
     Version(Version),
     DeleteUpTo(i32),
@@ -160,7 +163,11 @@ impl Change {
         let effect = match entry {
             Some(entry) => Effect::read(&name, entry, value)?,
             None if key == HIGHEST_ID_KEY && !value.is_empty() => {
-                Effect::HighestId(field(&json::parse(value)?, "highestId")?.unwrap_or(0))
+                let saved = json::parse(value)?;
+                Effect::HighestId {
+                    id: field(&saved, "highestId")?.unwrap_or(0),
+                    rebuilds: field(&saved, "rebuilds")?.unwrap_or(0),
+                }
             }
             None => Effect::Skip,
         };
@@ -188,7 +195,8 @@ impl Subjects {
         let has_value = !matches!(effect, Effect::Tombstone(_));
         let entry = match effect {
             Effect::Skip => return,
-            Effect::HighestId(id) => {
+            Effect::HighestId { id, rebuilds } => {
+                self.rebuilds = rebuilds;
                 (self.saved_id, self.highest_id) = (id, self.highest_id.max(id));
                 return;
             }

@@ -7,7 +7,7 @@ use highwater_metadata::History;
 use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::{PartitionRecord, ProducerIdsRecord};
 use highwater_replication::cluster::{
-    ClusterImage, MetadataRecord, ReplicationDefaults, TopicRules,
+    ClusterImage, MetadataRecord, ReplicationDefaults, TopicRules, rebuilds,
 };
 use highwater_storage::{BrokerId, TopicId};
 
@@ -95,6 +95,8 @@ pub(super) fn rebuild(source: &Metadata, lost_data: &BTreeSet<i32>) -> anyhow::R
         }
         .into(),
     );
+    // The schema registry skips ids when it sees this.
+    records.push(rebuilds::next_record(&source.image));
     let offset = source.image.offset() + 1;
     let epoch = source
         .image

@@ -140,3 +140,25 @@ fn a_descriptor_finds_the_map_entries_that_confluent_stored() {
     let added = it.add("b", &and(body, "version", 0)).unwrap();
     assert_eq!(it.post("b", &written_out), Ok(added));
 }
+
+#[test]
+fn ids_are_skipped_once_for_each_rebuild_of_the_cluster() {
+    let mut it = Registry::default();
+    assert_eq!(it.add("a", &plain(1)), Ok((1, 1)));
+    it.context.rebuilds = 1;
+    assert_eq!(it.add("known", &plain(1)), Ok((1, 1)));
+    assert_eq!(it.add("b", &plain(2)), Ok((1, 1_000_002)));
+    assert_eq!(it.add("c", &plain(3)), Ok((1, 1_000_003)));
+    // Saving the highest id keeps the count.
+    it.ask("DELETE /subjects/c");
+    it.ask("DELETE /subjects/c?permanent=true");
+    assert_eq!(it.add("d", &plain(4)), Ok((1, 1_000_004)));
+    it.context.rebuilds = 3;
+    assert_eq!(it.add("e", &plain(5)), Ok((1, 3_000_005)));
+    // The topic was copied to another cluster, which is then restored.
+    it.context.rebuilds = 0;
+    assert_eq!(it.add("f", &plain(6)), Ok((1, 3_000_006)));
+    it.store("g", 1, i32::MAX - 11, plain(7));
+    it.context.rebuilds = 1;
+    assert_eq!(it.add("h", &plain(8)), Ok((1, (i32::MAX - 5).into())));
+}

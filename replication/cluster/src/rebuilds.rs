@@ -1,0 +1,30 @@
+//! How often `recover-metadata` has rebuilt the cluster's metadata. Whatever hands out ids can tell by it that it may
+//! have forgotten some, as after a restore from a backup.
+//!
+//! The count is stored as a setting of a broker that cannot exist. So no request shows or changes it, and Apache Kafka
+//! and earlier releases keep it without reading it.
+
+use super::configs::config_record;
+use super::image::{ClusterImage, ConfigResource};
+use super::records::MetadataRecord;
+
+const KEY: &str = "rebuilds";
+
+fn resource() -> ConfigResource {
+    ConfigResource {
+        name: "recover-metadata".into(),
+        ..ConfigResource::default_broker()
+    }
+}
+
+/// The number of rebuilds that `image` has been through.
+pub fn count(image: &ClusterImage) -> u32 {
+    let stored = image.configs(&resource()).and_then(|it| it.get(KEY));
+    stored.and_then(|count| count.parse().ok()).unwrap_or(0)
+}
+
+/// The record that counts one more rebuild than `image` has.
+pub fn next_record(image: &ClusterImage) -> MetadataRecord {
+    let next = count(image).saturating_add(1);
+    config_record(&resource(), KEY, Some(next.to_string()))
+}

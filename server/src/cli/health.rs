@@ -206,7 +206,8 @@ async fn ask_http(host: &str, port: u16, tls: Option<&Settings>, path: &str) -> 
     }
 }
 
-/// A node that answers ApiVersions has its data open and serves. It does so once before a login.
+/// A node that answers ApiVersions has its data open and serves. It does so once before a login. It refuses this
+/// client id with BROKER_NOT_AVAILABLE until it has loaded its initial data.
 async fn ask_listener(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Result<()> {
     /// Length, key 18, version 0, correlation id 1 and client id.
     const REQUEST: &[u8] = b"\0\0\0\x1a\0\x12\0\0\0\0\0\x01\0\x10highwater-health";
@@ -218,11 +219,12 @@ async fn ask_listener(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::
         .context("the connection was closed")?;
     let mut answer = vec![0; u64::from(length).min(MAX_ANSWER_BYTES) as usize];
     stream.read_exact(&mut answer).await?;
-    ensure!(
-        answer.starts_with(&[0, 0, 0, 1, 0, 0]),
-        "the service on that port is not a Kafka broker"
-    );
-    Ok(())
+    // The correlation id and the error code.
+    match answer[..] {
+        [0, 0, 0, 1, 0, 0, ..] => Ok(()),
+        [0, 0, 0, 1, 0, 8, ..] => bail!("starting: loading initial.schemas and initial.records"),
+        _ => bail!("the service on that port is not a Kafka broker"),
+    }
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! `--schemas` and `--records`, in each way to start.
 
+use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
 use highwater_test_cluster::EmbeddedCluster;
 
-use crate::child::{RunToEnd as _, Running};
-use crate::process::{highwater, printed, reserve_ports, stderr, tool};
+use crate::child::{RunToEnd as _, Running, program};
+use crate::layout::Layout;
+use crate::process::{highwater, printed, reserve_ports, stderr, tool, until_printed};
 
 const SCHEMAS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/shop/schemas");
 const RECORDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/shop/records");
@@ -96,6 +98,60 @@ fn an_interrupted_load_goes_on_behind_the_records_of_a_client() {
 
     let broker = Running::start(start(dir.path(), options));
     assert_eq!(values(&broker.address("://"), "t"), expected);
+}
+
+#[test]
+fn health_without_an_http_port_fails_until_the_records_are_loaded() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
+    let layout = Layout::new(&[2], &[1]);
+    let [controller, broker] = [1, 2].map(|id| {
+        let file = path(&format!("{id}.properties"));
+        let settings = format!(
+            "{}\nlog.dirs={id}\ninitial.records=t.jsonl\n",
+            layout.properties(id)
+        );
+        std::fs::write(&file, settings).unwrap();
+        file.display().to_string()
+    });
+    let node = |file: &str| {
+        let mut command = highwater(&["start", file, "--cluster-id", "5L6g3nShT-eMCtK--X86sw"]);
+        command.current_dir(&dir);
+        command
+    };
+    let numbers = write_numbers(dir.path(), 3, "");
+    let _broker = Running::spawn(&mut node(&broker));
+    until_printed(|| printed(&format!("health --live {broker}")), &["healthy"]);
+    // The broker has found the file and waits for its controller. A pipe in the file's place holds the load up.
+    std::fs::rename(path("t.jsonl"), path("records")).unwrap();
+    assert!(
+        program("mkfifo")
+            .arg(path("t.jsonl"))
+            .run_to_end()
+            .status
+            .success()
+    );
+    let _controller = Running::start(node(&controller));
+    let mut pipe = std::fs::File::options()
+        .write(true)
+        .open(path("t.jsonl"))
+        .unwrap();
+
+    let server = layout.broker(2).to_string();
+    tool(&server, "topics --list").unwrap();
+    let health = format!("health {broker} --timeout-ms 60000");
+    let said = printed(&health).unwrap_err();
+    assert!(
+        said.contains("loading initial.schemas and initial.records"),
+        "{said}"
+    );
+
+    std::fs::rename(path("records"), path("t.jsonl")).unwrap();
+    pipe.write_all(&std::fs::read(path("t.jsonl")).unwrap())
+        .unwrap();
+    drop(pipe);
+    until_printed(|| printed(&health), &["healthy"]);
+    assert_eq!(values(&server, "t"), numbers);
 }
 
 #[test]

@@ -114,7 +114,10 @@ impl Node {
         owner.on_alive(&listeners, &web)?;
 
         let mut cancelled = pin!(cancelled);
-        let show = |broker: &_| pages.show(broker);
+        let show = |broker: &Arc<Broker>| {
+            broker.set_awaits_initial_data(!initial.is_empty());
+            pages.show(broker);
+        };
         let started = RunningBroker::start_announced(listeners, dirs, config, &mut cancelled, show);
         let running = match Box::pin(started).await {
             Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
@@ -144,6 +147,7 @@ impl Node {
         if !matches!(is_ready, Ok(true)) {
             return is_ready.and(node.stop().await).map(|()| None);
         }
+        node.broker().set_awaits_initial_data(false);
         node.pages.on_ports_open();
         Ok(Some(node))
     }

@@ -56,12 +56,17 @@ impl InitialData {
         Ok(data)
     }
 
+    /// Whether there is nothing to load.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.schemas.is_none() && self.records.is_empty()
+    }
+
     /// Must run inside the broker's runtime.
     ///
     /// # Errors
     /// When a schema or a record is refused, or a topic stays unavailable during its load.
     pub async fn load(&self, broker: &Arc<Broker>, registry: Option<&LocalRegistry>) -> Result<()> {
-        if self.schemas.is_none() && self.records.is_empty() {
+        if self.is_empty() {
             return Ok(());
         }
         let mut loader = Loader::new(broker);

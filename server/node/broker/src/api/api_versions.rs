@@ -1,5 +1,7 @@
 //! ApiVersions (key 18): the APIs and versions that have a handler on the listener.
 
+use std::sync::atomic::Ordering;
+
 use highwater_config::BrokerConfig;
 use highwater_controller::{KRAFT_VERSION_FEATURE, finalized_features, supported_features};
 use highwater_network::{Proof, RequestContext};
@@ -23,6 +25,8 @@ const CLIENT_SOFTWARE_VERSION: i16 = 3;
 const FEATURES_FROM_ZERO_VERSION: i16 = 4;
 /// What a client sends as the node id if it expects no particular node.
 const ANY_NODE: i32 = -1;
+/// The client id with which `highwater health` asks a node that has no HTTP port.
+const HEALTH_CHECK: &str = "highwater-health";
 
 /// Answers with every API that the table has for the listener. A client software name or version that Kafka would not take (KIP-511) gets
 /// INVALID_REQUEST; the connection goes on.
@@ -35,7 +39,9 @@ pub(crate) fn handle(
     let image = part.controller.image();
     let config = part.config.current();
     let own_ids = compares_ids(&config, ctx).then(|| (&**image.cluster_id(), config.node_id));
-    let checked = check_client_software(ctx, &request).and_then(|()| check_ids(&request, own_ids));
+    let checked = check_client_software(ctx, &request)
+        .and_then(|()| check_ids(&request, own_ids))
+        .and_then(|()| check_ready(part, ctx));
     let mut response = ApiVersionsResponse::default();
     if let Err(error) = checked {
         ctx.count_error(error);
@@ -57,6 +63,15 @@ pub(crate) fn handle(
         finalized,
     ))
     .into()
+}
+
+/// A health check fails until the initial data is loaded. All other clients are served meanwhile, as the load needs.
+fn check_ready(part: &ClusterPart, ctx: &RequestContext) -> Result<(), ResponseError> {
+    let is_health_check = ctx.client_id.as_deref() == Some(HEALTH_CHECK);
+    if is_health_check && part.awaits_initial_data.load(Ordering::Acquire) {
+        return Err(ResponseError::BrokerNotAvailable);
+    }
+    Ok(())
 }
 
 /// As in Kafka, neither a controller listener nor one that still waits for the client's login says whether the ids are right.

@@ -183,6 +183,7 @@ pub(super) fn components(
             config: Arc::clone(&config),
             replicas: Arc::clone(&replicas),
             security: Arc::clone(&security),
+            awaits_initial_data: false.into(),
             metadata_budget: MetadataBudget::new(
                 memory,
                 config.static_config(),

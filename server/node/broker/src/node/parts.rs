@@ -3,6 +3,7 @@
 //! A *part* is the subset of a broker's components that one family of handlers gets, such as `RecordsPart`.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use highwater_authorizer::Authorizer;
 use highwater_config::DynamicConfig;
@@ -65,6 +66,8 @@ pub(crate) struct ClusterPart {
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) metadata_budget: MetadataBudget,
+    /// Set while the node has yet to load `initial.schemas` and `initial.records`.
+    pub(crate) awaits_initial_data: AtomicBool,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) refusals: Refusals,
     pub(crate) stop: StopFlag,

@@ -38,6 +38,13 @@ impl Broker {
         *self.progress.stage.lock() = stage;
     }
 
+    /// Says whether the node has yet to load its initial data. Until then its listeners refuse `highwater health`.
+    #[doc(hidden)]
+    pub fn set_awaits_initial_data(&self, awaits: bool) {
+        let flag = &self.parts.cluster.awaits_initial_data;
+        flag.store(awaits, Ordering::Release);
+    }
+
     /// What the node's start waits for, unless it is over.
     pub(crate) fn start_waits_for(&self) -> Option<&'static str> {
         let has_controller = self.controller.active_controller().borrow().is_some();

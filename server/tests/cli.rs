@@ -81,6 +81,8 @@ mod starting;
 mod stored_data;
 #[path = "cli/stored_data_later.rs"]
 mod stored_data_later;
+#[path = "cli/stored_data_removals.rs"]
+mod stored_data_removals;
 #[path = "cli/stored_nodes.rs"]
 mod stored_nodes;
 #[path = "cli/text_files.rs"]

@@ -46,6 +46,9 @@ pub(super) const SETTINGS_OF_C3DABFF: Settings = &[
     ),
 ];
 
+/// Topics that lack some of their offsets. They are not in [`Expected::partitions`], and have checks of their own.
+pub(super) const WITH_REMOVALS: [&str; 2] = ["swept", "trimmed"];
+
 /// What the release that wrote an archive reports for it.
 pub(super) struct Expected {
     pub(super) topic_ids: &'static [&'static str],
@@ -159,10 +162,10 @@ pub(super) fn assert_served(broker: SocketAddr, expected: &Expected, segments: &
             "{topic}-{partition} differs"
         );
     }
-    assert_eq!(
-        tool(broker, "get-offsets --exclude-internal-topics"),
-        end_offsets.concat()
-    );
+    let listed = tool(broker, "get-offsets --exclude-internal-topics");
+    let is_whole = |line: &&str| !WITH_REMOVALS.iter().any(|topic| line.starts_with(topic));
+    let listed = listed.split_inclusive('\n').filter(is_whole);
+    assert_eq!(Vec::from_iter(listed), end_offsets);
     let groups = BTreeSet::from_iter(
         expected
             .committed

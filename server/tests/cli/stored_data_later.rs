@@ -13,7 +13,7 @@ use super::stored_data::{
 };
 use super::stored_nodes::{SCRAM, Three, start, unpack};
 
-fn assert_one_opens(archive: &str, expected: &Expected, check_more: fn(SocketAddr)) {
+pub(super) fn assert_one_opens(archive: &str, expected: &Expected, check_more: fn(SocketAddr)) {
     let dir = unpack(archive);
     let log_dir = dir.path().join("one");
     let segments = expected.segments(&log_dir);
@@ -31,7 +31,7 @@ fn assert_one_opens(archive: &str, expected: &Expected, check_more: fn(SocketAdd
     }
 }
 
-fn assert_three_open(archive: &str, expected: &Expected, check_more: fn(SocketAddr)) {
+pub(super) fn assert_three_open(archive: &str, expected: &Expected, check_more: fn(SocketAddr)) {
     let dir = unpack(archive);
     let three = Three::new(&dir);
     let segments = expected.segments(&three.log_dirs[0]);
@@ -52,7 +52,7 @@ fn assert_three_open(archive: &str, expected: &Expected, check_more: fn(SocketAd
 }
 
 /// The share group `workers` has accepted the first 30 records of `jobs`.
-fn assert_share_group_resumes(broker: SocketAddr) {
+pub(super) fn assert_share_group_resumes(broker: SocketAddr) {
     let group = "--group workers";
     let described = tool(
         broker,
@@ -381,15 +381,20 @@ fn assert_registry_of_e7ff8fa(broker: SocketAddr, registry: SocketAddr) {
 
 #[test]
 fn the_registries_of_e7ff8fa_have_their_schemas() {
+    assert_registries_open("e7ff8fa");
+}
+
+/// Checks the registries in both archives of `release`.
+pub(super) fn assert_registries_open(release: &str) {
     let [(_reserved, broker), (_also_reserved, registry)] = [reserve_port(), reserve_port()];
     let with_registry = format!("schema.registry.listeners={registry}");
-    let dir = unpack("one-e7ff8fa.tar.gz");
+    let dir = unpack(&format!("one-{release}.tar.gz"));
     let listeners = format!("listeners=PLAINTEXT://{broker}");
     let one = start(&dir.path().join("one"), &[&listeners, &with_registry]);
     assert_registry_of_e7ff8fa(broker, registry);
     one.stop();
 
-    let dir = unpack("three-e7ff8fa.tar.gz");
+    let dir = unpack(&format!("three-{release}.tar.gz"));
     let three = Three::new(&dir);
     let mut commands = [0, 1, 2].map(|node| three.command(node));
     commands[0].args(["--override", &with_registry]);

@@ -67,8 +67,8 @@ pub trait Persister: Send + Sync + 'static {
     /// Removes the state, if there is any.
     fn delete(&self, key: &SharePartitionKey) -> Call<'_, ()>;
 
-    /// Returns the state without its batches, and changes nothing. With `epochs`, it is the state that a read with them would
-    /// return.
+    /// Returns the state without its batches, and changes nothing. With `epochs`, it is the state that a read with
+    /// them would return.
     fn summary(&self, key: &SharePartitionKey, epochs: Option<LogEpochs>)
     -> Call<'_, StateSummary>;
 }

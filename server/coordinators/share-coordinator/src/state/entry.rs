@@ -87,8 +87,8 @@ impl Entry {
         Some(without_batches(&state))
     }
 
-    /// Resets the state to `start_offset`, which refers to the log of the partition's `current_leader_epoch`. The state's
-    /// leader epoch is kept, so fenced leaders stay fenced.
+    /// Resets the state to `start_offset`, which refers to the log of the partition's `current_leader_epoch`. The
+    /// state's leader epoch is kept, so fenced leaders stay fenced.
     pub(super) fn reset(&mut self, state_epoch: i32, start_offset: i64, current_leader_epoch: i32) {
         let latest_epoch = current_leader_epoch.max(self.state.leader_epoch);
         self.origin = Origin::Log(LogEpochs::of_leader(latest_epoch));

@@ -225,7 +225,8 @@ impl ShareShard {
         let end_offset = entry.state.end_offset();
         if let Some(offset) = entry.hand_to(leader_epoch, epochs) {
             tracing::warn!(
-                group_id = &*key.group_id, topic_id = %TopicId(key.topic_id), key.partition, from = end_offset, to = offset,
+                group_id = &*key.group_id, topic_id = %TopicId(key.topic_id), partition = key.partition,
+                from_offset = end_offset, to_offset = offset,
                 "a share group goes back, because the partition's log has lost records that the group had reached"
             );
         }

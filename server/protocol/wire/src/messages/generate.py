@@ -33,7 +33,8 @@ APIS = [
 ]
 # Of these responses kafka-protocol has every version.
 COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
-# Highwater's own tagged fields, by struct, or by `Parent.Struct`. Their tags are far from Apache Kafka's, which count from 0.
+# Highwater's own tagged fields, by `Struct` or `Parent.Struct`.
+# Their tags are far from Apache Kafka's, which count from 0.
 OWN_FIELDS = {
     "WritableTxnMarkerTopic": {"Stamp": 0x4857},
     "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859},

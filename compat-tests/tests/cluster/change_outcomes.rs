@@ -37,12 +37,13 @@ fn partitions(cluster: &Cluster, topic: &str) -> usize {
     metadata.topics[0].partitions.len()
 }
 
-/// Sends `request` once, while the other controllers stand still until the active one has lost its lease.
+/// Sends `request` once while the other controllers stand still. When the active one has lost its lease, `meanwhile` runs,
+/// and they go on.
 fn across_a_lapse<R: Request>(
     cluster: &mut Cluster,
     active: i32,
-    version: i16,
-    request: &R,
+    (version, request): (i16, &R),
+    meanwhile: impl FnOnce(&mut Cluster),
 ) -> R::Response {
     let others = CONTROLLERS.into_iter().filter(|id| *id != active);
     let mut connection = cluster.connect(1).unwrap();
@@ -50,13 +51,13 @@ fn across_a_lapse<R: Request>(
         cluster.pause(id).unwrap();
     }
     connection.send(version, request).unwrap();
-    let address = cluster.controller_address(active).unwrap();
-    let mut direct = Connection::open(address).unwrap();
+    let mut direct = Connection::open(cluster.controller_address(active).unwrap()).unwrap();
     // This request changes nothing, so it is not held.
     let probe = create_topic_request("probe", 1, 1).with_validate_only(true);
     until("the lease has lapsed", || {
         direct.call(7, &probe).unwrap().topics[0].error_code == code::NOT_CONTROLLER
     });
+    meanwhile(cluster);
     for id in others {
         cluster.resume(id).unwrap();
     }
@@ -67,30 +68,79 @@ fn across_a_lapse<R: Request>(
 fn a_change_that_outlasts_the_lease_is_answered_with_success() {
     for_highwater_cluster(&options(), |cluster| {
         let active = settled_controller(cluster, "old");
-        let created = across_a_lapse(cluster, active, 7, &create_topic_request("new", 1, 1));
+        let created = across_a_lapse(
+            cluster,
+            active,
+            (7, &create_topic_request("new", 1, 1)),
+            |_| {},
+        );
         assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
 
         let active = settled_controller(cluster, "other");
         let deletion = DeleteTopicsRequest::default()
             .with_topic_names(vec![topic_name("old")])
             .with_timeout_ms(30_000);
-        let deleted = across_a_lapse(cluster, active, 5, &deletion);
+        let deleted = across_a_lapse(cluster, active, (5, &deletion), |_| {});
         assert_eq!(deleted.responses[0].error_code, code::NONE, "{deleted:?}");
     });
 }
 
 #[test]
-fn a_change_that_a_frozen_controller_never_read_goes_to_its_successor() {
+fn a_change_that_the_successor_of_a_killed_controller_commits_is_not_refused() {
+    for_highwater_cluster(&options(), |cluster| {
+        let active = settled_controller(cluster, "before");
+        let request = create_topic_request("new", 1, 1);
+        let kill = |cluster: &mut Cluster| cluster.kill(active).unwrap();
+        let created = across_a_lapse(cluster, active, (7, &request), kill);
+        // It succeeds at the successor if the entry had not left the old controller.
+        let error = created.topics[0].error_code;
+        assert!(
+            [code::NONE, code::REQUEST_TIMED_OUT].contains(&error),
+            "{created:?}"
+        );
+        until("the topic exists", || partitions(cluster, "new") == 1);
+    });
+}
+
+#[test]
+fn changes_that_a_frozen_controller_never_read_go_to_its_successor() {
     for_highwater_cluster(&options(), |cluster| {
         let active = settled_controller(cluster, "before");
         cluster.pause(active).unwrap();
-        let mut connection = cluster.connect(1).unwrap();
-        connection
-            .send(7, &create_topic_request("new", 1, 1))
-            .unwrap();
-        let created = connection.receive::<CreateTopicsRequest>(7).unwrap();
-        assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
+        let clients = ["a", "b", "c"].map(|topic| {
+            let mut connection = cluster.connect(1).unwrap();
+            connection
+                .send(7, &create_topic_request(topic, 1, 1))
+                .unwrap();
+            connection
+        });
+        for mut connection in clients {
+            let created = connection.receive::<CreateTopicsRequest>(7).unwrap();
+            assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
+        }
         cluster.resume(active).unwrap();
+    });
+}
+
+#[test]
+fn changes_that_queue_at_a_broker_survive_the_orderly_stop_of_the_controller() {
+    for_highwater_cluster(&options(), |cluster| {
+        let active = settled_controller(cluster, "before");
+        let clients = Vec::from_iter((0..4).map(|client| {
+            let mut connection = cluster.connect(1).unwrap();
+            std::thread::spawn(move || {
+                for topic in 0..20 {
+                    let request = create_topic_request(&format!("t{client}-{topic}"), 1, 1);
+                    let created = connection.call(7, &request).unwrap();
+                    assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
+                }
+            })
+        }));
+        until("they have begun", || partitions(cluster, "t0-0") == 1);
+        cluster.stop(active).unwrap();
+        for client in clients {
+            client.join().unwrap();
+        }
     });
 }
 

@@ -186,7 +186,8 @@ impl ControllerHandle {
 
     /// Runs `decide` on the latest image and the time in ms, on the controller's thread and in the order of submission;
     /// waits until its records are durable and published, then returns its response. It does not wait for a subscriber that
-    /// has been stuck for seconds. A node that is not the active controller refuses with [`ControllerError::NotController`].
+    /// has been stuck for seconds. A node that is not the active controller returns [`ControllerError::NotController`].
+    /// So does one that could not find out whether the records were committed.
     ///
     /// Dropping the future does not take the request back.
     pub fn submit<R, F>(

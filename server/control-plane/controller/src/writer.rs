@@ -220,7 +220,7 @@ impl Writer {
                         "timed out waiting for the other controllers to commit pending metadata changes; shutting \
                          down anyway"
                     );
-                    self.settle(Fate::Unknown);
+                    break;
                 }
             }
         }

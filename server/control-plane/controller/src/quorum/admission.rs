@@ -70,7 +70,7 @@ pub(super) async fn until_admitted(
             }
             Admission::Wait(awaited) => {
                 if clock::now() >= warning_due && explained.as_ref() != Some(&awaited) {
-                    explain(&awaited, is_copy.then_some(copy_detector));
+                    explain(&awaited, roster, is_copy.then_some(copy_detector));
                     explained = Some(awaited);
                 }
             }
@@ -93,7 +93,7 @@ pub(super) async fn until_admitted(
 
 /// Logs a warning that tells the operator what this controller waits for before it may take part in Raft. `copy` is
 /// given if its directory is a copy of another, and adds how to vouch for that copy.
-fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
+fn explain(awaited: &Awaited, roster: &Roster, copy: Option<&CopyDetector>) {
     let vouch = copy.map_or_else(String::new, |copy_detector| {
         format!(
             ". This directory is a copy: if it is complete and the original never runs again, remove {} and restart",
@@ -119,6 +119,8 @@ fn explain(awaited: &Awaited, copy: Option<&CopyDetector>) {
              newer metadata{vouch}"
         ),
         Awaited::RemoteServer => tracing::warn!(
+            bootstrap_servers = ?roster.settings.bootstrap_servers,
+            own_address = ?own_address(&roster.settings),
             "waiting for the cluster at controller.quorum.bootstrap.servers, which this controller is to join. If this \
              node is to start a new cluster, give its own address there, or format its directories with --standalone"
         ),

@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::{Buf, Bytes};
 use highwater_controller::ControllerHandle;
 use highwater_network::{RequestContext, RequestHandler};
-use highwater_peer::controller_channel::is_of_earlier_epoch;
+use highwater_peer::controller_channel::envelope_tags::{
+    is_of_earlier_epoch, with_committed_offset,
+};
 use highwater_wire::{Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
@@ -15,7 +17,6 @@ use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 use crate::api::forwarded_principal;
 use crate::api::metadata_change::active_epoch;
 use crate::api::refusal::{Refusal, refused_with};
-use crate::api::replayed::with_offset;
 
 const LENGTH_BYTES: usize = 4;
 const API_KEY_BYTES: usize = 2;
@@ -37,7 +38,8 @@ pub(super) async fn handle<H: RequestHandler>(
     let controller = dispatcher.controller;
     let data = serve(dispatcher, ctx, request).await?;
     let response = EnvelopeResponse::default().with_response_data(Some(data));
-    Ok(with_offset(response, controller))
+    let offset = controller.committed().image().offset();
+    Ok(with_committed_offset(response, offset))
 }
 
 refused_with!(error_code: EnvelopeRequest);

@@ -6,28 +6,15 @@
 use std::time::Duration;
 
 use highwater_controller::ControllerHandle;
+use highwater_peer::controller_channel::envelope_tags::committed_offset;
 use kafka_protocol::messages::{ApiKey, EnvelopeResponse};
 
-const OFFSET_TAG: i32 = 0x4857;
 /// The change is committed, so a broker that lags answers all the same.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// `response` with the offset that `controller` has committed.
-pub(super) fn with_offset(
-    response: EnvelopeResponse,
-    controller: &ControllerHandle,
-) -> EnvelopeResponse {
-    let offset = controller.committed().image().offset().to_be_bytes();
-    response.with_unknown_tagged_field(OFFSET_TAG, offset.to_vec().into())
-}
-
 /// Waits, for a bounded time, until this node has published the offset that `response` names.
 pub(super) async fn until_replayed(response: &EnvelopeResponse, controller: &ControllerHandle) {
-    let field = response.unknown_tagged_fields.get(&OFFSET_TAG);
-    let Some(offset) = field
-        .and_then(|bytes| bytes.first_chunk().copied())
-        .map(i64::from_be_bytes)
-    else {
+    let Some(offset) = committed_offset(response) else {
         return;
     };
     let replayed = controller

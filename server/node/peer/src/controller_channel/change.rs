@@ -5,31 +5,44 @@
 //! not active, or the metadata log went on in a later epoch without a record of the controller that got the change.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_host::clock;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
+use super::envelope_tags::{committed_offset, with_epoch};
 use super::{
-    Attempt, ChannelError, ControllerChannel, ControllerRequest, SUPERSEDED, outcome, superseded,
+    Attempt, Called, ChannelError, ControllerChannel, ControllerRequest, SUPERSEDED, outcome,
+    superseded,
 };
 
-/// A tagged field of Highwater's own in an Envelope: the epoch of the controller that it is meant for.
-const EPOCH_TAG: i32 = 0x4857;
 /// How long a change's fate is waited for after its connection broke or another controller took over.
 const FATE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Whether `envelope` was sent before the controller's present `epoch`. Its sender may have repeated it meanwhile.
-#[doc(hidden)]
-pub fn is_of_earlier_epoch(envelope: &EnvelopeRequest, epoch: i32) -> bool {
-    let field = envelope.unknown_tagged_fields.get(&EPOCH_TAG);
-    let meant = field.and_then(|bytes| bytes.first_chunk().copied());
-    meant.is_some_and(|meant| i32::from_be_bytes(meant) < epoch)
+/// The changes that go to one controller.
+pub(super) struct Changes {
+    /// One permit. The controller serves a connection's requests one by one anyway, and a change that waits here is
+    /// known to be unsent if the controller is lost.
+    turn: Semaphore,
+    /// Where the metadata log ended by the controller's last answer. This node's own copy may be behind that.
+    end_offset: AtomicI64,
 }
 
-/// The metadata of this node, and where it ended before a change was sent.
+impl Default for Changes {
+    fn default() -> Self {
+        Self {
+            turn: Semaphore::new(1),
+            end_offset: AtomicI64::new(0),
+        }
+    }
+}
+
+/// The metadata of this node, and where the log ended before a change was sent.
 #[derive(Clone, Copy)]
 struct Witness<'a> {
     metadata: &'a ControllerHandle,
@@ -76,34 +89,36 @@ impl ControllerChannel {
         needs_judge: bool,
         metadata: Option<&ControllerHandle>,
     ) -> Result<Attempt<Option<EnvelopeResponse>>, ChannelError> {
-        let epoch = node.epoch.to_be_bytes().to_vec();
-        let envelope = (envelope.clone()).with_unknown_tagged_field(EPOCH_TAG, epoch.into());
+        let envelope = with_epoch(envelope.clone(), node.epoch);
         if node.id == self.channels.node_id {
             // This node's own controller finds out the fate, within a bounded time.
             return Ok(self.attempt(&node, &envelope).await?.map(Some));
         }
-        let client = self.client_of(&node);
+        let called = self.called(&node);
+        let Called { client, changes } = &*called;
         let connected = async {
+            let turn = changes.turn.acquire().await;
             let connection = client.pinned().await?;
             let is_fit = !needs_judge || self.judge.has_authorizer(&connection).await?;
-            Ok(is_fit.then_some(connection))
+            Ok(is_fit.then_some((turn, connection)))
         };
-        let connection = tokio::select! {
+        let (_turn, connection) = tokio::select! {
             biased;
             () = superseded(&node, self.channels.active.clone()) => {
                 return Ok(Attempt::TryAgain(SUPERSEDED.into()));
             }
             connected = connected => match connected {
-                Ok(Some(connection)) => connection,
+                Ok(Some(connected)) => connected,
                 Ok(None) => return Ok(Attempt::Answered(None)),
-                Err(error) => return Ok(outcome::<EnvelopeRequest>(&node, &client, Err(error))?.map(Some)),
+                Err(error) => return Ok(outcome::<EnvelopeRequest>(&node, client, Err(error))?.map(Some)),
             },
         };
 
         let sent_at = clock::now();
         let witness = metadata.map(|metadata| Witness {
             metadata,
-            end_offset: metadata.committed().image().offset() + 1,
+            end_offset: (metadata.committed().image().offset() + 1)
+                .max(changes.end_offset.load(Relaxed)),
         });
         let had_no_effect = || async {
             match witness {
@@ -125,7 +140,12 @@ impl ControllerChannel {
                         Ok(false) | Err(_) => Err(unknown(&error.to_string())),
                     }
                 }
-                Some(answer) => Ok(outcome::<EnvelopeRequest>(&node, &client, answer)?.map(Some)),
+                Some(answer) => {
+                    if let Some(offset) = answer.as_ref().ok().and_then(committed_offset) {
+                        changes.end_offset.store(offset.saturating_add(1), Relaxed);
+                    }
+                    Ok(outcome::<EnvelopeRequest>(&node, client, answer)?.map(Some))
+                }
             }
         };
         // A deposed controller that still runs learns the fate from its successor, and answers.

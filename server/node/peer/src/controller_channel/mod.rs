@@ -1,6 +1,8 @@
 //! The way to the active controller, wherever it is: within this process or over its controller listener.
 
 mod change;
+#[doc(hidden)]
+pub mod envelope_tags;
 mod judged;
 mod local;
 mod request;
@@ -18,10 +20,9 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
+use self::change::Changes;
 use self::judged::Judge;
 
-#[doc(hidden)]
-pub use change::is_of_earlier_epoch;
 pub use local::{LocalController, LocalError};
 pub use request::ControllerRequest;
 
@@ -105,9 +106,15 @@ pub struct ControllerChannel {
     timeout: Duration,
     client_config: Arc<ClientConfig>,
     /// The controller that was called last, if it was another node.
-    called: Arc<Mutex<Option<Arc<Client>>>>,
+    called: Arc<Mutex<Option<Arc<Called>>>>,
     judge: Arc<Judge>,
     channels: ControllerChannels,
+}
+
+/// A controller on another node.
+struct Called {
+    client: Client,
+    changes: Changes,
 }
 
 /// What became of one attempt.
@@ -168,9 +175,9 @@ impl ControllerChannel {
             if node.id == self.channels.node_id {
                 return Ok(self.attempt(&node, request).await?.map(Some));
             }
-            let client = self.client_of(&node);
-            match self.judge.call(&client, request).await.transpose() {
-                Some(answer) => Ok(outcome::<R>(&node, &client, answer)?.map(Some)),
+            let client = &self.called(&node).client;
+            match self.judge.call(client, request).await.transpose() {
+                Some(answer) => Ok(outcome::<R>(&node, client, answer)?.map(Some)),
                 None => Ok(Attempt::Answered(None)),
             }
         };
@@ -250,8 +257,8 @@ impl ControllerChannel {
         request: &R,
     ) -> Result<Attempt<R::Response>, ChannelError> {
         if node.id != self.channels.node_id {
-            let client = self.client_of(node);
-            return outcome::<R>(node, &client, client.call(request).await);
+            let client = &self.called(node).client;
+            return outcome::<R>(node, client, client.call(request).await);
         }
         match self.channels.local.call(request).await {
             Ok(response) => Ok(answered::<R>(node, response)),
@@ -265,18 +272,19 @@ impl ControllerChannel {
         }
     }
 
-    fn client_of(&self, node: &ControllerNode) -> Arc<Client> {
-        let mut called = self.called.lock();
-        if let Some(called) = &*called
-            && called.is_at(&node.host, node.port)
+    fn called(&self, node: &ControllerNode) -> Arc<Called> {
+        let mut last = self.called.lock();
+        if let Some(called) = &*last
+            && called.client.is_at(&node.host, node.port)
         {
             return Arc::clone(called);
         }
-        let client = Client::new(&node.host, node.port, Arc::clone(&self.client_config));
-        let client = Arc::new(client);
+        let called = Called {
+            client: Client::new(&node.host, node.port, Arc::clone(&self.client_config)),
+            changes: Changes::default(),
+        };
         // The former connection closes with its last request, which may be a change that still gets its answer.
-        *called = Some(Arc::clone(&client));
-        client
+        Arc::clone(last.insert(Arc::new(called)))
     }
 }
 

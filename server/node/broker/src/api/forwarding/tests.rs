@@ -154,7 +154,7 @@ async fn a_change_is_not_sent_again_after_its_connection_broke() {
 
 #[tokio::test]
 async fn an_envelope_is_good_for_the_epoch_that_it_was_sent_in() {
-    use highwater_peer::controller_channel::is_of_earlier_epoch;
+    use highwater_peer::controller_channel::envelope_tags::is_of_earlier_epoch;
     test_clock::step_by(Duration::from_millis(5));
     let answered = forwarded(|received, envelope| {
         assert_eq!(

@@ -1,0 +1,28 @@
+//! Highwater's own tagged fields in an Envelope and its response. Apache Kafka ignores them, and sends none.
+
+use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
+
+/// In a request: the epoch of the controller that it is meant for.
+const EPOCH_TAG: i32 = 0x4857;
+/// In a response: the last offset that the controller has committed.
+const OFFSET_TAG: i32 = 0x4857;
+
+pub(super) fn with_epoch(envelope: EnvelopeRequest, epoch: i32) -> EnvelopeRequest {
+    envelope.with_unknown_tagged_field(EPOCH_TAG, epoch.to_be_bytes().to_vec().into())
+}
+
+/// Whether `envelope` was sent before the controller's present `epoch`. Its sender may have repeated it meanwhile.
+pub fn is_of_earlier_epoch(envelope: &EnvelopeRequest, epoch: i32) -> bool {
+    let field = envelope.unknown_tagged_fields.get(&EPOCH_TAG);
+    let meant = field.and_then(|bytes| bytes.first_chunk().copied());
+    meant.is_some_and(|meant| i32::from_be_bytes(meant) < epoch)
+}
+
+pub fn with_committed_offset(response: EnvelopeResponse, offset: i64) -> EnvelopeResponse {
+    response.with_unknown_tagged_field(OFFSET_TAG, offset.to_be_bytes().to_vec().into())
+}
+
+pub fn committed_offset(response: &EnvelopeResponse) -> Option<i64> {
+    let field = response.unknown_tagged_fields.get(&OFFSET_TAG)?;
+    field.first_chunk().copied().map(i64::from_be_bytes)
+}

@@ -5,6 +5,7 @@ use compat_tests::process::eventually;
 use compat_tests::raw::{
     Connection, TxnProducer, code, fetch_partition, fetch_request, topic_name,
 };
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::{DescribeProducersRequest, FetchRequest, ProduceRequest};
 
@@ -146,6 +147,81 @@ fn a_marker_that_was_given_up_does_not_end_the_next_transaction() {
         write_three_at_once(&mut cluster.connect(1).unwrap(), &producer, "t", 1);
         assert_eq!([send(0, 0), send(1, -1)], [code::NOT_LEADER_OR_FOLLOWER; 2]);
         assert_eq!(open_since(cluster, 1, "t"), 1);
+    });
+}
+
+#[test]
+fn a_new_leader_goes_on_with_an_open_transaction_unless_it_has_lost_the_marker() {
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("transaction.state.log.num.partitions", 1);
+    for_highwater_cluster(&options, |cluster| {
+        let mut coordinator = TxnProducer::coordinator(&mut cluster.connect(1).unwrap(), ID);
+        let producer = TxnProducer::start(&mut coordinator, ID);
+        let own = (cluster.partition(1, "__transaction_state", 0).unwrap()).leader;
+        let other = own % 3 + 1;
+        let topics = ["ongoing", "lost", "unwritten"];
+        for topic in topics {
+            cluster.create_topic(topic, &[&[other]], &[("min.insync.replicas", "1")]);
+        }
+        let mut connection = cluster.connect(own).unwrap();
+        let mut add = |producer: &TxnProducer, topic| {
+            let request = producer.add_partitions(3, topic, &[0]);
+            let added = connection.call(3, &request).unwrap();
+            let result = &added.results_by_topic_v3_and_below[0].results_by_partition[0];
+            assert_eq!(result.partition_error_code, code::NONE);
+        };
+        let mut end = |producer: &TxnProducer, is_commit| {
+            let ended = coordinator.call(4, &producer.end(is_commit)).unwrap();
+            assert_eq!(ended.error_code, code::NONE);
+            eventually(Cluster::PATIENCE, "the markers", || {
+                let described = coordinator.call(0, &producer.describe()).unwrap();
+                let state = &described.transaction_states[0].transaction_state;
+                state.starts_with("Complete").then_some(())
+            });
+        };
+        let write = |cluster: &Cluster, topic, sequence| {
+            let now_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+            let request = producer.produce(topic, 0, sequence, now_ms);
+            eventually(Cluster::PATIENCE, "an answer of the leader", || {
+                let response = cluster.connect(other).unwrap().call(11, &request).unwrap();
+                let code = response.responses[0].partition_responses[0].error_code;
+                let error = ResponseError::try_from_code(code);
+                (!error.is_some_and(|it| it.is_retriable())).then_some(error)
+            })
+        };
+        for topic in ["lost", "unwritten"] {
+            add(&producer, topic);
+            assert_eq!(write(cluster, topic, 0), None);
+        }
+        end(&producer, false);
+        add(&producer, "ongoing");
+        assert_eq!(write(cluster, "ongoing", 0), None);
+
+        cluster.stop(other).unwrap();
+        for topic in ["lost", "unwritten"] {
+            cluster.lose_tail(other, topic, 0, 1).unwrap();
+        }
+        cluster.start_again(other).unwrap();
+        assert_eq!(write(cluster, "ongoing", 1), None);
+        add(&producer, "lost");
+        let refused = Some(ResponseError::TransactionAbortable);
+        assert_eq!(write(cluster, "lost", 1), refused);
+        end(&producer, false);
+
+        // The commit of a later epoch does not reach back either.
+        let restart = || TxnProducer::start(&mut cluster.connect(own).unwrap(), ID);
+        let (_, later) = (restart(), restart());
+        add(&later, "unwritten");
+        end(&later, true);
+        for topic in ["lost", "unwritten"] {
+            let mut reader = cluster.connect(other).unwrap();
+            let response = reader.call(12, &read_committed(topic, 0)).unwrap();
+            let data = &response.responses[0].partitions[0];
+            let aborted = data.aborted_transactions.iter().flatten();
+            let aborted = Vec::from_iter(aborted.map(|txn| txn.first_offset));
+            assert_eq!((data.last_stable_offset, aborted), (2, vec![0]), "{topic}");
+        }
     });
 }
 

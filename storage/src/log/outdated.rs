@@ -14,6 +14,7 @@ mod restore;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
 
@@ -176,7 +177,11 @@ impl Log {
         };
         // With this snapshot a restore replays no batch.
         self.take_snapshot(&mut self.writer.lock(), end_offset, true)?;
-        let snapshots = list_snapshots(dir)?;
+        let mut snapshots = list_snapshots(dir)?;
+        // Snapshots lack the evicted producers, whose files are not kept. A restore then replays the whole log.
+        if self.has_evicted_files.load(Ordering::Relaxed) {
+            snapshots.retain(|(offset, _)| *offset <= old.base_offsets[0]);
+        }
         let rename_all = || {
             old.write(dir, OUTDATED_LOG_BEGUN)?;
             for segment in segments.iter().rev() {

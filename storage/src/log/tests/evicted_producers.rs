@@ -121,6 +121,16 @@ fn a_truncated_batch_of_an_evicted_producer_is_stored_again() {
 }
 
 #[test]
+fn a_restored_outdated_log_knows_its_evicted_producers() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (_logs, log) = start(root.path());
+    replicate_all(&log);
+    log.begin_new_copy(0, 2 * PRODUCERS).expect("begun");
+    log.restore_outdated_log(NOW_MS).expect("restored");
+    assert_retries_are_recognised(&log, 2 * PRODUCERS);
+}
+
+#[test]
 fn damaged_files_are_rebuilt_at_startup() {
     let root = tempfile::tempdir().expect("a directory");
     let (logs, log) = start(root.path());

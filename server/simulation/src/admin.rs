@@ -96,8 +96,12 @@ pub(crate) fn with_shipped_cleanup(
 }
 
 pub(crate) fn set_max_connections(value: i32) -> IncrementalAlterConfigsRequest {
+    set_for_all_brokers("max.connections", value.into())
+}
+
+pub(crate) fn set_for_all_brokers(key: &'static str, value: i64) -> IncrementalAlterConfigsRequest {
     let config = AlterableConfig::default()
-        .with_name("max.connections".into())
+        .with_name(key.into())
         .with_value(Some(value.to_string().into()));
     let resource = AlterConfigsResource::default()
         .with_resource_type(BROKER_RESOURCE)

@@ -13,6 +13,8 @@ use highwater_storage::{BrokerEpoch, TopicId, TopicPartition};
 use parking_lot::Mutex;
 use simulation_machine::now_ms;
 
+use crate::restores::Restores;
+
 /// A request for an unclean election can be held up in the network for so long.
 const REQUEST_LIFETIME_MS: u64 = 30_000;
 
@@ -30,6 +32,8 @@ struct Node {
     loss: Option<Loss>,
     /// When the cluster was whole again after its last loss.
     healed_ms: Option<u64>,
+    /// Whether its disk has ever been full, or nearly.
+    has_lacked_space: bool,
     /// The registration that it had when its last run ended.
     ended_epoch: Option<BrokerEpoch>,
     /// How many faults keep it from reporting its logs now, and when one last did.
@@ -68,8 +72,7 @@ struct State {
     log_ends: BTreeMap<(TopicId, i32), i64>,
     /// The highest offset that DeleteRecords has named.
     deletions: BTreeMap<(TopicId, i32), i64>,
-    /// When an older copy of some broker's logs was last restored.
-    restored_ms: Option<u64>,
+    restores: BTreeMap<(TopicId, i32), Restores>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -141,12 +144,12 @@ impl Exposure {
         self.node(node, |node| node.loss = node.loss.max(Some(loss)));
     }
 
-    pub(crate) fn on_restored(&self) {
-        self.0.lock().restored_ms = Some(now_ms());
+    pub(crate) fn on_short_of_space(&self, node: i32) {
+        self.node(node, |node| node.has_lacked_space = true);
     }
 
-    pub(crate) fn restored_ms(&self) -> Option<u64> {
-        self.0.lock().restored_ms
+    pub(crate) fn has_lacked_space(&self, node: i32) -> bool {
+        self.node(node, |node| node.has_lacked_space)
     }
 
     /// The worst that has happened to the node's data since the cluster was last whole.
@@ -206,6 +209,22 @@ impl Exposure {
     pub(crate) fn deletion_sent(&self, topic: TopicId, index: i32) -> i64 {
         let state = self.0.lock();
         state.deletions.get(&(topic, index)).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn restores<T>(
+        &self,
+        topic: TopicId,
+        index: i32,
+        access: impl FnOnce(&mut Restores) -> T,
+    ) -> T {
+        access(self.0.lock().restores.entry((topic, index)).or_default())
+    }
+
+    /// An older copy of the node's logs has been restored.
+    pub(crate) fn on_restored(&self, node: i32) {
+        for restores in self.0.lock().restores.values_mut() {
+            restores.on_restored(node, now_ms());
+        }
     }
 
     pub(crate) fn on_unclean_request(&self, topic: &str, index: i32) {

@@ -15,6 +15,7 @@ mod load;
 mod node;
 mod plan;
 mod quorum;
+mod restores;
 mod runner;
 mod scenario;
 mod settings;

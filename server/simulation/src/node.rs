@@ -135,8 +135,8 @@ impl Node {
     }
 
     pub(crate) fn start(self: &Arc<Self>) {
-        let (plan, observer) = (self.plan, self.observer.clone());
-        self.start_with(move |broker| observer.watch(plan, broker));
+        let (plan, disk, observer) = (self.plan, self.disk.clone(), self.observer.clone());
+        self.start_with(move |broker| observer.watch(plan, disk, broker));
     }
 
     /// `on_ready` is called inside the node's process and runtime.

@@ -8,6 +8,7 @@ use fastrand::Rng;
 use parking_lot::Mutex;
 
 use crate::acts::everyday::Event;
+use crate::settings::runs_defaults;
 
 pub(crate) const CLIENT_PORT: u16 = 9092;
 pub(crate) const CONTROLLER_PORT: u16 = 9093;
@@ -145,9 +146,12 @@ impl Plan {
         has_tight_fetches(self.seed)
     }
 
-    /// Half of the seeds with short times. With the default settings, compaction runs too seldom.
     pub(crate) fn has_missed_removals(&self) -> bool {
-        self.seed % 14 < 3
+        has_missed_removals(self.seed)
+    }
+
+    pub(crate) fn has_slow_copies(&self) -> bool {
+        has_slow_copies(self.seed)
     }
 
     pub(crate) fn has_large_offsets(&self) -> bool {
@@ -194,6 +198,16 @@ pub(crate) fn has_share_group(seed: u64) -> bool {
 /// The seeds with short times that have no tuner.
 pub(crate) fn has_tight_fetches(seed: u64) -> bool {
     seed % 7 == 2
+}
+
+/// A quarter of the seeds with short times. With the default settings, compaction runs too seldom.
+pub(crate) fn has_missed_removals(seed: u64) -> bool {
+    seed % 28 < 3
+}
+
+/// Half of the seeds with short times.
+pub(crate) fn has_slow_copies(seed: u64) -> bool {
+    seed % 28 >= 14 && !runs_defaults(seed)
 }
 
 pub(crate) fn one_of<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {

@@ -13,7 +13,7 @@ use crate::acts::{
     recovery, second_history,
 };
 use crate::cluster::Cluster;
-use crate::faults::Faults;
+use crate::faults::{Faults, play_slow_copies};
 use crate::load::Load;
 use crate::plan::{CLIENTS, Plan, ip};
 use crate::story::{self, Failure, Outcome};
@@ -110,6 +110,10 @@ fn play(seed: u64, options: Options) {
             rng.u64(..MAX_QUIET_MS).min(left_ms),
         ));
         set_paused(false);
+    }
+    if cluster.plan.has_slow_copies() {
+        play_slow_copies(&cluster, rng);
+        cluster.wait_until_whole();
     }
     drop(pause);
     clients.wait();

@@ -6,7 +6,9 @@ use std::sync::OnceLock;
 
 use fastrand::Rng;
 
-use crate::plan::{has_share_group, has_tight_fetches, one_of};
+use crate::plan::{
+    has_missed_removals, has_share_group, has_slow_copies, has_tight_fetches, one_of,
+};
 
 pub(crate) type Settings = Vec<(&'static str, String)>;
 
@@ -72,6 +74,9 @@ const TIGHT_FETCHES: &[(&str, &[i64])] = &[
     // Fetches are counted for a pair of brokers, whichever fetcher sends them.
     ("num.replica.fetchers", &[UNSET]),
 ];
+
+/// Likewise, in the seeds in which a leader has to stop waiting for a follower before it removes tombstones.
+const SHORT_PATIENCE: &[(&str, &[i64])] = &[(REPLICA_LAG, &[2000])];
 
 /// In place of a value: the key is left out.
 const UNSET: i64 = i64::MIN;
@@ -192,6 +197,10 @@ fn draw(seed: u64, rng: &mut Rng) -> Settings {
         (WITH_SHARE_GROUP, has_share_group),
         (HURRIED_WITH_SHARE_GROUP, is_hurried && has_share_group),
         (TIGHT_FETCHES, has_tight_fetches(seed)),
+        (
+            SHORT_PATIENCE,
+            has_missed_removals(seed) || has_slow_copies(seed),
+        ),
     ];
     let used = tables.into_iter().filter(|(_, is_used)| *is_used);
     let rows = used.flat_map(|(table, _)| table);

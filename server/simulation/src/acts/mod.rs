@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use simulation_machine::now_ms;
 
+pub(crate) use self::requests::create_topic;
 use crate::story;
 
 const ONE_HISTORY: &str = "one history";
@@ -28,7 +29,7 @@ const ONE_HISTORY: &str = "one history";
 const TIMEOUT_MS: u64 = 60_000;
 
 /// Repeats `attempt` until it succeeds, or fails the seed.
-fn eventually<T>(what: impl Display, mut attempt: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn eventually<T>(what: impl Display, mut attempt: impl FnMut() -> Option<T>) -> T {
     let deadline_ms = now_ms() + TIMEOUT_MS;
     loop {
         if let Some(result) = attempt() {

@@ -27,7 +27,7 @@ pub(super) fn config(name: &'static str, value: &'static str) -> CreatableTopicC
 }
 
 /// Returns the topic's id once some node has it in its metadata.
-pub(super) fn create_topic(cluster: &Cluster, name: &'static str, topic: CreatableTopic) -> Uuid {
+pub(crate) fn create_topic(cluster: &Cluster, name: &'static str, topic: CreatableTopic) -> Uuid {
     let request = CreateTopicsRequest::default()
         .with_topics(vec![topic.with_name(TopicName(name.into()))])
         .with_timeout_ms(TIMEOUT_MS);

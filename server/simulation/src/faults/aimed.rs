@@ -21,6 +21,7 @@ use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::admin::{change_metadata, with_controller};
 use crate::exposure::Loss;
 use crate::plan::{ip, one_of};
+use crate::settings::Timing;
 
 /// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch, a deletion and a move.
 const LOG_FILES: &[&str] = &[
@@ -39,15 +40,14 @@ const LOG_FILES: &[&str] = &[
 ];
 pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
-/// The times of [`missed_removals`].
+/// The logs of [`missed_removals`] have to get records first.
 pub(super) const BEFORE_ABSENCE_MS: u64 = 4000;
-pub(super) const ABSENCE_MS: u64 = 18_000;
 pub(super) const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
 /// The clients do not reassign it, so they expect no order of its replicas.
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// Crashes a node, often with a power cut, a few disk calls after it next changes such a file.
-fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str) {
+pub(super) fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str) {
     let most_skipped = one_of(rng, &[2, 6, 6, 20]);
     node.disk
         .crash_after_change_of(file, rng.u32(..most_skipped));
@@ -69,6 +69,31 @@ pub(super) fn crash_at_file(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         format_args!("node {}, *{file}*", node.plan.id),
     );
     ambush(stage, &node, rng, file);
+    Some(())
+}
+
+/// The power fails right after a broker has flushed a log, before anything else can make up for a missing fsync.
+pub(super) fn power_cut_after_flush(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker && stage.may_damage(node))?;
+    let (id, image) = (node.plan.id, stage.cluster.observer.image()?);
+    announce("power cut after a flush", format_args!("node {id}"));
+    stage.damage(node.plan, Loss::Unsynced);
+    let recovery_points = || {
+        let replicas =
+            (image.topics()).filter_map(|it| stage.cluster.exposure.replica(id, it.id, 0));
+        Vec::from_iter(replicas.map(|replica| replica.log().recovery_point()))
+    };
+    let (before, deadline_ms) = (
+        recovery_points(),
+        now_ms() + AMBUSH_TIMEOUT.as_millis() as u64,
+    );
+    while recovery_points() == before && now_ms() < deadline_ms {
+        wait(10);
+    }
+    node.end_silently();
+    node.kill();
+    power_cycle(stage, &node, rng);
+    node.start();
     Some(())
 }
 
@@ -117,29 +142,50 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     Some(())
 }
 
+/// For about so long a leader keeps tombstones and markers for a follower that makes no progress.
+pub(super) fn patience_ms() -> u64 {
+    10 * Timing::of_seed().replica_lag_ms
+}
+
+/// How long the broker of [`missed_removals`] is away.
+pub(super) fn absence_ms() -> u64 {
+    patience_ms() + 9000
+}
+
+/// Whether the quorum has a majority without these nodes.
+pub(super) fn is_spare(stage: &Stage<'_>, ids: &[i32]) -> bool {
+    let voters = stage.cluster.voters();
+    2 * ids.iter().filter(|id| voters.contains(id)).count() < voters.len()
+}
+
+/// The node is down or frozen while `during` runs.
+pub(super) fn stay_away(
+    stage: &Stage<'_>,
+    node: &Claim<'_>,
+    rng: &mut Rng,
+    during: impl FnOnce(),
+) -> Option<()> {
+    let process = node.process()?;
+    if rng.u8(..3) == 0 {
+        process.pause();
+        (stage.cluster.exposure).while_hindered(&[node.plan.id], during);
+        process.resume();
+    } else {
+        stop_or_kill(node, rng);
+        during();
+        node.start();
+    }
+    Some(())
+}
+
 /// A broker is down or frozen until the others have removed tombstones and markers that it has not seen. While it copies
 /// their logs anew, it may crash, or another broker may.
 pub(super) fn missed_removals(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
-    let has_spare_voter = stage.cluster.plan.controllers().count() > 2;
-    let node = stage.claim(rng, |node| {
-        node.is_broker && (has_spare_voter || !node.is_controller)
-    })?;
-    // Its logs have to get records first.
+    let node = stage.claim(rng, |node| node.is_broker && is_spare(stage, &[node.id]))?;
     wait(BEFORE_ABSENCE_MS);
-    let (id, process) = (node.plan.id, node.process()?);
+    let id = node.plan.id;
     announce("missed removals", format_args!("node {id} is away"));
-    if rng.u8(..3) == 0 {
-        process.pause();
-        stage
-            .cluster
-            .exposure
-            .while_hindered(&[id], || wait(ABSENCE_MS));
-        process.resume();
-    } else {
-        stop_or_kill(&node, rng);
-        wait(ABSENCE_MS);
-        node.start();
-    }
+    stay_away(stage, &node, rng, || wait(absence_ms()))?;
     match rng.u8(..3) {
         0 => {
             let file = one_of(rng, &["outdated-log", ".log.outdated", "removals"]);

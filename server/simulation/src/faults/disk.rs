@@ -49,6 +49,7 @@ pub(super) fn nearly_full(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         "nearly full disk",
         format_args!("node {id}, {free_bytes} bytes are free"),
     );
+    stage.cluster.exposure.on_short_of_space(node.plan.id);
     node.disk.set_nearly_full(free_bytes);
     wait(duration_ms(rng));
     tracing::info!("node {id} has space again");
@@ -60,6 +61,7 @@ pub(super) fn nearly_full(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 pub(super) fn full(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let node = stage.claim(rng, |_| true)?;
     announce("full disk", format_args!("node {}", node.plan.id));
+    stage.cluster.exposure.on_short_of_space(node.plan.id);
     node.disk.set_full(true);
     wait(duration_ms(rng));
     tracing::info!("node {} has space again", node.plan.id);
@@ -235,7 +237,7 @@ pub(super) fn swap(
     }
     stop_or_kill(node, rng);
     if backup.is_some() && path != METADATA_LOG {
-        stage.cluster.exposure.on_restored();
+        stage.cluster.exposure.on_restored(node.plan.id);
     }
     match backup {
         Some(backup) => node.disk.restore(backup, path),

@@ -127,7 +127,7 @@ pub(super) fn overlaid_copy(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     for path in copied {
         node.disk.overlay(&backup, path);
     }
-    stage.cluster.exposure.on_restored();
+    stage.cluster.exposure.on_restored(node.plan.id);
     stage.cluster.observer.on_disk_replaced(node.plan.id);
     wait(duration_ms(rng));
     node.start();

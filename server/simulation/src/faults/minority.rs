@@ -88,6 +88,7 @@ pub(super) fn stays_broken(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let mut serve = || canary.serve(timing.session_ms + lag_ms + MARGIN_MS);
     match how {
         Break::FullDisk => {
+            stage.cluster.exposure.on_short_of_space(node.plan.id);
             node.disk.set_full(true);
             serve();
             node.disk.set_full(false);

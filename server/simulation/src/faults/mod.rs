@@ -3,6 +3,7 @@
 
 mod addresses;
 mod aimed;
+mod copies;
 mod disk;
 mod elections;
 mod files;
@@ -18,6 +19,7 @@ use std::thread;
 use fastrand::Rng;
 use simulation_machine::now_ms;
 
+pub(crate) use self::copies::TABLE_TOPIC;
 use self::stage::{Stage, wait};
 use crate::cluster::Cluster;
 use crate::plan::{Weights, one_of};
@@ -54,6 +56,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (files::lost_segments, 3),
     (files::overlaid_copy, 2),
     (aimed::crash_at_file, 8),
+    (aimed::power_cut_after_flush, 5),
     (aimed::crash_in_election, 6),
     (aimed::long_absence, 3),
     (aimed::leader_flaps, 4),
@@ -87,6 +90,11 @@ fn any_of_quorum(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     (0..6).find_map(|_| weights.pick(rng)(stage, rng))
 }
 
+/// Begins with a whole cluster, whose clients are paused.
+pub(crate) fn play_slow_copies(cluster: &Cluster, rng: &mut Rng) {
+    copies::play(&Stage::new(cluster, rng), rng);
+}
+
 /// One round of faults.
 pub(crate) struct Faults<'a> {
     stage: Stage<'a>,
@@ -117,7 +125,7 @@ impl<'a> Faults<'a> {
                     stage.run(|| aimed::missed_removals(stage, &mut rng));
                 });
                 // Compaction needs writes, so the other faults begin only as the broker returns.
-                let calm_ms = aimed::BEFORE_ABSENCE_MS + aimed::ABSENCE_MS - 1000;
+                let calm_ms = aimed::BEFORE_ABSENCE_MS + aimed::absence_ms() - 1000;
                 wait(calm_ms);
                 end_ms += calm_ms;
             }

@@ -95,6 +95,13 @@ impl Copies {
         self.given_up_after(epoch).next().is_some()
     }
 
+    /// Whether such an election has chosen a replica whose log a fault had damaged.
+    pub(super) fn has_elected_damaged_after(&self, epoch: LeaderEpoch) -> bool {
+        self.given_up_after(epoch).any(|GivenUp { election, .. }| {
+            (election.damages.iter()).any(|damage| damage.node == election.winner)
+        })
+    }
+
     /// Whether an election after `epoch` has an excuse for giving up `missing`.
     pub(super) fn excuses(&self, epoch: LeaderEpoch, missing: Missing<'_>) -> bool {
         self.given_up_after(epoch).any(|given_up| {

@@ -15,6 +15,7 @@ mod partition;
 mod probe;
 mod sample;
 mod sampler;
+mod synced;
 
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use highwater_broker::broker::Broker;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use parking_lot::Mutex;
+use simulation_machine::disk::Disk;
 
 use super::cluster::Cluster;
 use super::probe::{self, enforce};
@@ -31,10 +32,10 @@ impl Observer {
     }
 
     /// Begins to watch a node that has started. To be called inside its process and runtime.
-    pub(crate) fn watch(&self, node: NodePlan, broker: Arc<Broker>) {
+    pub(crate) fn watch(&self, node: NodePlan, disk: Disk, broker: Arc<Broker>) {
         let cluster = Arc::clone(&self.cluster);
         if node.machine == node.id {
-            probe::start(node.id, &broker, cluster, self.exposure.clone());
+            probe::start(node.id, disk, &broker, cluster, self.exposure.clone());
         } else {
             probe::start_on_second_machine(node.machine, &broker, cluster);
         }

@@ -23,6 +23,7 @@ use super::judges::tables::Tables;
 use super::sample::{Contents, ReplicaSample};
 use crate::exposure::Exposure;
 use crate::load::{SHARE_STATE_TOPIC, TUNED_TOPIC};
+use crate::restores::Restores;
 use crate::verdict::{Verdict, ensure};
 
 /// The storage of a node.
@@ -66,6 +67,8 @@ pub(super) struct PartitionHistory {
     exposure: Exposure,
     sampled_ms: u64,
     replicas: BTreeMap<i32, Replica>,
+    /// When each node was last in sync, and its high watermark then.
+    last_in_sync: BTreeMap<i32, (u64, i64)>,
     /// Nodes that a reassignment has ever taken it from.
     removed_from: BTreeSet<i32>,
     lack: Option<Lack>,
@@ -93,6 +96,7 @@ impl PartitionHistory {
             exposure,
             sampled_ms: now_ms(),
             replicas: BTreeMap::new(),
+            last_in_sync: BTreeMap::new(),
             removed_from: BTreeSet::new(),
             lack: None,
             keeps_log_start: false,
@@ -111,9 +115,13 @@ impl PartitionHistory {
         self.committed.is_compacted
     }
 
-    /// The judge of the replicas' tables, unless the log was never compacted or an election has given up records.
+    /// The judge of the replicas' tables, unless the log was never compacted.
     pub(super) fn tables(&self) -> Option<&Tables> {
-        (self.is_compacted() && !self.committed.has_branches).then_some(&self.tables)
+        self.is_compacted().then_some(&self.tables)
+    }
+
+    fn restores(&self, change: impl FnOnce(&mut Restores)) {
+        (self.exposure).restores(self.topic_id, self.name.partition, change);
     }
 
     /// The end of what is committed, once the current leader has been sampled.
@@ -136,6 +144,10 @@ impl PartitionHistory {
             policy.is_some_and(|policy| &**policy == "compact") && *self.name.topic != *TUNED_TOPIC;
         if let Some(BrokerId(leader)) = state.leader {
             self.removals.on_leader(leader);
+            let damaged = self.exposure.damaged_nodes();
+            let beginners = (state.replicas.iter())
+                .filter(|id| damaged.contains(&id.0) || !self.state.replicas.contains(id));
+            self.restores(|it| it.on_leader(leader, beginners.map(|id| id.0)));
         }
         self.leaderships
             .on_leadership(&Leadership::from(&**state))?;
@@ -152,6 +164,7 @@ impl PartitionHistory {
             .filter(|id| !state.replicas.contains(id))
         {
             self.removed_from.insert(*node);
+            self.last_in_sync.remove(node);
             self.replicas.remove(node);
             self.lack.take_if(|lack| lack.node == *node);
         }
@@ -216,6 +229,17 @@ impl PartitionHistory {
             && self
                 .committed
                 .on_leader(&sample, now_ms(), &|missing| copies.excuses(epoch, missing))?;
+        if self.committed.leader_epoch > epoch && copies.has_given_up_after(epoch) {
+            let is_damaged = sample.had_hole || copies.has_elected_damaged_after(epoch);
+            self.tables.on_loss(&sample, is_damaged);
+            // A full disk may have taken the place of its outdated log.
+            if let Some(&(since_ms, held_below)) = self.last_in_sync.get(&node)
+                && !(is_damaged || self.exposure.has_lacked_space(node))
+                && !self.exposure.damaged_since(since_ms).contains(&node)
+            {
+                self.tables.check_first_heir(held_below)?;
+            }
+        }
         if has_gap && sample.view.is_leader() {
             self.committed.is_compacted = true;
             self.copies.on_leader_with_gap();
@@ -239,6 +263,8 @@ impl PartitionHistory {
         if is_led && sample.view.leader_epoch == state.leader_epoch {
             if state.isr.contains(&BrokerId(node)) && self.committed.ends_in(&sample.contents) {
                 self.copies.on_in_sync(node);
+                (self.last_in_sync).insert(node, (now_ms(), sample.status.high_watermark));
+                self.restores(|it| it.on_in_sync(node, now_ms()));
                 // The leader may know already that this replica has left the ISR.
                 let is_outdated = self.leaderships.is_outdated(state.partition_epoch);
                 let (synced, committed) = (sample.synced_offset, self.committed.end_offset);
@@ -272,6 +298,12 @@ impl PartitionHistory {
         now: &ReplicaSample,
     ) -> Verdict {
         let (log, committed) = (&now.contents, now.status.high_watermark);
+        let known = before.filter(|_| !now.is_rewritten);
+        (self.tables).on_seen(log, known.map_or(0, |known| known.contents.end_offset));
+        // Such a replica may be on a branch that an election has abandoned, or on one that the judge has yet to see.
+        if self.committed.has_branches && now.view.leader_epoch != self.committed.leader_epoch {
+            return Ok(());
+        }
         if now.view.is_leader() {
             self.tables.on_committed(log, committed);
         }

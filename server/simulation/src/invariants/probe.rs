@@ -11,6 +11,7 @@ use highwater_metadata::MetadataSubscriber;
 use highwater_replication::runtime::offset_watch::Registration;
 use highwater_replication::runtime::partition::Partition;
 use parking_lot::Mutex;
+use simulation_machine::disk::Disk;
 use tokio::sync::Notify;
 
 use super::cluster::Cluster;
@@ -48,6 +49,7 @@ impl Reporter {
 
 pub(super) fn start(
     id: i32,
+    disk: Disk,
     broker: &Arc<Broker>,
     cluster: Arc<Mutex<Cluster>>,
     exposure: Exposure,
@@ -79,6 +81,7 @@ pub(super) fn start(
     };
     let probe = Probe {
         reporter,
+        disk,
         exposure,
         wake,
         reported_config,
@@ -113,6 +116,7 @@ async fn watch_votes(server: Arc<QuorumServer>, reporter: Reporter) {
 
 struct Probe {
     reporter: Reporter,
+    disk: Disk,
     exposure: Exposure,
     wake: Arc<Notify>,
     /// The broker's settings when its last change of the metadata was reported.
@@ -207,7 +211,7 @@ impl Probe {
         if !sampler.is_of(partition) {
             *sampler = Sampler::new(partition);
         }
-        let Some(sample) = sampler.sample(partition, metadata_offset)? else {
+        let Some(sample) = sampler.sample(partition, &self.disk, metadata_offset)? else {
             return Ok(());
         };
         let wake_at_offset = if sample.view.is_leader() {

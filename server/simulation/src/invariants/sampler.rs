@@ -7,10 +7,11 @@ use highwater_replication::runtime::partition::{Partition, PartitionView};
 use highwater_storage::log::LogStatus;
 use highwater_storage::record_batch::BatchHeader;
 use highwater_storage::{Log, LogConfig, ReadError, StorageError};
+use simulation_machine::disk::Disk;
 use simulation_machine::without_preemption;
 
-use super::files;
 use super::sample::{Answers, Batch, Contents, ReplicaSample};
+use super::{files, synced};
 use crate::load::TUNED_TOPIC;
 use crate::verdict::{Verdict, ensure, violated};
 
@@ -78,6 +79,7 @@ impl Sampler {
     pub(super) fn sample(
         &mut self,
         partition: &Partition,
+        disk: &Disk,
         metadata_offset: Option<i64>,
     ) -> Verdict<Option<ReplicaSample>> {
         let (log, view) = (partition.log(), partition.view());
@@ -128,6 +130,7 @@ impl Sampler {
             uses_earlier_settings: self.settings.len() > 1,
             max_wall_ms: without_preemption(highwater_host::clock::now_ms) + CLOCK_JUMP_MS,
         };
+        synced::check(disk, &log.dir(), known, &sample)?;
         self.fingerprint = fingerprint;
         self.last = Some(sample.clone());
         self.is_asking_due |= sample.is_rewritten;

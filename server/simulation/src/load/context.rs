@@ -107,10 +107,12 @@ impl Context {
     ) {
         self.note_data_loss();
         let lost = |since_ms| self.may_have_lost(partition, since_ms);
+        let topic = TopicId(partition.topic_id);
+        let restores = (self.exposure).restores(topic, partition.index, |it| it.clone());
         enforce(
             partition,
             self.history(partition, |history| {
-                history.on_restored(self.exposure.restored_ms());
+                history.on_restores(restores);
                 check(history, &lost)
             }),
         );

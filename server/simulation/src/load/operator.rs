@@ -14,6 +14,7 @@ use super::member::INTERNAL_TOPICS;
 use super::share::DEAD_LETTER_TOPIC;
 use super::topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use super::tuner::TUNED_TOPIC;
+use crate::faults::TABLE_TOPIC;
 use crate::settings::DEFAULT_MIN_INSYNC_REPLICAS;
 
 /// A partition gets its election when it has no leader at two looks in a row.
@@ -57,6 +58,7 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
         SHARE_STATE_TOPIC,
         DEAD_LETTER_TOPIC,
         TUNED_TOPIC,
+        TABLE_TOPIC,
     ];
     let names = context.topics.iter().map(|topic| topic.name);
     for name in names.chain(others).chain(INTERNAL_TOPICS) {

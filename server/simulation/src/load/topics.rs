@@ -27,6 +27,7 @@ pub(super) const TUNABLE_SETTINGS: &[(&str, &[&str])] = &[
     ("segment.index.bytes", &["36", "64", "128", "4096"]),
     ("index.interval.bytes", &["1", "1", "200", "4096"]),
     ("file.delete.delay.ms", &["0", "1000", "5000"]),
+    ("flush.ms", &["500", "9223372036854775807"]),
     ("min.cleanable.dirty.ratio", &["0.01", "0.3"]),
 ];
 

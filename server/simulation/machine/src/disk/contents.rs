@@ -88,6 +88,11 @@ impl Contents {
         &self.cached
     }
 
+    /// What is on disk.
+    pub(super) fn synced(&self) -> &Data {
+        &self.durable
+    }
+
     /// Counts the changes. An fsync covers the version at which it began.
     pub(super) fn version(&self) -> usize {
         self.synced_version + self.unsynced.len()

@@ -51,6 +51,11 @@ impl Directory {
         &self.cached
     }
 
+    /// The entries that are on disk.
+    pub(super) fn synced_entries(&self) -> &Entries {
+        &self.durable
+    }
+
     /// All that is in it, or may be after a power cut.
     pub(super) fn referenced(&self) -> impl Iterator<Item = InodeId> {
         let created = self.unsynced.iter().filter_map(|change| match change {

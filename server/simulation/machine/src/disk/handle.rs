@@ -166,6 +166,13 @@ impl Disk {
         Vec::from_iter(std::mem::take(&mut self.state().unwatched))
     }
 
+    /// Whether the file has `bytes` at `position` after a power cut that loses all that is not synced.
+    pub fn has_synced(&self, path: &Path, position: usize, bytes: &[u8]) -> bool {
+        let state = self.state();
+        let synced = state.model.synced(path);
+        synced.is_some_and(|data| data.head.get(position..position + bytes.len()) == Some(bytes))
+    }
+
     /// Takes a copy, also of what is detached.
     pub fn backup(&self) -> Backup {
         Backup(self.state().model.list(Path::new("")))

@@ -57,6 +57,14 @@ impl Model {
         })
     }
 
+    /// The file at `path` after a power cut that loses all that is not synced.
+    pub(super) fn synced(&self, path: &Path) -> Option<&Data> {
+        let id = path.iter().try_fold(ROOT, |id, name| {
+            self.dirs.get(&id)?.synced_entries().get(name).copied()
+        })?;
+        Some(self.files.get(&id)?.contents.synced())
+    }
+
     /// None for a directory, and for a file that no power cut can bring back.
     pub(super) fn file(&mut self, id: InodeId) -> Option<&mut FileInode> {
         self.files.get_mut(&id)
@@ -271,6 +279,19 @@ mod tests {
         model.cut_power(true, &mut Rng::with_seed(0));
         assert!(model.file(gone).is_none() && model.file(back).is_some());
         assert_eq!(model.find(b), Some(back));
+    }
+
+    #[test]
+    fn a_file_is_synced_with_its_bytes_and_every_name_of_its_path() {
+        let (mut model, path) = (Model::new(), Path::new("dir/file"));
+        let dir = model.create(Path::new("dir"), Entry::Directory);
+        let file = model.create(path, Entry::File(Arc::default(), SystemTime::UNIX_EPOCH));
+        model.file(file).unwrap().contents.write(0, b"text");
+        let lengths = [dir, ROOT, file].map(|id| {
+            model.sync(id, model.version(id));
+            model.synced(path).map(|data| data.len)
+        });
+        assert_eq!(lengths, [None, Some(0), Some(4)]);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::state::{NOTHING_LOST, PartitionHistory, Record};
 use crate::history::answer::{Answer, MayHaveLost};
+use crate::restores::Restores;
 use crate::verdict::{Verdict, Violation, ensure};
 
 const BY_TIME: &str = "offsets by time are right";
@@ -80,18 +81,15 @@ impl PartitionHistory {
         Ok(())
     }
 
-    /// An older copy of some broker's logs was last restored at this time.
-    pub(crate) fn on_restored(&mut self, at_ms: Option<u64>) {
-        self.restored_ms = at_ms;
+    pub(crate) fn on_restores(&mut self, restores: Restores) {
+        self.restores = restores;
     }
 
-    /// Only a leader that was deposed before the deletion, and has run since, may not know of it. A restored copy has
-    /// an older log start, and may win an unclean recovery with it.
+    /// Only a leader that was deposed before the deletion, and has run since, may not know of it, and a replica that has
+    /// its log start from a backup.
     fn must_know_deletion(&self, answer: &Answer, deleted: &Answer) -> bool {
-        if self.restored_ms >= Some(deleted.asked_ms) {
-            let is_same_run =
-                answer.broker == deleted.broker && answer.started_ms < deleted.asked_ms;
-            return is_same_run && answer.is_after(deleted);
+        if (self.restores).may_lack(answer.broker, deleted.asked_ms, answer.asked_ms) {
+            return false;
         }
         let has_restarted =
             (deleted.answered_ms + 1..=answer.asked_ms).contains(&answer.started_ms);

@@ -5,6 +5,7 @@ use std::fmt;
 
 use crate::history::answer::{Answer, MayHaveLost};
 use crate::history::freshness::Freshness;
+use crate::restores::Restores;
 
 pub(super) const NOTHING_LOST: &str = "nothing acknowledged is lost";
 
@@ -130,7 +131,7 @@ pub(crate) struct PartitionHistory {
     pub(super) deletion_sent: i64,
     /// The latest acknowledged DeleteRecords.
     pub(super) deleted: Option<(i64, Answer)>,
-    pub(super) restored_ms: Option<u64>,
+    pub(super) restores: Restores,
     /// The removal of records below this offset has been judged.
     pub(super) judged_log_start: i64,
     /// The highest log start in each leader epoch.

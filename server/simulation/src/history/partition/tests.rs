@@ -267,13 +267,17 @@ fn deleted_records_stay_deleted() {
 }
 
 #[test]
-fn a_later_leader_knows_a_deletion_unless_a_disk_was_restored() {
+fn a_later_leader_knows_a_deletion_unless_its_own_disk_was_restored() {
     let (mut partition, _) = Partition::with(PLAIN, [0; 3]);
     let deleted = Answer::at(1, partition.now_ms).in_epoch(partition.epoch);
     partition.history.on_deleted(2, deleted);
     (partition.broker, partition.epoch) = (2, partition.epoch + 1);
     assert_eq!(partition.starts_at(0), Err("deleted records stay deleted"));
-    partition.history.on_restored(Some(partition.now_ms));
+    let restores = &mut partition.history.restores;
+    restores.on_restored(3, partition.now_ms);
+    assert_eq!(partition.starts_at(0), Err("deleted records stay deleted"));
+    let restores = &mut partition.history.restores;
+    restores.on_restored(2, partition.now_ms);
     assert_eq!(partition.starts_at(0), Ok(()));
 }
 

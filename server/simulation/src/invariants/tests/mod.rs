@@ -6,4 +6,5 @@ mod logs;
 mod members;
 mod removals;
 mod samples;
+mod tables;
 mod transactions;

@@ -57,6 +57,9 @@ struct GivenUp {
 pub(crate) struct AbandonedLogs {
     /// None reached further.
     pub(crate) end_offset: i64,
+    /// The lowest and the highest offset from which the log of such an election's winner differed from another.
+    pub(crate) first_fork: i64,
+    pub(crate) last_fork: i64,
     /// Whether a leader had offsets without a batch.
     pub(crate) has_gap: bool,
 }
@@ -238,12 +241,15 @@ impl Exposure {
         asked_ms.is_some_and(|ms| now_ms() - ms <= REQUEST_LIFETIME_MS)
     }
 
-    /// An election has given up records of the partition, with an excuse.
-    pub(crate) fn on_given_up(&self, topic: TopicId, name: &TopicPartition) {
+    /// An election has given up records of the partition from the offset `fork` on, with an excuse.
+    pub(crate) fn on_given_up(&self, topic: TopicId, name: &TopicPartition, fork: i64) {
         let (mut state, key) = (self.0.lock(), (topic, name.partition));
+        let earlier = state.given_up.get(&key).map(|earlier| earlier.logs);
         let logs = AbandonedLogs {
             end_offset: state.log_ends.get(&key).copied().unwrap_or(0),
-            has_gap: (state.given_up.get(&key)).is_some_and(|earlier| earlier.logs.has_gap),
+            first_fork: earlier.map_or(fork, |it| it.first_fork.min(fork)),
+            last_fork: earlier.map_or(fork, |it| it.last_fork.max(fork)),
+            has_gap: earlier.is_some_and(|it| it.has_gap),
         };
         let given_up = GivenUp {
             name: name.clone(),
@@ -318,7 +324,7 @@ mod tests {
     #[test]
     fn a_loss_covers_its_partition_until_the_replicas_agree_again() {
         let (exposure, topic) = (Exposure::default(), TopicId(Uuid::from_u128(1)));
-        exposure.on_given_up(topic, &TopicPartition::new("t", 0));
+        exposure.on_given_up(topic, &TopicPartition::new("t", 0), 0);
         assert!(exposure.may_have_lost(topic, 0, 100));
         assert!(!exposure.may_have_lost(topic, 1, 0));
         exposure.on_one_branch(topic, 0, 20);
@@ -335,12 +341,12 @@ mod tests {
             exposure.abandoned_logs(topic, 0).end_offset
         };
         assert_eq!(end_after(10), 0);
-        exposure.on_given_up(topic, &TopicPartition::new("t", 0));
+        exposure.on_given_up(topic, &TopicPartition::new("t", 0), 0);
         assert_eq!([end_after(4), end_after(12)], [10, 12]);
         exposure.on_gap(topic, 0);
         exposure.on_one_branch(topic, 0, 20);
         assert_eq!(end_after(30), 12);
-        exposure.on_given_up(topic, &TopicPartition::new("t", 0));
+        exposure.on_given_up(topic, &TopicPartition::new("t", 0), 0);
         let logs = exposure.abandoned_logs(topic, 0);
         assert_eq!((logs.end_offset, logs.has_gap), (30, true));
     }

@@ -141,8 +141,9 @@ impl Copies {
     }
 
     /// Readers will skip records that had been deleted, and cannot tell that from a loss.
-    pub(super) fn on_start_taken_back(&self) {
-        self.exposure.on_given_up(self.topic_id, &self.name);
+    pub(super) fn on_start_taken_back(&self, end_offset: i64) {
+        self.exposure
+            .on_given_up(self.topic_id, &self.name, end_offset);
     }
 
     pub(super) fn on_leader_with_gap(&self) {
@@ -422,7 +423,8 @@ impl Copies {
             election.leader_epoch
         );
         tracing::debug!(?election);
-        self.exposure.on_given_up(self.topic_id, &self.name);
+        self.exposure
+            .on_given_up(self.topic_id, &self.name, election.fork());
         // A later election can bring back an abandoned branch, which the other replicas have truncated by then.
         self.promised_copies = 1;
         self.given_up.push(GivenUp {
@@ -462,7 +464,7 @@ impl Contents {
 
     /// This log up to the first batch that `now` lacks. `None` if it lacks nothing.
     fn left_in(&self, now: &Self, may_be_compacted: bool) -> Option<Self> {
-        let mut batches = self.visible().iter();
+        let mut batches = self.visible().iter().filter(|it| !it.is_stand_in());
         let gone = batches.find(|batch| match now.overlapping(batch) {
             Some(own) => !own.matches(batch, true),
             None => !may_be_compacted || batch.last_offset() >= now.end_offset,

@@ -78,8 +78,10 @@ pub(super) fn read_all(dir: &Path) -> Contents {
 /// The batches with which a replica would lead: those of its outdated log, while its new copy has not replaced that.
 pub(super) fn read_electable(dir: &Path) -> Contents {
     let log = read_all(dir);
+    // The segments are being renamed, in either direction, and a start would rename them back.
+    let begun = fs::read_to_string(dir.join("outdated-log.begun")).ok();
     let outdated = || {
-        let text = fs::read_to_string(dir.join("outdated-log")).ok()?;
+        let text = (begun.clone()).or_else(|| fs::read_to_string(dir.join("outdated-log")).ok())?;
         let numbers = |line: usize| -> Option<Vec<i64>> {
             text.lines()
                 .nth(line)?
@@ -90,10 +92,13 @@ pub(super) fn read_electable(dir: &Path) -> Contents {
         let [needed_below, start_offset, end_offset, _] = numbers(0)?.try_into().ok()?;
         let mut batches = Vec::new();
         for base_offset in numbers(2)? {
-            let bytes = fs::read(dir.join(format!("{base_offset:020}.log.outdated"))).ok()?;
+            let path = segment_path(dir, base_offset);
+            let renamed = fs::read(path.with_extension("log.outdated")).ok();
+            let bytes = renamed.or_else(|| begun.as_ref().and(fs::read(path).ok()))?;
             batches.extend(Batch::parse_all(&bytes.into()).0);
         }
-        (log.end_offset < needed_below && log.start_offset < end_offset).then(|| Contents {
+        let is_needed = log.end_offset < needed_below && log.start_offset < end_offset;
+        (is_needed || begun.is_some()).then(|| Contents {
             start_offset,
             end_offset,
             batches: Arc::new(batches),

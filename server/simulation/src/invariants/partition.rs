@@ -215,7 +215,7 @@ impl PartitionHistory {
         let gap_end = hole_end.or_else(|| sample.contents.last_gap_end());
         let has_gap = gap_end.is_some_and(|end| self.committed.has_branches || is_deleted(end));
         if has_gap && !self.committed.has_branches {
-            self.copies.on_start_taken_back();
+            self.copies.on_start_taken_back(sample.contents.end_offset);
         }
         replica::check(&Step {
             before: before.as_ref(),

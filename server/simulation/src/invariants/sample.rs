@@ -9,7 +9,8 @@ use bytes::Bytes;
 use highwater_replication::runtime::partition::{PartitionView, RoleView};
 use highwater_storage::log::LogStatus;
 use highwater_storage::record_batch::{
-    BatchHeader, Batches, ControlRecord, DecompressLimits, Record, decode_records, verify_crc,
+    BatchHeader, Batches, ControlRecord, DecompressLimits, EndTransactionMarker, Record,
+    decode_records, verify_crc,
 };
 use highwater_storage::{AbortedTxn, BrokerEpoch, LeaderEpoch, TopicId};
 
@@ -59,13 +60,26 @@ impl Batch {
     }
 
     /// Of a marker that still has its record.
-    fn decision(&self) -> Option<Decision> {
-        let record = self.records().first()?;
+    fn marker(&self) -> Option<EndTransactionMarker> {
+        let record = self.is_control().then(|| self.records().first())??;
         match ControlRecord::parse(record.key.as_deref(), record.value.as_deref()).ok()? {
-            ControlRecord::EndTransaction(marker) if marker.is_commit => Some(Decision::Committed),
-            ControlRecord::EndTransaction(_) => Some(Decision::Aborted),
+            ControlRecord::EndTransaction(marker) => Some(marker),
             ControlRecord::Other { .. } => None,
         }
+    }
+
+    fn decision(&self) -> Option<Decision> {
+        Some(if self.marker()?.is_commit {
+            Decision::Committed
+        } else {
+            Decision::Aborted
+        })
+    }
+
+    /// Whether it is the abort marker that a start writes into a hole. It decides a transaction like any other, but
+    /// counts as a part of the gap when logs are compared.
+    pub(super) fn is_stand_in(&self) -> bool {
+        self.marker().is_some_and(|it| it.coordinator_epoch == -1)
     }
 
     /// Whether both are the same append. Compaction may have removed different records from each.
@@ -128,7 +142,7 @@ impl Contents {
     /// The end of the last offsets between the start and the end that have no batch.
     pub(super) fn last_gap_end(&self) -> Option<i64> {
         let mut next = self.start_offset;
-        let batches = self.visible().iter();
+        let batches = self.visible().iter().filter(|it| !it.is_stand_in());
         let after_gaps = batches
             .filter(|batch| batch.base_offset > std::mem::replace(&mut next, batch.next_offset()));
         after_gaps.map(|batch| batch.base_offset).max()
@@ -143,7 +157,9 @@ impl Contents {
             let first = self.reaching(start).first();
             let is_empty_in_gap =
                 whole.end_offset == start && first.is_some_and(|it| it.base_offset == end);
-            (end <= start || is_empty_in_gap) && open.all(|(batch, _)| batch.base_offset >= end)
+            (end <= start || is_empty_in_gap)
+                && open.all(|(batch, _)| batch.base_offset >= end)
+                && !self.visible().iter().any(|it| it.is_stand_in())
         })
     }
 
@@ -151,7 +167,8 @@ impl Contents {
     pub(super) fn restored_apart_from(&self, before: &Self) -> Option<Self> {
         let first = before.batches.first()?.base_offset;
         let visible = self.visible().iter();
-        let old = Vec::from_iter(visible.take_while(|it| it.base_offset < first).cloned());
+        let is_old = |it: &&Arc<Batch>| it.base_offset < first && !it.is_stand_in();
+        let old = Vec::from_iter(visible.take_while(is_old).cloned());
         let end_offset = old.last()?.next_offset();
         (end_offset < first.min(before.start_offset)).then(|| Self {
             start_offset: self.start_offset,
@@ -196,12 +213,13 @@ impl Contents {
     /// The first batch that shares an offset with `other`.
     pub(super) fn overlapping(&self, other: &Batch) -> Option<&Arc<Batch>> {
         let found = self.reaching(other.base_offset).first();
-        found.filter(|found| found.base_offset <= other.last_offset())
+        found.filter(|found| found.base_offset <= other.last_offset() && !found.is_stand_in())
     }
 
     /// Whether `batch` is here, or retention or compaction may have removed it.
     pub(super) fn covers(&self, batch: &Batch, is_compacted: bool) -> bool {
         batch.last_offset() < self.start_offset
+            || batch.is_stand_in()
             || match self.overlapping(batch) {
                 Some(own) => own.matches(batch, is_compacted),
                 None => is_compacted && batch.last_offset() < self.end_offset,

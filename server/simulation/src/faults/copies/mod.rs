@@ -30,7 +30,8 @@ const STEP_TIMEOUT_MS: u64 = 8000;
 /// Parts of the names of files that are written while a log is copied anew.
 const COPY_FILES: &[&str] = &[
     "outdated",
-    "outdated",
+    "outdated-log.begun",
+    "whole-from",
     "removals",
     "table-0/",
     ".swap",

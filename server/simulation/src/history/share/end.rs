@@ -28,16 +28,14 @@ pub(crate) struct FinalLog<'a> {
     pub(crate) records: &'a [StableRecord],
     /// The offsets that an earlier leader may have compacted away.
     pub(crate) compactable: &'a BTreeSet<i64>,
-    /// Below this offset, a log that was given up may have had a gap or an aborted record, which no consumer is shown.
+    /// Below this offset, a log that was given up may have had the same epochs, but a gap or an aborted record.
     pub(crate) hidden_below: i64,
-    /// Of the partition itself.
-    pub(crate) lost: MayHaveLost<'a>,
 }
 
 impl ShareHistory {
-    /// Whether the offset may have been delivered as often as the group allows.
-    fn may_be_over_limit(&self, offset: i64) -> bool {
-        let counts = self.deliveries_of(offset).iter();
+    /// Whether the offset may have been delivered as often as the group allows, by those of its deliveries that `count`.
+    fn may_be_over_limit(&self, offset: i64, count: impl Fn(&&Delivery) -> bool) -> bool {
+        let counts = self.deliveries_of(offset).iter().filter(count);
         let seen = counts
             .map(|delivery| delivery.acquired.delivery_count)
             .max();
@@ -63,8 +61,7 @@ impl ShareHistory {
         first.map(|delivery| delivery.acquired.offset)
     }
 
-    /// The state of a share partition has offsets and no leader epochs. So a record that takes the offset of a lost one
-    /// is skipped if the group has finished that offset.
+    /// What the group did with a lost record does not count for the one that has taken its offset.
     pub(crate) fn check_end(
         &self,
         log: &FinalLog<'_>,
@@ -87,15 +84,16 @@ impl ShareHistory {
                 ensure!(
                     record == (!is_hidden).then_some(id)
                         || (may_be_gone && record.is_none())
-                        || (log.lost)(delivery.by.answer.asked_ms),
+                        || (losses.records)(delivery.by.answer.asked_ms),
                     SAME_RECORD,
                     "{delivery} had {record:?}, but the log has {id}, aborted: {is_aborted}"
                 );
             }
             let is_owed = !is_hidden && first_owed.is_some_and(|first| first <= offset);
-            let is_settled = deliveries.iter().any(|it| it.is_one_of(FINAL));
+            let is_own = |it: &&Delivery| it.acquired.record == Some(id);
+            let is_settled = (deliveries.iter().filter(is_own)).any(|it| it.is_one_of(FINAL));
             ensure!(
-                !is_owed || is_settled || may_be_gone || self.may_be_over_limit(offset),
+                !is_owed || is_settled || may_be_gone || self.may_be_over_limit(offset, is_own),
                 NONE_SKIPPED,
                 "{id} at offset {offset} is left behind; deliveries: {:?}",
                 Vec::from_iter(deliveries.iter().map(ToString::to_string))
@@ -115,7 +113,8 @@ impl ShareHistory {
         for &offset in letters {
             let mut deliveries = self.deliveries_of(offset).iter();
             ensure!(
-                deliveries.any(|it| it.is_one_of(&[Reject])) || self.may_be_over_limit(offset),
+                deliveries.any(|it| it.is_one_of(&[Reject]))
+                    || self.may_be_over_limit(offset, |_| true),
                 LETTERS,
                 "offset {offset} has one, but was neither rejected nor over its limit"
             );

@@ -104,7 +104,8 @@ impl ShareHistory {
             COUNTS,
             "{new}, with a limit of {limit}"
         );
-        for old in self.deliveries_of(acquired.offset) {
+        let earlier = self.deliveries_of(acquired.offset).iter();
+        for old in earlier.filter(|old| !losses.may_differ(acquired.offset, &old.by, &by)) {
             let binds = |stored: LeaderAnswer| {
                 by.must_know(&stored) && !self.stored.may_be_gone(stored.answer.asked_ms, losses)
             };
@@ -195,6 +196,7 @@ impl ShareHistory {
             let stored = other.stored(FINAL);
             let since_ms = stored.map(|stored| stored.answer.asked_ms.min(by.answer.asked_ms));
             since_ms.is_some_and(|since_ms| !self.stored.may_be_gone(since_ms, losses))
+                && !losses.may_differ(id.0, &own.by, &other.by)
         });
         match rival.filter(|_| own.stored(FINAL).is_some()) {
             Some(rival) => violated!(ONE_OWNER, "both {rival} and {own}"),

@@ -1,4 +1,4 @@
-//! What an excused loss in a coordinator's topic does to a share partition, and when that is over.
+//! What an excused loss does to a share partition, and when that is over.
 
 use super::delivery::LeaderAnswer;
 use crate::history::answer::MayHaveLost;
@@ -9,9 +9,19 @@ pub(crate) struct Losses<'a> {
     pub(crate) state: MayHaveLost<'a>,
     /// Of the group's partition of `__consumer_offsets`.
     pub(crate) group: MayHaveLost<'a>,
+    /// Of the partition itself, whose logs have agreed below [`Self::agreed_below`].
+    pub(crate) records: MayHaveLost<'a>,
+    pub(crate) agreed_below: i64,
 }
 
 impl Losses<'_> {
+    /// Whether two leaders may have had different records at `offset`, so that the group has gone back.
+    pub(super) fn may_differ(self, offset: i64, one: &LeaderAnswer, other: &LeaderAnswer) -> bool {
+        offset >= self.agreed_below
+            && !one.shares_memory_with(other)
+            && (self.records)(one.answer.asked_ms.min(other.answer.asked_ms))
+    }
+
     pub(super) fn any(self, since_ms: u64) -> bool {
         (self.state)(since_ms) || (self.group)(since_ms)
     }

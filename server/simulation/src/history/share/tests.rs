@@ -20,6 +20,12 @@ const UNTIL_1000: MayHaveLost<'static> = &|since_ms| since_ms <= 1000;
 const NONE: Losses<'static> = Losses {
     state: NEVER,
     group: NEVER,
+    records: NEVER,
+    agreed_below: OFFSET,
+};
+const OF_RECORDS: Losses<'static> = Losses {
+    records: UNTIL_1000,
+    ..NONE
 };
 const OF_STATE: Losses<'static> = Losses {
     state: UNTIL_1000,
@@ -95,7 +101,6 @@ const fn whole(records: &[StableRecord]) -> FinalLog<'_> {
         records,
         compactable: NO_OFFSETS,
         hidden_below: 0,
-        lost: NEVER,
     }
 }
 
@@ -335,26 +340,39 @@ fn a_lost_state_excuses_skipped_records_only_with_latest() {
 }
 
 #[test]
-fn a_shortened_log_excuses_only_the_offsets_that_were_finished() {
+fn a_record_that_takes_a_finished_offset_is_owed() {
     let end = |kind, delivered_ms, offset, hidden_below| {
         let mut history = history();
         settle(&mut history, OFFSET, kind, 0, delivered_ms);
         let other = log(offset, 8, false);
         let log = FinalLog {
             hidden_below,
-            lost: UNTIL_1000,
             ..whole(&other)
         };
-        broken(history.check_end(&log, Start::Earliest, NONE))
+        broken(history.check_end(&log, Start::Earliest, OF_RECORDS))
     };
-    for kind in [Accept, Reject, Gap] {
-        assert_eq!(end(kind, 900, OFFSET, 0), None);
+    for kind in [Accept, Reject, Gap, Release] {
+        assert_eq!(end(kind, 900, OFFSET, 0), Some(NONE_SKIPPED));
     }
-    assert_eq!(end(Release, 900, OFFSET, 0), Some(NONE_SKIPPED));
     assert_eq!(end(Accept, 1200, OFFSET, 0), Some(SAME_RECORD));
-    assert_eq!(end(Accept, 900, 4, 0), Some(NONE_SKIPPED));
     assert_eq!(end(Accept, 900, 6, 7), None, "it may have been a gap");
     assert_eq!(end(Accept, 900, 7, 7), Some(NONE_SKIPPED));
+}
+
+#[test]
+fn a_group_goes_back_only_to_offsets_that_an_election_has_given_up() {
+    let again = |accepted_ms, agreed_below| {
+        let mut history = history();
+        settle(&mut history, OFFSET, Accept, 0, accepted_ms);
+        let losses = Losses {
+            agreed_below,
+            ..OF_RECORDS
+        };
+        broken(history.on_delivered(RECORD, by(9, 2000), losses))
+    };
+    assert_eq!(again(900, OFFSET), None);
+    assert_eq!(again(900, OFFSET + 1), Some(DONE_STAYS));
+    assert_eq!(again(1200, OFFSET), Some(DONE_STAYS));
 }
 
 #[test]

@@ -44,6 +44,9 @@ struct Write {
 struct Transaction {
     outcome: Outcome,
     is_complete: bool,
+    /// Its transactional id.
+    name: &'static str,
+    is_version_1: bool,
 }
 
 #[derive(Debug, Default)]
@@ -85,6 +88,11 @@ impl TransactionHistory {
             );
         }
         Ok(())
+    }
+
+    pub(crate) fn on_begun(&mut self, id: TransactionId, name: &'static str, is_version_1: bool) {
+        let transaction = self.transaction(id);
+        (transaction.name, transaction.is_version_1) = (name, is_version_1);
     }
 
     pub(crate) fn on_sent(
@@ -153,6 +161,23 @@ impl TransactionHistory {
         );
         self.learn(write.transaction, Evidence::Shown(id), answer)?;
         Ok(write)
+    }
+
+    /// A partition that has lost records, and perhaps a marker, shows this one as committed. In version 1 of the
+    /// protocol, the marker of the producer's next transaction cannot always be told from the lost one.
+    pub(crate) fn on_shown_after_loss(
+        &mut self,
+        target: &str,
+        id: RecordId,
+        answer: Answer,
+    ) -> Verdict {
+        let own = self.sent(target, id, answer)?.transaction;
+        let name = self.transactions[&own].name;
+        let mut later = self.transactions.range(own..).skip(1);
+        if later.any(|(_, it)| it.name == name && it.is_version_1 && it.outcome.is_commit_sent) {
+            return Ok(());
+        }
+        self.on_shown(target, id, answer).map(drop)
     }
 
     /// A share fetch has acquired the record.

@@ -203,3 +203,17 @@ fn an_epoch_is_given_once() {
         .map(|(id, epoch)| broken(history.on_epoch(id, epoch, later())));
     assert_eq!(verdicts, [None, None, None, Some(EPOCHS_GROW)]);
 }
+
+#[test]
+fn after_a_loss_only_a_later_commit_in_version_1_may_show_an_undecided_record() {
+    let show = |name, is_version_1| {
+        let mut history = open();
+        history.on_begun(FIRST, "own", true);
+        history.on_begun(SECOND, name, is_version_1);
+        history.on_commit_sent(SECOND);
+        broken(history.on_shown_after_loss("plain", RecordId(1), later()))
+    };
+    assert_eq!(show("own", true), None);
+    assert_eq!(show("own", false), Some(NO_DIRTY_READ));
+    assert_eq!(show("other", true), Some(NO_DIRTY_READ));
+}

@@ -140,13 +140,8 @@ fn transactions(sample: &ReplicaSample, answers: &Answers) -> Verdict {
             aborted.producer_id == id
                 && (aborted.first_offset..aborted.last_offset).contains(&offset)
         });
-        // The producer snapshot may know of a marker that was lost in a hole.
-        let may_lack_marker =
-            || sample.had_hole && !is_open && has_gap_behind(sample, batch.next_offset());
         ensure!(
-            may_lack_marker()
-                || (is_open, is_aborted)
-                    == (expected == Decision::Open, expected == Decision::Aborted),
+            (is_open, is_aborted) == (expected == Decision::Open, expected == Decision::Aborted),
             "transaction-index",
             "{batch:?} of producer {id} is {expected:?} by the markers, but open: {is_open}, aborted: {is_aborted}"
         );

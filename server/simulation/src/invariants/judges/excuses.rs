@@ -146,6 +146,18 @@ impl Election {
             .find_map(|missing| self.excuse(missing))
     }
 
+    /// The lowest offset at which the winner's log ends, or has another batch than some replica has or had.
+    pub(crate) fn fork(&self) -> i64 {
+        let Some(winner) = self.winner().filter(|winner| !winner.is_absent) else {
+            return 0;
+        };
+        let logs = self.candidates.iter().map(|replica| &replica.log);
+        let logs = logs.chain(self.damages.iter().map(|damage| &damage.before));
+        let others = logs.flat_map(|log| log.batches.iter());
+        let others = others.filter(|batch| !winner.log.covers(batch, self.is_compacted));
+        (others.map(|batch| batch.base_offset)).fold(winner.log.end_offset, i64::min)
+    }
+
     fn winner(&self) -> Option<&Candidate> {
         let mut candidates = self.candidates.iter();
         candidates.find(|replica| replica.node == self.winner)

@@ -28,7 +28,10 @@ impl Heir {
     fn has_lost(&self, epoch: i32, offset: i64) -> bool {
         let (log, epochs) = (&self.sample.contents, &self.sample.status.epochs);
         let own_epoch = epochs.iter().rfind(|(_, start)| *start <= offset);
-        let is_held = || (log.reaching(offset).first()).is_some_and(|it| it.base_offset <= offset);
+        let is_held = || {
+            (log.reaching(offset).first())
+                .is_some_and(|it| it.base_offset <= offset && !it.is_stand_in())
+        };
         epoch < self.sample.view.leader_epoch.0
             && (offset >= self.end_offset
                 || own_epoch.is_some_and(|(own, _)| own.0 != epoch)
@@ -84,6 +87,9 @@ impl Tables {
         for batch in batches.take_while(|batch| batch.last_offset() < high_watermark) {
             self.committed_below = batch.next_offset();
             let epoch = batch.partition_leader_epoch;
+            if batch.is_stand_in() {
+                continue;
+            }
             if batch.is_control() {
                 (self.markers).insert((batch.producer_id, batch.base_offset), epoch);
             } else if !batch.is_transactional() {

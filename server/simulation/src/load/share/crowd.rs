@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_storage::TopicId;
 use highwater_wire::messages::ShareFetchRequest;
 use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
@@ -49,11 +48,7 @@ pub(super) async fn play(group: &Arc<ShareGroup>, drained: &[(Partition, i64)]) 
     tracing::info!("{size} idle share consumers of {partition} close their connections");
     sleep(ARRIVAL).await;
 
-    // A record that takes the offset of a lost one inherits its deliveries.
-    let exposure = &group.context.exposure;
-    let abandoned = exposure.abandoned_logs(TopicId(partition.topic_id), partition.index);
-    let first_new = abandoned.end_offset.max(*start_offset);
-    group.history(partition, |history| history.on_all_closed(first_new));
+    group.history(partition, |history| history.on_all_closed(*start_offset));
     let deadline = Deadline::start();
     loop {
         let is_same = |it: &Partition| it.id() == partition.id() && it.leader >= 0;

@@ -145,10 +145,15 @@ async fn list(
 fn hidden_below(group: &ShareGroup, partition: &Partition) -> i64 {
     let (topic, exposure) = (&partition.topic, &group.context.exposure);
     let logs = exposure.abandoned_logs(TopicId(partition.topic_id), partition.index);
-    let hides = logs.has_gap
-        || topic.cleanup.is_compacted()
-        || (topic.is_transactional && group.rules.is_read_committed);
-    if hides { logs.end_offset } else { 0 }
+    if logs.has_gap {
+        logs.end_offset
+    } else if topic.cleanup.is_compacted()
+        || (topic.is_transactional && group.rules.is_read_committed)
+    {
+        logs.last_fork
+    } else {
+        0
+    }
 }
 
 /// The offsets of the last leader's `log` that an earlier leader may have compacted away.
@@ -201,7 +206,6 @@ async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId, end: i6
             records: &log,
             compactable: &compactable,
             hidden_below: hidden_below(group, &partition),
-            lost: &|since_ms| group.context.may_have_lost(&partition, since_ms),
         };
         history.check_end(&log, group.start_in(&partition), losses)
     });

@@ -200,6 +200,9 @@ impl ShareGroup {
         let losses = Losses {
             state: &|since_ms| exposure.may_have_lost_in(SHARE_STATE_TOPIC, is_own, since_ms),
             group: &|since_ms| self.context.may_have_lost_group(GROUP, since_ms),
+            records: &|since_ms| self.context.may_have_lost(partition, since_ms),
+            agreed_below: (exposure.abandoned_logs(TopicId(partition.topic_id), partition.index))
+                .first_fork,
         };
         let verdict = self.history(partition, |history| check(history, losses));
         verdict.unwrap_or_else(|violation| {

@@ -79,10 +79,15 @@ fn judge(group: &ShareGroup, partition: &Partition, offset: i64, record: &Record
         context.judge(partition, |history, lost| {
             history.on_delivered(offset, record, answer, lost)
         });
-    } else if !context.may_have_lost(partition, 0) {
-        let is_read_committed = group.rules.is_read_committed;
+    } else {
+        let (name, is_read_committed) = (partition.to_string(), group.rules.is_read_committed);
+        let has_lost = context.may_have_lost(partition, 0);
         context.judge_transactions(partition, |history| {
-            history.on_delivered(&partition.to_string(), record.id, is_read_committed, answer)
+            if has_lost && is_read_committed {
+                history.on_shown_after_loss(&name, record.id, answer)
+            } else {
+                history.on_delivered(&name, record.id, is_read_committed, answer)
+            }
         });
     }
 }

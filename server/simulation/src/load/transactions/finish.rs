@@ -61,10 +61,8 @@ async fn read_to_end(reader: &mut Reader) {
         .any_partition(|partition| !done.contains(&partition.id()))
         .await
     {
-        if reader.client.context.may_have_lost(&next, 0) {
-            done.insert(next.id());
-            continue;
-        }
+        // A transaction whose marker is lost may stay open, so such a partition is read only as far as it is stable.
+        let has_lost = reader.client.context.may_have_lost(&next, 0);
         let written = reader
             .client
             .context
@@ -77,6 +75,10 @@ async fn read_to_end(reader: &mut Reader) {
                 continue;
             }
             Ok(fetch) if fetch.next_offset > fetch.fetch_offset => continue,
+            Ok(_) if has_lost => {
+                done.insert(next.id());
+                continue;
+            }
             Ok(fetch) => describe(&fetch),
             Err(failure) => failure.to_string(),
         };

@@ -171,8 +171,10 @@ impl TransactionalProducer {
 
     fn new_transaction(&mut self, identity: Identity) -> Transaction {
         self.known = Some(identity);
+        let id = TransactionId(self.context.unique());
+        (self.context.transactions.lock()).on_begun(id, self.name, !identity.is_version_2);
         Transaction {
-            id: TransactionId(self.context.unique()),
+            id,
             identity,
             sequences: BTreeMap::new(),
             added: BTreeSet::new(),
@@ -270,7 +272,7 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    /// A lost marker also harms later transactions in its partition, so this excuse does not end.
+    /// A transaction whose marker is lost may stay open, or be aborted with a later one, so this excuse does not end.
     fn may_have_lost(&self, target: &Target) -> bool {
         match target {
             Target::Records(partition) => self.context.may_have_lost(partition, 0),
@@ -387,14 +389,16 @@ impl TransactionalProducer {
         let is_stable = is_stable && !self.may_have_lost(&Target::Offset);
         let call = requests::fetch_offset(self.name, is_stable);
         let (response, answer) = self.transport.send(&call, "of its group", 1).await?;
-        if self.may_have_lost(&Target::Offset) {
-            return Ok(());
-        }
         let offset = response.groups[0].topics[0].partitions[0].committed_offset;
+        let has_lost = self.may_have_lost(&Target::Offset);
         let found = u64::try_from(offset).ok().map(RecordId);
         self.context.judge_transactions(
             format_args!("offset {offset} of {}", self.name),
-            |history| history.on_offset_fetched(self.name, found, is_stable, answer),
+            |history| match found {
+                _ if !has_lost => history.on_offset_fetched(self.name, found, is_stable, answer),
+                Some(id) => history.on_shown_after_loss(self.name, id, answer),
+                None => Ok(()),
+            },
         );
         Ok(())
     }

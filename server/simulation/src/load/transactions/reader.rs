@@ -124,20 +124,16 @@ impl Reader {
             .map_err(Failure::clone);
         self.client.report("fetch committed", &details, &result);
         let (fetch, answer) = outcome?;
-        // After a lost marker, a later one decides the records of an earlier transaction.
-        if self.client.context.may_have_lost(partition, 0) {
-            return Ok(fetch);
-        }
-        self.client
-            .context
-            .judge_transactions(partition, |history| {
-                history.on_fetched(
-                    &partition.to_string(),
-                    partition.topic.cleanup,
-                    &fetch,
-                    answer,
-                )
-            });
+        let (context, name) = (&self.client.context, partition.to_string());
+        let has_lost = context.may_have_lost(partition, 0);
+        context.judge_transactions(partition, |history| {
+            if has_lost {
+                let mut shown = fetch.records.iter().filter(|record| !record.is_aborted);
+                shown.try_for_each(|record| history.on_shown_after_loss(&name, record.id, answer))
+            } else {
+                history.on_fetched(&name, partition.topic.cleanup, &fetch, answer)
+            }
+        });
         Ok(fetch)
     }
 }

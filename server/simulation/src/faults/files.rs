@@ -71,6 +71,27 @@ pub(super) fn lost_segments(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     Some(())
 }
 
+/// Some segments lose their offset index or their time index, which costs no record.
+pub(super) fn lost_indexes(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker)?;
+    announce("lost indexes", format_args!("node {}", node.plan.id));
+    stop_or_kill(&node, rng);
+    let kinds: &[&str] = one_of(rng, &[&["index"], &["timeindex"], &["index", "timeindex"]]);
+    let folders = log_dir_entries(&node).into_iter();
+    let files = folders.flat_map(|folder| sorted_entries(&node.disk.root().join(folder)));
+    for path in files {
+        if kinds
+            .iter()
+            .any(|kind| path.extension() == Some(kind.as_ref()))
+            && rng.bool()
+        {
+            node.disk.erase(&relative(&node, &path));
+        }
+    }
+    node.start();
+    Some(())
+}
+
 /// With their indexes or without. The node must be down.
 pub(super) fn remove_segments(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) {
     let percent = one_of(rng, &[10, 40]);

@@ -54,6 +54,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::lost_files, 2),
     (files::failed_writeback, 4),
     (files::lost_segments, 3),
+    (files::lost_indexes, 2),
     (files::overlaid_copy, 2),
     (aimed::crash_at_file, 8),
     (aimed::power_cut_after_flush, 5),

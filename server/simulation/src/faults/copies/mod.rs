@@ -34,6 +34,7 @@ const COPY_FILES: &[&str] = &[
     "whole-from",
     "removals",
     "table-0/",
+    ".log.deleted",
     ".swap",
     ".log.swap",
     ".txnindex",
@@ -46,8 +47,8 @@ type Mishap = fn(&Stage<'_>, &Table<'_>, i32, &mut Rng) -> Option<()>;
 const MISHAPS: &[(Mishap, u32)] = &[
     (misses_removals, 4),
     (leader_changes, 5),
-    (is_left_alone, 4),
-    (crashes, 4),
+    (is_left_alone, 6),
+    (crashes, 6),
     (runs_out_of_space, 2),
     (loses_segments, 2),
     (is_moved, 1),
@@ -60,7 +61,7 @@ pub(super) fn play(stage: &Stage<'_>, rng: &mut Rng) {
     let mut replicas = Vec::from_iter(cluster.plan.brokers());
     rng.shuffle(&mut replicas);
     replicas.sort_by_key(|id| !is_spare(stage, &[*id]));
-    replicas.truncate(one_of(rng, &[2, 3, 3]));
+    replicas.truncate(one_of(rng, &[2, 3]));
     replicas.reverse();
     let (table, is_done) = (
         Table::create(cluster, replicas, rng),
@@ -157,7 +158,9 @@ fn is_left_alone(stage: &Stage<'_>, table: &Table<'_>, id: i32, rng: &mut Rng) -
     Some(())
 }
 
-fn crashes(stage: &Stage<'_>, _: &Table<'_>, id: i32, rng: &mut Rng) -> Option<()> {
+/// Or its leader does, whose cleaner has more to do.
+fn crashes(stage: &Stage<'_>, table: &Table<'_>, id: i32, rng: &mut Rng) -> Option<()> {
+    let id = table.leader().filter(|_| rng.u8(..3) == 0).unwrap_or(id);
     let (node, file) = (stage.claim_node(id)?, one_of(rng, COPY_FILES));
     announce("crash in a copy", format_args!("node {id}, *{file}*"));
     ambush(stage, &node, rng, file);

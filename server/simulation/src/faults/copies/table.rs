@@ -36,7 +36,7 @@ const SETTINGS: &[(&str, &[&str])] = &[
     ("file.delete.delay.ms", &["0", "1000"]),
     ("flush.messages", &["1", NEVER, NEVER]),
     ("flush.ms", &["500", NEVER]),
-    ("unclean.leader.election.enable", &["true", "false"]),
+    ("unclean.leader.election.enable", &["true", "true", "false"]),
     ("leader.replication.throttled.replicas", &["*"]),
     ("follower.replication.throttled.replicas", &["*"]),
 ];
@@ -98,7 +98,7 @@ impl<'a> Table<'a> {
 
     /// Limits how fast leaders serve, or followers fetch for, the replicas outside the ISR.
     pub(super) fn throttle(&self, rng: &mut Rng) {
-        let bytes_per_second = one_of(rng, &[60, 200, 600]);
+        let bytes_per_second = one_of(rng, &[30, 80, 250]);
         self.set(one_of(rng, &THROTTLES), bytes_per_second);
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use highwater_metadata::metadata_topic_partition;
 use highwater_replication::cluster::ClusterImage;
-use highwater_storage::TopicPartition;
+use highwater_storage::{BrokerId, TopicPartition};
 
 use super::files;
 use super::judges::metadata::MetadataHistory;
@@ -14,7 +14,7 @@ use super::judges::quorum::QuorumHistory;
 use super::judges::{derived, health, stopped};
 use super::partition::{Disk, PartitionHistory};
 use super::sample::{Contents, NodeSample, PartitionId, ReplicaSample};
-use crate::exposure::Exposure;
+use crate::exposure::{Exposure, Loss};
 use crate::plan::Plan;
 use crate::verdict::{Verdict, ensure, violated};
 
@@ -78,7 +78,7 @@ impl Cluster {
             id,
             Disk {
                 log_dirs,
-                has_unreported_loss: false,
+                ..Disk::default()
             },
         );
         Ok(())
@@ -88,6 +88,7 @@ impl Cluster {
         let node = self.node(id);
         (node.sample, node.judged_offset) = (None, None);
         let disk = self.disks.entry(id).or_default();
+        disk.has_reported_crash = false;
         for partition in self.partitions.values_mut() {
             partition.on_down(id, disk);
         }
@@ -130,6 +131,7 @@ impl Cluster {
     }
 
     pub(super) fn on_disk_replaced(&mut self, id: i32) {
+        self.disks.entry(id).or_default().has_reported_crash = false;
         self.on_data_loss(id);
         self.quorum.forget_vote(id);
         self.forget_logs(id);
@@ -155,6 +157,11 @@ impl Cluster {
     pub(super) fn judge_image(&mut self, machine: i32, image: &Arc<ClusterImage>) -> Verdict {
         if !self.metadata.on_image(machine, image)? {
             return Ok(());
+        }
+        for (id, disk) in &mut self.disks {
+            let registration = image.broker(BrokerId(*id));
+            disk.has_reported_crash = self.exposure.loss_of(*id) == Some(Loss::Unsynced)
+                && registration.is_some_and(|it| !self.exposure.has_ended(*id, it.epoch));
         }
         self.partitions
             .retain(|(topic, _), _| image.topic_by_id(*topic).is_some());

@@ -30,8 +30,10 @@ use crate::verdict::{Verdict, ensure};
 #[derive(Default)]
 pub(super) struct Disk {
     pub(super) log_dirs: Vec<PathBuf>,
-    /// It may have lost records, and has not registered since.
+    /// It may have lost records, and has not completed a start since.
     pub(super) has_unreported_loss: bool,
+    /// It has lost only what was not synced, and a later run has registered, which takes it out of every ISR and ELR.
+    pub(super) has_reported_crash: bool,
 }
 
 #[derive(Default)]
@@ -355,7 +357,8 @@ impl PartitionHistory {
             return;
         }
         for &BrokerId(node) in state.isr.iter().chain(&state.eligible_leader_replicas) {
-            let Some(disk) = disks.get(&node).filter(|disk| !disk.has_unreported_loss) else {
+            let is_known = |disk: &&Disk| !disk.has_unreported_loss || disk.has_reported_crash;
+            let Some(disk) = disks.get(&node).filter(is_known) else {
                 continue;
             };
             let replica = self.replicas.entry(node).or_default();

@@ -26,7 +26,8 @@ pub(super) fn check(
     let is_unchanged = before.is_some_and(|before| {
         (synced_end(before), before.status.recovery_point) == (end, now.status.recovery_point)
     });
-    if is_unchanged || end <= start {
+    // A start that completes a swap or a restore need not sync the new names, since the next one would do it again.
+    if now.is_first || is_unchanged || end <= start {
         return Ok(());
     }
     let from = start.max(before.map_or(0, |before| before.status.recovery_point));

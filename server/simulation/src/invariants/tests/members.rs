@@ -17,6 +17,7 @@ fn commit(stored: i64, has_unreported_loss: bool) -> Option<&'static str> {
     let disk = Disk {
         log_dirs: vec![root.path().to_owned()],
         has_unreported_loss,
+        ..Disk::default()
     };
     simulation_machine::run(0, move || {
         let image = image(5, 1, &[1, 2]);

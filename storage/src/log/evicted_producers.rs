@@ -12,7 +12,7 @@
 //! - If a file is damaged or has the state of truncated batches, it is removed together with the snapshots, which lack
 //!   its producers. The replay then begins at the first segment.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use highwater_host::{aside, fs};
@@ -237,6 +237,12 @@ pub(super) fn load_evicted_files(
     }
     producers.set_evicted_files(files);
     Ok(())
+}
+
+/// The paths of the files of evicted producers in `dir`.
+pub(super) fn evicted_paths(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
+    let numbers = list_files(dir)?.into_iter();
+    Ok(numbers.map(|it| EvictedFile::path(dir, it)).collect())
 }
 
 /// The numbers of the files in `dir`, in ascending order.

@@ -1,7 +1,7 @@
 //! The outdated log: what a follower had before it began to copy its leader's log anew. It may become the last copy, so
 //! it stays until the new one has replaced it, and is restored if the replica has to lead before that.
 //!
-//! Its segments, their indexes and the producer snapshots have the suffix `.outdated`, and the file `outdated-log`
+//! Its segments, their indexes and the files of producer state have the suffix `.outdated`, and the file `outdated-log`
 //! describes it. That file is named `outdated-log.begun` while the others are renamed, in either direction.
 //!
 //! | a start finds | and |
@@ -14,11 +14,11 @@ mod restore;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
 
 use super::Log;
+use super::evicted_producers::evicted_paths;
 use super::listing::{
     Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_LOG_SUFFIX, OUTDATED_SUFFIX, remove,
 };
@@ -155,7 +155,7 @@ impl Log {
         Ok(())
     }
 
-    /// Renames the files of the segments and the producer snapshots to those of the outdated log. The caller holds the rewriting lock.
+    /// Gives the files of segments and producer state the suffix `.outdated`. The caller holds the rewriting lock.
     fn outdate_segments(&self, needed_below: i64) -> Result<(), StorageError> {
         let (dir, segments) = (&self.location().dir, self.segments.load_full());
         if segments.size_in_bytes() == 0 {
@@ -177,18 +177,15 @@ impl Log {
         };
         // With this snapshot a restore replays no batch.
         self.take_snapshot(&mut self.writer.lock(), end_offset, true)?;
-        let mut snapshots = list_snapshots(dir)?;
-        // Snapshots lack the evicted producers, whose files are not kept. A restore then replays the whole log.
-        if self.has_evicted_files.load(Ordering::Relaxed) {
-            snapshots.retain(|(offset, _)| *offset <= old.base_offsets[0]);
-        }
+        let mut of_producers = evicted_paths(dir)?;
+        of_producers.extend(list_snapshots(dir)?.into_iter().map(|(_, path)| path));
         let rename_all = || {
             old.write(dir, OUTDATED_LOG_BEGUN)?;
             for segment in segments.iter().rev() {
                 segment.retire();
                 Segment::rename_files(dir, segment.base_offset(), LOG_FIRST, "", OUTDATED_SUFFIX)?;
             }
-            for (_, path) in &snapshots {
+            for path in &of_producers {
                 let mut to = path.clone().into_os_string();
                 to.push(OUTDATED_SUFFIX);
                 rename(path, to.as_ref())?;
@@ -288,8 +285,8 @@ impl Log {
         Ok(())
     }
 
-    /// Removes the description and then all `.outdated` files. With `kept_at_ms` the segments become `.truncated` files.
-    /// The caller holds the rewriting lock, or is still opening the log.
+    /// Removes the description and then all `.outdated` files. With `kept_at_ms` the segments become `.truncated`
+    /// files. The caller holds the rewriting lock, or is still opening the log.
     fn end_outdated_log(&self, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
         let dir = &self.location().dir;
         let listing = Listing::of(dir)?;

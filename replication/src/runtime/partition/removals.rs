@@ -102,8 +102,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Takes note of what the `leader` says with its `answer` to the fetch at `sent`. Returns `None` if the answer can be
-    /// used, and otherwise the argument for [`prepare`](Self::prepare). `is_short_of_space` is asked about
+    /// Takes note of what the `leader` says with its `answer` to the fetch at `sent`. Returns `None` if the answer can
+    /// be used, and otherwise the argument for [`prepare`](Self::prepare). `is_short_of_space` is asked about
     /// the bytes of the answer.
     pub(in crate::runtime) fn on_leader_removals(
         &self,

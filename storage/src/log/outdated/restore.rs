@@ -17,6 +17,7 @@ use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log::damage::Damage;
 use crate::log::epoch_check::EpochCheck;
+use crate::log::evicted_producers::load_evicted_files;
 use crate::log::listing::{Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_SUFFIX, remove};
 use crate::log::open::OpenLog;
 use crate::log::producer_recovery::recover_producers;
@@ -169,7 +170,7 @@ impl Log {
             end_offset,
         };
         check.run(&mut epochs)?;
-        let replay = Replay {
+        let mut replay = Replay {
             dir,
             may_have_snapshots: true,
             latest_snapshot: end_offset,
@@ -182,6 +183,7 @@ impl Log {
             expiration_ms: i64::MAX,
         };
         let mut writer = self.writer.lock();
+        load_evicted_files(&mut writer.producers, &mut replay, old.base_offsets[0])?;
         recover_producers(&mut writer.producers, &segments, listing, replay, None)?;
         writer.index_builder = tail.index_builder;
         *self.epochs.write() = epochs;

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 use highwater_host::{aside, fs};
 use parking_lot::MutexGuard;
 
-use super::listing::remove;
+use super::listing::{remove, sync_dir};
 use super::producers::Replay;
 use super::recovery_mark::RECOVERY_MARK;
 use super::{Log, Writer};
@@ -268,8 +268,4 @@ fn remove_files(dir: &Path, numbers: impl IntoIterator<Item = i64>) -> Result<()
         has_removed = true;
     }
     if has_removed { sync_dir(dir) } else { Ok(()) }
-}
-
-fn sync_dir(dir: &Path) -> Result<(), StorageError> {
-    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
 }

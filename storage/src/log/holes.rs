@@ -103,7 +103,7 @@ impl Evidence {
 
 /// Each offset range that lies between two neighbours of `extents`, the offset ranges of a log's segments, with the
 /// base offset of the segment before it.
-fn gaps_between(extents: &[Range<i64>]) -> impl Iterator<Item = (i64, Range<i64>)> {
+pub(super) fn gaps_between(extents: &[Range<i64>]) -> impl Iterator<Item = (i64, Range<i64>)> {
     let pairs = extents.windows(2);
     let gaps = pairs.map(|pair| (pair[0].start, pair[0].end..pair[1].start));
     gaps.filter(|(_, gap)| !gap.is_empty())

@@ -286,6 +286,11 @@ pub(super) fn is_temporary(name: &str) -> bool {
         .any(|suffix| name.ends_with(suffix))
 }
 
+/// Makes the names in `dir` durable.
+pub(super) fn sync_dir(dir: &Path) -> Result<(), StorageError> {
+    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
+}
+
 /// Removes a file, if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), StorageError> {
     if_found(fs::remove_file(path))

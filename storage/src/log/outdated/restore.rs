@@ -1,4 +1,4 @@
-//! Gives a log its [outdated segments](super) back by renaming their files, which takes no space and reads no records.
+//! Gives a log its [outdated segments](super) back by renaming their files, which copies no records.
 //!
 //! 1. The unfinished copy is set aside, and the small files that describe the old segments are written. A crash here
 //!    leaves the outdated log beside an empty copy.
@@ -18,7 +18,10 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log::damage::Damage;
 use crate::log::epoch_check::EpochCheck;
 use crate::log::evicted_producers::load_evicted_files;
-use crate::log::listing::{Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_SUFFIX, remove};
+use crate::log::holes::{extents, gaps_between};
+use crate::log::listing::{
+    Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_SUFFIX, remove, sync_dir,
+};
 use crate::log::open::OpenLog;
 use crate::log::producer_recovery::recover_producers;
 use crate::log::producers::Replay;
@@ -26,10 +29,6 @@ use crate::log::recovery::{Tail, Trust, rebuild_missing_indexes, recover_segment
 use crate::log::{Log, Rewrites};
 use crate::segment::list::SegmentList;
 use crate::segment::{Segment, TXN_INDEX_SUFFIX, file_name};
-
-fn sync_dir(dir: &Path) -> Result<(), StorageError> {
-    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
-}
 
 /// Durably takes the suffix `.outdated` off the files in `dir`, and lists the result.
 fn rename_back(dir: &Path) -> Result<Listing, StorageError> {
@@ -119,7 +118,8 @@ impl Log {
     ) -> Result<(), StorageError> {
         let dir = &self.location().dir;
         self.set_removals_locked(old.removed_below, None)?;
-        // An outdated log has no hole, so whatever one of its segments lacks is a gap of compaction.
+        // An outdated log has no hole, so whatever one of its segments lacks is a gap of compaction. The list is
+        // narrowed to the real gaps once the segments are open.
         let ranges = old.base_offsets.windows(2).map(|pair| pair[0]..pair[1]);
         let gaps = rewrites.gaps.with_ranges(ranges.collect());
         gaps.write(dir)?;
@@ -143,7 +143,13 @@ impl Log {
         rename(&dir.join(OUTDATED_LOG), &dir.join(OUTDATED_LOG_BEGUN))?;
         self.sync_dir()?;
         let listing = rename_back(dir)?;
-        self.load_old_segments(&listing, old, now_ms)?;
+        let (segments, tail) = self.open_old_segments(&listing, old)?;
+        let extents = extents(&segments, tail.next_offset);
+        self.load_old_segments(segments, tail, &listing, old, now_ms)?;
+        // Any wider range would let a segment that is lost later pass for a gap of compaction.
+        let gaps = gaps_between(&extents).map(|(_, gap)| gap);
+        rewrites.gaps = rewrites.gaps.with_ranges(gaps.collect());
+        rewrites.gaps.write(dir)?;
         self.outdated.store(None);
         self.forget_mark(rewrites, &mut self.writer.lock());
         self.checkpoint_flushed_below(self.log_end_offset())?;
@@ -151,15 +157,17 @@ impl Log {
         end_renames(dir)
     }
 
-    /// Makes the segments of `old`, which are in `listing` under their usual names, those of this log.
+    /// Makes the `segments` of `old`, which are in `listing` under their usual names, those of this log.
     fn load_old_segments(
         &self,
+        segments: Vec<Segment>,
+        tail: Tail,
         listing: &Listing,
         old: &OutdatedLog,
         now_ms: i64,
     ) -> Result<(), StorageError> {
         let dir = &self.location().dir;
-        let (segments, tail) = self.open_old_segments(listing, old)?;
+        let segments = SegmentList::new(segments.into_iter().map(Arc::new).collect());
         let end_offset = tail.next_offset;
         let start_offset = old.start_offset.min(end_offset);
         let mut epochs = LeaderEpochCache::open(dir)?;
@@ -202,7 +210,7 @@ impl Log {
         &self,
         listing: &Listing,
         old: &OutdatedLog,
-    ) -> Result<(SegmentList, Tail), StorageError> {
+    ) -> Result<(Vec<Segment>, Tail), StorageError> {
         let (dir, config) = (&self.location().dir, self.config.load_full());
         let interval = config.index_interval_bytes;
         let mut segments = Vec::new();
@@ -228,7 +236,6 @@ impl Log {
         let tail = recover_segment(active, Trust::Headers, &mut cut, interval, true)?;
         active.write_pending()?;
         self.sync(active)?;
-        let segments = segments.into_iter().map(Arc::new).collect();
-        Ok((SegmentList::new(segments), tail))
+        Ok((segments, tail))
     }
 }

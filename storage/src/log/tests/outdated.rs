@@ -93,6 +93,27 @@ fn a_restored_log_is_the_old_one_also_after_a_crash() {
 }
 
 #[test]
+fn a_segment_that_is_lost_after_a_restore_is_a_hole() {
+    let (fixture, log) = old_log();
+    fill(&log, 35);
+    copy_anew(&log);
+    log.restore_outdated_log(NOW_MS).expect("restored");
+    let segments = log.segments.load_full();
+    let [.., lost, active] = segments.as_slice() else {
+        panic!("too few segments");
+    };
+    let hole = lost.base_offset()..active.base_offset();
+    drop(segments);
+    let name = format!("{:020}.", hole.start);
+    for path in files(&fixture.dir(), "") {
+        if path.to_string_lossy().contains(&name) {
+            std::fs::remove_file(path).expect("removed");
+        }
+    }
+    assert_eq!(reopen(&fixture, log).first_hole(), Some(hole));
+}
+
+#[test]
 fn a_start_completes_a_restore_with_the_old_log_start_and_behind_gaps() {
     let (fixture, log) = old_log();
     let (before, dir) = (state(&log), fixture.dir());

@@ -5,7 +5,7 @@
 //!
 //! | checkpoint | backup | the log starts are |
 //! |---|---|---|
-//! | valid | anything | those of the checkpoint, which Apache Kafka or an earlier release may have written last |
+//! | valid | anything | those of the checkpoint, which Apache Kafka or an earlier release may have written last; but those of the backup where a log bears them out |
 //! | missing, empty or damaged | valid | those of the backup |
 //! | missing or empty, as both of those leave it until the first deletion | missing | the first segments' base offsets, unless a log shows a deletion |
 //! | otherwise | | unknown, and the log directory does not open |
@@ -58,6 +58,7 @@ pub(crate) fn open_log_starts(dir: &Path) -> Result<OffsetCheckpoint, StorageErr
     let (checkpoint, backup) = (Contents::read(&path)?, Contents::read(&dir.join(BACKUP))?);
     let are_both_valid = matches!(checkpoint, Contents::Valid(_)) && checkpoint == backup;
     let offsets = match (checkpoint, backup) {
+        (Contents::Valid(offsets), Contents::Valid(backup)) => reconcile(dir, offsets, backup),
         (Contents::Valid(offsets), _) => offsets,
         (_, Contents::Valid(offsets)) => {
             tracing::warn!(
@@ -99,6 +100,35 @@ pub(crate) fn open_log_starts(dir: &Path) -> Result<OffsetCheckpoint, StorageErr
         offsets,
         are_both_valid,
     ))
+}
+
+/// Corrects the `offsets` of a valid checkpoint by those of a valid `backup`. The backup may be from before a topic was
+/// created anew, so its offset counts only if the log shows that those records are deleted.
+fn reconcile(
+    dir: &Path,
+    mut offsets: BTreeMap<TopicPartition, i64>,
+    backup: BTreeMap<TopicPartition, i64>,
+) -> BTreeMap<TopicPartition, i64> {
+    for (topic_partition, in_backup) in backup {
+        let in_checkpoint = offsets.get(&topic_partition).copied();
+        if in_checkpoint == Some(in_backup) {
+            continue;
+        }
+        let is_borne_out = in_checkpoint < Some(in_backup)
+            && deleted_below(&dir.join(topic_partition.to_string())).is_some_and(|offset| {
+                in_checkpoint < Some(offset) && in_backup <= offset.saturating_add(1)
+            });
+        tracing::warn!(
+            %topic_partition, ?in_checkpoint, in_backup,
+            going_by = if is_borne_out { BACKUP } else { LOG_START_OFFSET_CHECKPOINT },
+            "the log start offset checkpoint differs from its backup. Check the disk, unless the broker has crashed \
+             or another release has run on this directory"
+        );
+        if is_borne_out {
+            offsets.insert(topic_partition, in_backup);
+        }
+    }
+    offsets
 }
 
 /// The error for log start offsets that are lost, with the ways to go on.

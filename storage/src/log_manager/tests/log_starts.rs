@@ -95,3 +95,23 @@ fn a_checkpoint_that_another_broker_has_written_replaces_the_backup() {
     damage(dir.path(), CHECKPOINT, ZEROED);
     assert_eq!(log_start(dir.path()), Ok(17));
 }
+
+#[test]
+fn a_checkpoint_that_the_log_and_the_backup_contradict_is_corrected() {
+    for text in ["0\n1\nt 0 11\n", "0\n1\nt 1 15\n"] {
+        let dir = starting_at(15, true);
+        std::fs::write(dir.path().join(CHECKPOINT), text).unwrap();
+        assert_eq!(log_start(dir.path()), Ok(15));
+        damage(dir.path(), CHECKPOINT, ZEROED);
+        assert_eq!(log_start(dir.path()), Ok(15));
+    }
+}
+
+#[test]
+fn the_backup_from_an_earlier_topic_of_that_name_deletes_nothing() {
+    for start in [0, 5] {
+        let dir = starting_at(start, true);
+        std::fs::write(dir.path().join(BACKUP), "0\n1\nt 0 15\n").unwrap();
+        assert_eq!(log_start(dir.path()), Ok(start));
+    }
+}

@@ -13,6 +13,7 @@
 //! - A tombstone or marker expires only below the [removal limit](Log::removal_limit), and its removal is
 //!   [recorded](super::removals) before the swap.
 //! - Nothing is removed unless offsets and transaction indexes pass a [check](super::compaction_check).
+//! - A transaction that has [lost its marker](super::lost_markers) keeps its records.
 //! - A pass holds no lock while it reads and writes, so a truncation meanwhile makes it discard its work.
 //!
 //! # Example
@@ -41,6 +42,7 @@ use super::Log;
 use super::aborts::AbortWindow;
 use super::compaction_check::CompactionCheck;
 use super::compaction_types::{CompactionError, DirtyRange};
+use super::lost_markers::{Restorable, restorable_holes};
 use super::retriable_batches::RetriableBatches;
 use super::swap::groups;
 use super::throttle::Throttle;
@@ -51,7 +53,7 @@ use crate::record_batch::compaction::{
     CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_records, emptied,
     has_expired, index_records,
 };
-use crate::record_batch::{BATCH_HEADER_BYTES, DecompressLimits, verify_crc};
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, DecompressLimits, verify_crc};
 use crate::segment::list::SegmentList;
 use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, Segment, file_name};
 
@@ -113,6 +115,7 @@ impl Log {
             limits,
             &self.writer.lock().producers,
         );
+        let holes = restorable_holes(&self.location().dir, segments.as_slice())?;
         let mut pass = Pass {
             log: self,
             truncations: dirty.truncations,
@@ -125,10 +128,17 @@ impl Log {
             aborts: AbortWindow::new(&segments),
             map,
             retriable: self.retriable_batches(throttle)?,
+            holes: &holes,
             throttle,
         };
         let before = self.size_in_bytes();
-        for group in groups(&segments, end_offset, &config) {
+        let is_stand_in = |it: &Segment| {
+            holes
+                .iter()
+                .any(|hole| hole.markers.start == it.base_offset())
+        };
+        let groups = groups(&segments, end_offset, &config).into_iter();
+        for group in groups.flat_map(|it| it.chunk_by(|a, b| !is_stand_in(a) && !is_stand_in(b))) {
             pass.rewrite(group)
                 .inspect_err(|_| self.fail_if_unreadable())?;
         }
@@ -256,6 +266,7 @@ struct Pass<'a> {
     aborts: AbortWindow<'a>,
     map: OffsetMap,
     retriable: RetriableBatches,
+    holes: &'a [Restorable],
     throttle: &'a Throttle,
 }
 
@@ -316,10 +327,13 @@ impl Pass<'_> {
                     map,
                 )
                 .and_then(|compacted| match compacted {
+                    _ if self.awaits_lost_marker(header) => Ok(CompactedBatch::Kept),
                     // The last batch of the pass stays as an empty one: if no batch follows, nothing else would
                     // take followers and consumers to the end of the log.
                     CompactedBatch::Dropped => {
-                        let is_last = header.last_offset() >= map.latest_offset();
+                        let is_last = header.last_offset() >= map.latest_offset()
+                            || (self.holes.iter())
+                                .any(|it| it.last_batch == Some(header.base_offset));
                         emptied(header, is_last || self.retriable.contains(header))
                     }
                     stays => Ok(stays),
@@ -358,6 +372,17 @@ impl Pass<'_> {
             .map_err(|error| StorageError::io("flush", new.path(), error.into_source()))?;
         new.close();
         Ok(())
+    }
+
+    /// Whether a batch is a stand-in for a lost marker, or is aborted by one.
+    fn awaits_lost_marker(&self, header: &BatchHeader) -> bool {
+        let marker = if header.is_control() {
+            Some(header.base_offset)
+        } else {
+            self.aborts
+                .marker_of(header.producer_id, header.base_offset)
+        };
+        marker.is_some_and(|at| self.holes.iter().any(|hole| hole.markers.contains(&at)))
     }
 
     /// Tells the filter of the aborted transactions around the batch at `offset`, and relieves it of those before.

@@ -9,8 +9,8 @@
 //!   lock.
 //! - A producer whose id is outside the range of every file, as a new one's mostly is, costs no read. Any other costs a
 //!   binary search in each file, and sweeps merge the files so that each has over twice the producers of all later ones.
-//! - If a file is damaged or has the state of truncated batches, it is removed together with the snapshots, which lack
-//!   its producers. The replay then begins at the first segment.
+//! - If a start finds a file damaged, or a file has the state of truncated batches, it is removed together with the
+//!   snapshots, which lack its producers. The replay then begins at the first segment.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -19,14 +19,15 @@ use highwater_host::{aside, fs};
 use parking_lot::MutexGuard;
 
 use super::listing::{remove, sync_dir};
+use super::lost_markers::remove_snapshots_after;
 use super::producers::Replay;
-use super::recovery_mark::RECOVERY_MARK;
 use super::{Log, Writer};
 use crate::errors::StorageError;
 use crate::producer_state::evicted_file::{EVICTED_SUFFIX, EvictedFile, Producer, merged};
-use crate::producer_state::{ProducerStateEntry, ProducerStateManager, snapshot_file};
+use crate::producer_state::{ProducerStateEntry, ProducerStateManager};
 use crate::record_batch::BatchHeader;
 use crate::segment::base_offset_of;
+use crate::segment::list::SegmentList;
 
 /// The most files in one merge, each of which takes a buffer.
 const MAX_MERGED_FILES: usize = 32;
@@ -67,9 +68,19 @@ impl Log {
                     let _rewriting = self.rewriting.lock();
                     self.look_up(producer_id, now_ms)
                 })
-            })?;
+            })
+            .inspect_err(|error| self.report_damage(error))?;
         }
         Ok(writer)
+    }
+
+    /// Warns of the first damaged file that a look-up meets.
+    fn report_damage(&self, error: &StorageError) {
+        if matches!(error, StorageError::Corrupt { .. })
+            && aside::lock(&self.writer).producers.note_damaged_file()
+        {
+            tracing::warn!(%error, "refusing the writes of the producers that cannot be looked up");
+        }
     }
 
     /// Searches the files for a producer, and takes the writer lock to note the result.
@@ -111,7 +122,7 @@ impl Log {
     }
 
     /// A sweep's work: writes the waiting producers, merges files, and removes those whose producers have all expired.
-    pub(super) fn sweep_evicted(&self, now_ms: i64) -> Result<(), StorageError> {
+    pub(super) fn sweep_evicted(&self) -> Result<(), StorageError> {
         self.write_evicted();
         while self.has_evicted_files.load(Ordering::Relaxed) {
             let _rewriting = self.rewriting.lock();
@@ -121,21 +132,18 @@ impl Log {
             let writer = self.writer.lock();
             let mut files = writer.producers.evicted_files().to_vec();
             let number = writer.producers.next_evicted_number();
-            let expired_up_to = now_ms.saturating_sub(writer.producers.expiration_ms());
+            let expiry = writer.producers.last_expiry();
             drop(writer);
             let dir = &self.location().dir;
-            let expired = files
-                .iter()
-                .take_while(|it| it.last_timestamp <= expired_up_to);
+            let expired = files.iter().take_while(|it| expiry.covers_file(it));
             let (expired, kept) = (expired.count(), files.len() - files_to_merge(&files));
             let gone = if expired > 0 {
                 Vec::from_iter(files.drain(..expired))
             } else if kept + 1 < files.len() {
                 let sources = files.split_off(kept);
                 let end_offset = sources.iter().map(|it| it.end_offset).max().unwrap_or(0);
-                let live = merged(dir, &sources).filter(|producer| {
-                    !matches!(producer, Ok((_, entry)) if entry.last_timestamp <= expired_up_to)
-                });
+                let live = merged(dir, &sources)
+                    .filter(|producer| !matches!(producer, Ok((_, entry)) if expiry.covers(entry)));
                 files.push(EvictedFile::write(dir, number, end_offset, live)?);
                 sources
             } else {
@@ -205,16 +213,22 @@ pub(super) fn write_evicted_if_due(producers: &mut ProducerStateManager, dir: &P
     }
 }
 
-/// Before `replay`, gives `producers` the files that fit the log, whose first segment begins at `first_offset`. If a
-/// file does not, the snapshots behind that offset and the recovery mark go with it.
+/// Before `replay`, gives `producers` the files that fit the log, which consists of `segments`. The files that it does
+/// not have yet are read whole. If one is unusable, the snapshots and the recovery mark go with it.
 pub(super) fn load_evicted_files(
     producers: &mut ProducerStateManager,
     replay: &mut Replay<'_>,
-    first_offset: i64,
+    segments: &SegmentList,
 ) -> Result<(), StorageError> {
     let (dir, mut files, mut unusable) = (replay.dir, Vec::new(), Vec::new());
     for number in list_files(dir)? {
-        match EvictedFile::open(dir, number) {
+        let checked = EvictedFile::open(dir, number).and_then(|file| {
+            if !producers.evicted_files().contains(&file) {
+                file.verify(dir)?;
+            }
+            Ok(file)
+        });
+        match checked {
             Ok(file) if file.end_offset <= replay.end_offset => files.push(file),
             Ok(_) | Err(StorageError::Corrupt { .. }) => unusable.push(number),
             Err(error) => return Err(error),
@@ -225,14 +239,9 @@ pub(super) fn load_evicted_files(
             dir = %dir.display(),
             "the state of evicted producers is damaged or ahead of the log; rebuilding it from the whole log"
         );
-        replay.mark = None;
-        remove(&dir.join(RECOVERY_MARK))?;
-        let snapshots = snapshot_file::list_snapshots(dir)?;
-        let mut later = snapshots
-            .iter()
-            .filter(|(offset, _)| *offset > first_offset);
-        later.try_for_each(|(_, path)| remove(path))?;
-        sync_dir(dir)?;
+        let first_offset = segments.as_slice()[0].base_offset();
+        (replay.mark, replay.latest_snapshot) = (None, first_offset);
+        remove_snapshots_after(dir, segments.as_slice(), first_offset)?;
         remove_files(dir, unusable)?;
     }
     producers.set_evicted_files(files);

@@ -310,7 +310,7 @@ impl Log {
         let result = self.flush_below(self.offset_due_on_disk(now_ms));
         let result = result.and_then(|()| self.advance_recovery_point());
         let result = result.and_then(|()| self.delete_outdated_log_if_replaced());
-        let result = result.and_then(|()| self.sweep_evicted(now_ms));
+        let result = result.and_then(|()| self.sweep_evicted());
         let repaired = self.repair_indexes(&config);
         self.close_idle_files();
         result.and(repaired)

@@ -41,8 +41,6 @@ pub(super) struct Hole {
     may_hide_marker: bool,
     /// Whether a reader fails at the end of the range, instead of skipping to the next record.
     is_damaged: bool,
-    /// Whether the range ends with [abort markers](super::lost_markers) that stand in for lost ones.
-    has_stand_in: bool,
 }
 
 /// What tells, besides its segments, which offsets a log should have.
@@ -264,7 +262,6 @@ impl Log {
                 offsets,
                 is_empty,
                 may_hide_marker,
-                has_stand_in: stand_in.is_some(),
                 is_damaged: matches!(at_end, Err(ReadError::CorruptMessage(_))),
             }
         };
@@ -297,11 +294,6 @@ impl Log {
     #[doc(hidden)]
     pub fn lacks_records(&self) -> bool {
         self.holes.read().iter().any(|hole| hole.is_empty)
-    }
-
-    /// Whether a transaction counts as aborted only until the hole with its marker is filled.
-    pub(super) fn has_provisional_aborts(&self) -> bool {
-        self.holes.read().iter().any(|hole| hole.has_stand_in)
     }
 
     /// Gives up on fetching the lost offset ranges (holes) that end at or before `offset` again: they are no longer

@@ -7,6 +7,7 @@
 //! The marker is an ordinary batch, because that is all that consumers, followers, coordinators, compaction and the
 //! rebuilding of indexes go by. The markers of one hole form a *stand-in* segment, which has a `.lost` file. It is left
 //! out while a start looks for holes, so the hole stays known, and it is removed once the lost segment is back.
+//! Until then compaction [leaves the hole as it is](Restorable).
 //!
 //! | evidence that a transaction goes on behind the hole |
 //! |---|
@@ -20,6 +21,8 @@
 //! at 200 has no open transaction of producer 7, so offset 199 becomes an abort marker. A commit marker of producer 7
 //! at 250 then commits only what it wrote from 200 on.
 
+mod later_state;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
@@ -27,6 +30,8 @@ use std::sync::Arc;
 
 use highwater_host::fs;
 
+use self::later_state::invalidate_from;
+pub(super) use self::later_state::remove_snapshots_after;
 use super::Log;
 use super::aborts::find_aborted;
 use super::damage::keep_file;
@@ -71,7 +76,11 @@ impl Listing {
             if later.next() == Some(&base_offset)
                 && self.logs.first() != Some(&base_offset)
                 && later.next().is_some()
-                && let Some(producers) = read_stand_in(dir, base_offset)?
+                && let Some(producers) = read_stand_in(&Segment::open(
+                    &Arc::from(dir),
+                    base_offset,
+                    &Default::default(),
+                )?)?
             {
                 found.insert(base_offset, producers);
             }
@@ -81,9 +90,39 @@ impl Listing {
     }
 }
 
-/// The producer ids of the markers in the segment at `base_offset`; `None` if it is no stand-in.
-fn read_stand_in(dir: &Path, base_offset: i64) -> Result<Option<Vec<i64>>, StorageError> {
-    let segment = Segment::open(&Arc::from(dir), base_offset, &Default::default())?;
+/// A hole with a stand-in segment. So that the lost segment can still be put back, compaction keeps the markers and the
+/// records that they abort, merges nothing with the stand-in, and does not widen the hole.
+pub(super) struct Restorable {
+    /// The base offset of the last batch before the hole.
+    pub(super) last_batch: Option<i64>,
+    /// The offsets of the stand-in segment.
+    pub(super) markers: Range<i64>,
+}
+
+/// The holes among `segments` that have a stand-in.
+pub(super) fn restorable_holes(
+    dir: &Path,
+    segments: &[Arc<Segment>],
+) -> Result<Vec<Restorable>, StorageError> {
+    let mut holes = Vec::new();
+    for at in 1..segments.len().saturating_sub(1) {
+        if is_stand_in(dir, &segments[at])? {
+            holes.push(Restorable {
+                last_batch: last_batch(&segments[..at])?.map(|last| last.base_offset),
+                markers: segments[at].base_offset()..segments[at + 1].base_offset(),
+            });
+        }
+    }
+    Ok(holes)
+}
+
+fn is_stand_in(dir: &Path, segment: &Segment) -> Result<bool, StorageError> {
+    let mark = dir.join(file_name(segment.base_offset(), LOST_SUFFIX));
+    Ok(mark.exists() && segment.use_briefly(|| read_stand_in(segment))?.is_some())
+}
+
+/// The producer ids of the markers in `segment`; `None` if it is no stand-in.
+fn read_stand_in(segment: &Segment) -> Result<Option<Vec<i64>>, StorageError> {
     if segment.size() == 0 {
         return Ok(None);
     }
@@ -100,7 +139,7 @@ fn read_stand_in(dir: &Path, base_offset: i64) -> Result<Option<Vec<i64>>, Stora
 
 impl OpenLog {
     /// Gives each of the `holes` between `segments` the stand-in segment that it needs, if any, and removes the other
-    /// ones of `old`. Returns the base offsets of those that are in `segments` now, and whether any is new.
+    /// ones of `old`. Returns the base offsets of those that are in `segments` now, and whether any has come or gone.
     pub(super) fn abort_transactions_in_holes(
         &self,
         listing: &mut Listing,
@@ -110,7 +149,12 @@ impl OpenLog {
         epochs: &LeaderEpochCache,
     ) -> Result<(BTreeSet<i64>, bool), StorageError> {
         let dir: Arc<Path> = Arc::from(self.dir.as_path());
-        let (mut placed, mut is_any_new) = (BTreeSet::new(), false);
+        let (mut placed, mut has_changed) = (BTreeSet::new(), false);
+        for base_offset in replaced_stand_ins(listing, &old, segments) {
+            invalidate_from(&dir, listing, segments, base_offset)?;
+            remove_synced(&dir, base_offset, LOST_SUFFIX)?;
+            has_changed = true;
+        }
         let ends = holes.iter().map(|hole| hole.end);
         let ends = ends.chain(
             old.keys()
@@ -122,20 +166,32 @@ impl OpenLog {
                 continue;
             };
             let (before, behind) = segments.split_at(at);
-            let Some(last) = last_batch(before)?.filter(|last| last.next_offset() < end) else {
+            let last = last_batch(before)?.filter(|last| last.next_offset() < end);
+            let unended = match &last {
+                Some(last) => self.unended_transactions(before, behind, last)?,
+                None => UnendedTxns::new(),
+            };
+            // Before the next hole is judged by the snapshots.
+            let is_reopened = |_: &i64, producers: &mut Vec<i64>| {
+                producers.iter().any(|id| !unended.contains_key(id))
+            };
+            for (outdated, _) in old.extract_if(..end, is_reopened) {
+                invalidate_from(&dir, listing, segments, outdated)?;
+                remove_stand_in(&dir, outdated)?;
+                has_changed = true;
+            }
+            let Some(last) = last.filter(|_| !unended.is_empty()) else {
                 continue;
             };
-            let unended = self.unended_transactions(before, behind, &last)?;
-            if unended.is_empty() {
-                continue;
-            }
             let base_offset = end - unended.len() as i64;
-            if base_offset < last.next_offset().max(before[at - 1].base_offset()) {
+            if base_offset < last.next_offset().max(segments[at - 1].base_offset()) {
                 return Err(no_room(&dir, last.next_offset()..end));
             }
-            let is_there = old.get(&base_offset).is_some_and(|producers| {
-                producers.iter().eq(unended.keys()) && self.is_indexed(&dir, base_offset, &unended)
-            });
+            let is_there = !has_changed
+                && old.get(&base_offset).is_some_and(|producers| {
+                    producers.iter().eq(unended.keys())
+                        && self.is_indexed(&dir, base_offset, &unended)
+                });
             if is_there {
                 old.remove(&base_offset);
             } else {
@@ -158,7 +214,7 @@ impl OpenLog {
                 write_stand_in(&dir, base_offset, &unended, &last, leader_epoch)?;
                 listing.txn_indexes.insert(base_offset);
                 listing.lost_txn_indexes.insert(base_offset);
-                is_any_new = true;
+                has_changed = true;
             }
             let segment = Segment::open(&dir, base_offset, &self.config)?;
             if !listing.txn_indexes.contains(&base_offset) {
@@ -174,9 +230,11 @@ impl OpenLog {
             placed.insert(base_offset);
         }
         for base_offset in old.into_keys() {
+            invalidate_from(&dir, listing, segments, base_offset)?;
+            has_changed = true;
             remove_stand_in(&dir, base_offset)?;
         }
-        Ok((placed, is_any_new))
+        Ok((placed, has_changed))
     }
 
     /// The transactions that may have ended in the hole between the segments `before` and `behind`. `last` is the last
@@ -243,6 +301,22 @@ impl OpenLog {
         let open = open.filter_map(|(id, txn)| Some((*id, txn.first_offset?)));
         listed().is_some_and(|listed| listed.into_iter().eq(open))
     }
+}
+
+/// The base offsets of former stand-ins that were overwritten or removed from outside, and have left their `.lost` file.
+fn replaced_stand_ins(
+    listing: &Listing,
+    present: &StandIns,
+    segments: &[Arc<Segment>],
+) -> Vec<i64> {
+    let is_replaced = |offset: &i64| {
+        let next = segments.partition_point(|it| it.base_offset() < *offset);
+        let is_placeholder = |it: &Segment| it.base_offset() == *offset && it.size() == 0;
+        next > 0
+            && !present.contains_key(offset)
+            && segments.get(next).is_some_and(|it| !is_placeholder(it))
+    };
+    Vec::from_iter(listing.placeholders.iter().copied().filter(is_replaced))
 }
 
 /// Removes from `open` the transactions that are known to go on in the segments `behind` a hole.
@@ -386,11 +460,13 @@ fn write_stand_in(
 
 /// Durably removes the stand-in segment at `base_offset`.
 fn remove_stand_in(dir: &Path, base_offset: i64) -> Result<(), StorageError> {
-    for suffix in LOG_FIRST.into_iter().chain([LOST_SUFFIX]) {
-        remove(&dir.join(file_name(base_offset, suffix)))?;
-        fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))?;
-    }
-    Ok(())
+    let mut suffixes = LOG_FIRST.into_iter().chain([LOST_SUFFIX]);
+    suffixes.try_for_each(|suffix| remove_synced(dir, base_offset, suffix))
+}
+
+fn remove_synced(dir: &Path, base_offset: i64, suffix: &str) -> Result<(), StorageError> {
+    remove(&dir.join(file_name(base_offset, suffix)))?;
+    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
 }
 
 /// The error for a hole that has fewer offsets than transactions that may have ended in it.

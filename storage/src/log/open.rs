@@ -158,14 +158,14 @@ impl OpenLog {
             };
         }
         let mut segments = Vec::from_iter(segments.into_iter().map(Arc::new));
-        let (stand_ins, is_any_new) = self.abort_transactions_in_holes(
+        let (stand_ins, have_changed) = self.abort_transactions_in_holes(
             &mut listing,
             stand_ins,
             &mut segments,
             &holes,
             &epochs,
         )?;
-        mark.take_if(|_| is_any_new);
+        mark.take_if(|_| have_changed);
         let now_ms = self.now_ms;
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         let has_holes = !holes.is_empty();
@@ -413,7 +413,7 @@ impl OpenLog {
             expiration_ms: self.producer_id_expiration_ms,
         };
         if listing.has_evicted {
-            load_evicted_files(&mut producers, &mut replay, first_offset)?;
+            load_evicted_files(&mut producers, &mut replay, &segments)?;
         } else {
             producers.set_evicted_files([]);
         }

@@ -65,7 +65,7 @@ pub(super) fn recover_producers(
         replay.latest_snapshot = first
             .base_offset()
             .max(flushed.unwrap_or(0))
-            .min(replay.end_offset);
+            .min(replay.latest_snapshot);
     }
     let mut compared = Ok(());
     let is_complete = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {

@@ -243,8 +243,7 @@ impl Log {
         };
         let segments = self.segments.load_full();
         if !writer.producers.evicted_files().is_empty() {
-            let first_offset = segments.as_slice()[0].base_offset();
-            load_evicted_files(&mut writer.producers, &mut replay, first_offset)?;
+            load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
         }
         Self::rebuild_producers(&mut writer.producers, &segments, &replay, |_, _| {})?;
         self.on_producers_rebuilt(&mut writer.producers);

@@ -122,6 +122,11 @@ impl EvictedFile {
         })
     }
 
+    /// Checks every entry.
+    pub(crate) fn verify(&self, dir: &Path) -> Result<(), StorageError> {
+        self.producers(dir).try_for_each(|it| it.map(drop))
+    }
+
     /// The state of a producer, if this file has it.
     pub(crate) fn find(
         &self,
@@ -227,8 +232,7 @@ impl Reader {
     }
 
     fn damaged(&self) -> StorageError {
-        let reason = "the state of evicted producers is damaged; to rebuild it from the log, stop the broker and \
-                      truncate this file to 0 bytes";
+        let reason = "the state of evicted producers is damaged; restart the broker to rebuild it from the log";
         StorageError::corrupt(&self.path, reason)
     }
 }

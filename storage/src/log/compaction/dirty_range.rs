@@ -23,10 +23,6 @@ impl Log {
         if !config.cleanup_policy.compact || self.check_open().is_err() {
             return Ok(None);
         }
-        // Compaction would remove records for which the leader may have a commit marker.
-        if self.has_provisional_aborts() {
-            return Ok(None);
-        }
         let truncations = self.rewriting.lock().truncations;
         let segments = self.segments.load_full();
         let first_uncleanable_offset = self.first_uncleanable_offset(&segments, &config, now_ms)?;

@@ -191,7 +191,7 @@ impl Log {
             expiration_ms: i64::MAX,
         };
         let mut writer = self.writer.lock();
-        load_evicted_files(&mut writer.producers, &mut replay, old.base_offsets[0])?;
+        load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
         recover_producers(&mut writer.producers, &segments, listing, replay, None)?;
         writer.index_builder = tail.index_builder;
         *self.epochs.write() = epochs;

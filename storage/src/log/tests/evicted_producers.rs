@@ -75,7 +75,7 @@ fn retries_are_recognised_after_a_failover_a_merge_a_crash_and_a_clean_restart()
 }
 
 #[test]
-fn an_evicted_producer_goes_on_in_sequence_and_a_new_one_starts_anywhere() {
+fn an_evicted_producer_goes_on_and_a_new_one_starts_anywhere() {
     let root = tempfile::tempdir().expect("a directory");
     let (_logs, log) = start(root.path());
     replicate_all(&log);
@@ -84,13 +84,15 @@ fn an_evicted_producer_goes_on_in_sequence_and_a_new_one_starts_anywhere() {
         append(&log, &numbered(2, 0)).expect("a retry").base_offset,
         2
     );
-    let gap = append(&log, &numbered(0, 3));
-    assert!(matches!(gap, Err(AppendError::OutOfOrderSequence(_))));
     assert!(log.knows_producer(4, NOW_MS) && !log.knows_producer(5, NOW_MS));
-    for (producer_id, sequence) in [(0, 2), (1, 7)] {
+    for (producer_id, sequence) in [(0, 2), (1, 7), (8, 5)] {
         let info = append(&log, &numbered(producer_id, sequence));
         assert!(!info.expect("appended").duplicate);
     }
+    let gap = append(&log, &numbered(0, 4));
+    assert!(matches!(gap, Err(AppendError::OutOfOrderSequence(_))));
+    let behind = append(&log, &numbered(10, i32::MAX));
+    assert!(matches!(behind, Err(AppendError::OutOfOrderSequence(_))));
     // A producer with a newer id needs no file.
     for path in files(&log.dir(), ".evicted") {
         std::fs::write(path, "").expect("emptied");
@@ -132,14 +134,19 @@ fn a_restored_outdated_log_knows_its_evicted_producers() {
 
 #[test]
 fn damaged_files_are_rebuilt_at_startup() {
-    let root = tempfile::tempdir().expect("a directory");
-    let (logs, log) = start(root.path());
-    replicate_all(&log);
-    logs.close(1).expect("closed");
-    let path = &files(&log.dir(), ".evicted")[0];
-    std::fs::write(path, vec![0; 5000]).expect("zeroed");
-    drop((logs, log));
-    assert_retries_are_recognised(&start(root.path()).1, 2 * PRODUCERS);
+    let damages: [fn(&mut Vec<u8>); 2] = [|bytes| *bytes = vec![0; 5000], |bytes| bytes[20] ^= 1];
+    for damage in damages {
+        let root = tempfile::tempdir().expect("a directory");
+        let (logs, log) = start(root.path());
+        replicate_all(&log);
+        logs.close(1).expect("closed");
+        let path = &files(&log.dir(), ".evicted")[0];
+        let mut bytes = std::fs::read(path).expect("read");
+        damage(&mut bytes);
+        std::fs::write(path, bytes).expect("damaged");
+        drop((logs, log));
+        assert_retries_are_recognised(&start(root.path()).1, 2 * PRODUCERS);
+    }
 }
 
 #[test]
@@ -152,7 +159,43 @@ fn idle_producers_are_recognised_until_they_expire() {
     let evicted = [NOW_MS, NOW_MS + 1].map(|now_ms| log.forget_idle_producers(now_ms, 1));
     assert_eq!((evicted, log.producer_count()), ([0, 1], 0));
     assert_retries_are_recognised(&log, 2);
+    log.expire_producers(NOW_MS + DAY_MS, DAY_MS);
     logs.run_flush(NOW_MS + DAY_MS);
     assert!(files(&log.dir(), ".evicted").is_empty());
     assert!(!append(&log, &numbered(0, 9)).expect("appended").duplicate);
+}
+
+fn backdated(producer_id: i64, sequence: i32) -> Bytes {
+    let mut builder = RecordBatchBuilder::new().producer(producer_id, 0, sequence);
+    builder.append(NOW_MS - 2 * DAY_MS, None, Some(b"value"));
+    builder.build().expect("a batch")
+}
+
+fn evict_only_producer(log: &Log) {
+    let evicted = [NOW_MS, NOW_MS + 1].map(|now_ms| log.forget_idle_producers(now_ms, 1));
+    assert_eq!(evicted, [0, 1]);
+}
+
+#[test]
+fn a_producer_goes_on_whose_state_in_memory_has_expired_before_that_in_a_file() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (_logs, log) = start(root.path());
+    append(&log, &numbered(0, 0)).expect("appended");
+    evict_only_producer(&log);
+    append(&log, &backdated(0, 1)).expect("appended");
+    log.expire_producers(NOW_MS, DAY_MS);
+    assert!(!append(&log, &numbered(0, 2)).expect("appended").duplicate);
+}
+
+#[test]
+fn an_evicted_producer_with_old_timestamps_is_known_until_the_next_check_for_expiry() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (logs, log) = start(root.path());
+    log.expire_producers(NOW_MS, DAY_MS);
+    append(&log, &backdated(0, 0)).expect("appended");
+    evict_only_producer(&log);
+    logs.run_flush(NOW_MS);
+    assert!(append(&log, &backdated(0, 0)).expect("a retry").duplicate);
+    log.expire_producers(NOW_MS, DAY_MS);
+    assert!(!log.knows_producer(0, NOW_MS));
 }

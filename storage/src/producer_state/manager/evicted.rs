@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
-use super::{ProducerStateEntry, ProducerStateManager, is_expired};
+use super::{ProducerStateEntry, ProducerStateManager};
 use crate::producer_state::evicted_file::{EvictedFile, Producer};
+use crate::record_batch::BatchHeader;
 
 /// So many waiting producers are written at once. Fewer wait for the next sweep.
 const DUE_PRODUCERS: usize = 64;
@@ -17,6 +17,26 @@ const REMEMBERED_ABSENT: usize = 64;
 
 /// The files of a log, oldest first. Each change makes a new list.
 pub(crate) type EvictedFiles = Arc<[EvictedFile]>;
+
+/// Which producers the last check for expiry has forgotten in memory. The same ones have expired in the files.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct Expiry {
+    /// The latest timestamp that has expired; `None` before the first check.
+    pub(super) up_to_ms: Option<i64>,
+    /// Where the log ended. A later batch counts until the next check, whatever its timestamp is.
+    pub(super) end_offset: i64,
+}
+
+impl Expiry {
+    pub(crate) fn covers(self, entry: &ProducerStateEntry) -> bool {
+        Some(entry.last_timestamp) <= self.up_to_ms
+            && entry.last_data_offset() < Some(self.end_offset)
+    }
+
+    pub(crate) fn covers_file(self, file: &EvictedFile) -> bool {
+        Some(file.last_timestamp) <= self.up_to_ms && file.end_offset <= self.end_offset
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Evicted {
@@ -30,6 +50,8 @@ pub(super) struct Evicted {
     files: EvictedFiles,
     next_number: i64,
     absent: VecDeque<i64>,
+    pub(super) expiry: Expiry,
+    has_damaged_file: bool,
 }
 
 impl Evicted {
@@ -50,6 +72,7 @@ impl Evicted {
     /// Forgets the waiting producers.
     pub(super) fn clear(&mut self) {
         (self.waiting, self.end_offset, self.attempted) = (BTreeMap::new(), 0, 0);
+        self.expiry = Expiry::default();
     }
 
     /// Whether a file may have this producer.
@@ -128,8 +151,7 @@ impl ProducerStateManager {
         if !Arc::ptr_eq(files, &self.evicted.files) || !self.needs_look_up(id) {
             return;
         }
-        // An expired state may be older than one that has expired in memory.
-        match found.filter(|(entry, _)| !is_expired(entry, now_ms, self.expiration_ms())) {
+        match found.filter(|(entry, _)| !self.evicted.expiry.covers(entry)) {
             Some((entry, end_offset)) => {
                 // A leader refuses only new producers, so those that return have to displace others.
                 self.thin_out(now_ms);
@@ -143,9 +165,24 @@ impl ProducerStateManager {
         }
     }
 
-    /// `producer.id.expiration.ms`; unlimited in a log that belongs to no broker.
-    pub(crate) fn expiration_ms(&self) -> i64 {
-        let memory = self.memory.as_ref();
-        memory.map_or(i64::MAX, |(memory, _)| memory.expiration_ms.load(Relaxed))
+    /// What the last check for expiry has covered.
+    pub(crate) fn last_expiry(&self) -> Expiry {
+        self.evicted.expiry
+    }
+
+    /// Notes that a file is damaged. Returns whether that is news.
+    pub(crate) fn note_damaged_file(&mut self) -> bool {
+        !std::mem::replace(&mut self.evicted.has_damaged_file, true)
+    }
+
+    /// Whether a batch lies ahead of the state of an evicted producer. A file may have an outdated state, if the later one
+    /// has expired or an earlier release has forgotten it. So like an unknown producer, this one may go on anywhere.
+    pub(super) fn is_ahead_of_evicted(&self, header: &BatchHeader) -> bool {
+        let entry = self.evicted.waiting.get(&header.producer_id);
+        entry.is_some_and(|entry| {
+            // Sequences wrap around.
+            let distance = header.base_sequence.wrapping_sub(entry.last_sequence()) & i32::MAX;
+            header.producer_epoch > entry.producer_epoch || (1..i32::MAX / 2).contains(&distance)
+        })
     }
 }

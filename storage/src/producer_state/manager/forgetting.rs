@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_host::memory::Growth;
 
+use super::evicted::Expiry;
 use super::{ProducerStateEntry, ProducerStateManager, count_of, is_expired};
 
 /// [`thin_out`](ProducerStateManager::thin_out) spares at least so many of a log's latest producers.
@@ -28,6 +29,10 @@ impl ProducerStateManager {
         self.verifications.remove_expired(now_ms, expiration_ms);
         let has_expired = |entry: &ProducerStateEntry| is_expired(entry, now_ms, expiration_ms);
         self.evicted.waiting.retain(|_, entry| !has_expired(entry));
+        self.evicted.expiry = Expiry {
+            up_to_ms: Some(now_ms.saturating_sub(expiration_ms)),
+            end_offset: self.map_end_offset,
+        };
         self.remove(Removal::Expiry, has_expired)
     }
 

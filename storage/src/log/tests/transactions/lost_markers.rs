@@ -2,7 +2,7 @@
 
 use super::reading::{consume, put, roll};
 use super::*;
-use crate::log::tests::compaction::{compacted, pass};
+use crate::log::tests::compaction::{compacted, keyed, pass};
 use crate::segment::{LOG_FIRST, file_name};
 
 /// A closed log of three segments, which `parts` write. Returns it with the base offset of the middle one.
@@ -158,7 +158,8 @@ fn a_commit_counts_again_once_its_segment_is_restored_or_copied() {
         lose(&fixture, middle);
         let mut log = fixture.open();
         assert_eq!(committed(&log), [0; 0]);
-        assert!(!pass(&log, NOW_MS), "the leader may have the commit marker");
+        log.accept_holes_below(i64::MAX);
+        assert!(pass(&log, NOW_MS));
         if is_restored {
             log.close().unwrap();
             std::fs::write(&path, &backup).unwrap();
@@ -181,4 +182,82 @@ fn a_marker_that_is_restored_in_the_place_of_its_stand_in_counts() {
     fixture.open().close().unwrap();
     std::fs::write(&path, backup).unwrap();
     assert_eq!(committed(&fixture.open()), [0, 2]);
+}
+
+#[test]
+fn an_abort_behind_a_stand_in_counts_once_the_lost_segment_is_restored() {
+    // With one lost record, the restored segment overwrites the stand-in.
+    for lost in [1, 2] {
+        let plain = |log: &Log| _ = append(log, &keyed(&[(9, Some(9))])).unwrap();
+        let (fixture, middle) = three_segments([
+            &|log| _ = put(log, (1, 0), 0, 0),
+            &|log| (0..lost).for_each(|_| plain(log)),
+            &plain,
+        ]);
+        let path = fixture.dir().join(file_name(middle, ".log"));
+        let backup = std::fs::read(&path).unwrap();
+        lose(&fixture, middle);
+        remove_all(&fixture, ".snapshot");
+        let log = fixture.open();
+        roll(&log);
+        end(&log, (1, 0), ABORT, 1).unwrap();
+        log.close().unwrap();
+        std::fs::write(&path, backup).unwrap();
+        for _ in 0..2 {
+            let log = fixture.open();
+            assert_eq!(committed(&log), Vec::from_iter(1..lost + 2));
+            log.close().unwrap();
+        }
+    }
+}
+
+#[test]
+fn compaction_goes_on_around_a_hole_and_leaves_it_restorable() {
+    let plain = |log: &Log| _ = append(log, &keyed(&[(9, Some(9))])).unwrap();
+    let (fixture, middle) = three_segments([
+        &|log| {
+            put(log, (1, 0), 0, 0);
+            plain(log);
+        },
+        &|log| {
+            end(log, (1, 0), COMMIT, 1).unwrap();
+            append(log, &keyed(&[(8, Some(8))])).unwrap();
+        },
+        &plain,
+    ]);
+    let path = fixture.dir().join(file_name(middle, ".log"));
+    let backup = std::fs::read(&path).unwrap();
+    lose(&fixture, middle);
+    for round in 0..3 {
+        let log = fixture.open();
+        assert_eq!(log.first_hole(), Some(2..4));
+        log.accept_holes_below(i64::MAX);
+        plain(&log);
+        roll(&log);
+        committed(&log);
+        assert!(pass(
+            &log,
+            NOW_MS + round * (log.config().delete_retention_ms + 1)
+        ));
+        assert_eq!(committed(&log), [5 + round]);
+        log.close().unwrap();
+    }
+    std::fs::write(&path, backup).unwrap();
+    assert_eq!(committed(&fixture.open()), [0, 3, 7]);
+}
+
+#[test]
+fn a_damaged_file_of_evicted_producers_leaves_the_evidence_that_a_transaction_goes_on() {
+    let (fixture, middle) = three_segments([
+        &|log| _ = put(log, (1, 0), 0, 0),
+        &|log| _ = put(log, (1, 0), 1, 1),
+        &|log| end(log, (1, 0), COMMIT, 1).unwrap(),
+    ]);
+    lose(&fixture, middle);
+    std::fs::write(fixture.dir().join(file_name(0, ".evicted")), "").unwrap();
+    for _ in 0..2 {
+        let log = fixture.open();
+        assert_eq!(committed(&log), [0]);
+        log.close().unwrap();
+    }
 }

@@ -71,8 +71,17 @@ impl MarkerWriter {
         let Ok(partition) = self.replicas.partition(topic, index) else {
             return Answer::Ready(Err(ResponseError::UnknownTopicOrPartition));
         };
+        let is_commit = marker.is_commit && !has_earlier_transaction(&partition, marker);
+        if is_commit != marker.is_commit {
+            tracing::warn!(
+                topic_partition = %partition.topic_partition(), producer_id = marker.producer.id,
+                producer_epoch = marker.producer.epoch,
+                "writing an abort marker in place of a commit marker: the transaction that is open in this partition \
+                 is an earlier one, whose own marker was lost"
+            );
+        }
         let marker = TxnMarker {
-            is_commit: marker.is_commit && !has_earlier_transaction(&partition, marker),
+            is_commit,
             ..marker
         };
         if topic == GROUP_METADATA_TOPIC {

@@ -18,7 +18,7 @@ use crate::log::TransactionLog;
 use crate::markers::MarkerSender;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState};
 use crate::records::MAX_ID_BYTES;
-use crate::state::{Outcome, Request, TransactionShard};
+use crate::state::{Outcome, Request, TransactionShard, VerificationSwitch};
 
 /// How long a request waits before it gets a retriable error. The transactional id stays pending until the outcome of
 /// the append is known.
@@ -48,6 +48,7 @@ pub struct TransactionMetrics {
 pub struct TransactionCoordinator {
     shards: Arc<Coordinator<TransactionShard>>,
     feature_level: Arc<AtomicI16>,
+    verification: VerificationSwitch,
     max_timeout_ms: i32,
     marker_room: MarkerRoom,
 }
@@ -64,6 +65,9 @@ impl TransactionCoordinator {
         let log = ReplicatedLog::new(replicas, TRANSACTION_STATE_TOPIC, buffer_bytes);
         let feature_level = Arc::new(AtomicI16::new(0));
         let (settings, level) = (config.transactions(), feature_level.clone());
+        let verification = VerificationSwitch::default();
+        verification.set(config.transaction_partition_verification_enable);
+        let switch = verification.clone();
         let marker_room = MarkerRoom::unlimited();
         let actions = Arc::new(Actions {
             room: marker_room.clone(),
@@ -73,15 +77,22 @@ impl TransactionCoordinator {
         let shards = Coordinator::new(
             Arc::new(TransactionLog(log)),
             config.transaction_state_log_num_partitions,
-            move |_, epoch| TransactionShard::new(settings, epoch, level.clone()),
+            move |_, epoch| TransactionShard::new(settings, epoch, level.clone(), switch.clone()),
             move |shard, action| actions.perform(shard, action),
         );
         Arc::new(TransactionCoordinator {
             shards,
             feature_level,
+            verification,
             max_timeout_ms: settings.max_timeout_ms,
             marker_room,
         })
+    }
+
+    /// Takes a change of `transaction.partition.verification.enable`.
+    #[doc(hidden)]
+    pub fn set_verification_enabled(&self, is_enabled: bool) {
+        self.verification.set(is_enabled);
     }
 
     /// Charges the coordinator's state to `budget`. Call this before `on_start`.

@@ -49,6 +49,7 @@ pub(super) struct Step {
     pub(super) config: TransactionConfig,
     pub(super) coordinator_epoch: i32,
     pub(super) feature_level: i16,
+    pub(super) verification_period: Option<u64>,
     pub(super) now: Now,
     pub(super) replies: Vec<(ReplyToken, Outcome)>,
     pub(super) appends: Vec<Append>,

@@ -274,7 +274,8 @@ impl Entry {
             replies.push((*token, outcome));
             self.waiting.pop_front();
         }
-        self.first_offsets.on_write(self.metadata.as_ref(), &next);
+        self.first_offsets
+            .on_write(self.metadata.as_ref(), &next, step.verification_period);
         self.begin_transition(step);
         let record = step.record(&self.id, Some(next));
         self.append(vec![record], replies, step);

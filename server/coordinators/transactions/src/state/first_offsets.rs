@@ -7,10 +7,11 @@
 //! write is refused. The producer then aborts, which also ends the earlier transaction.
 //!
 //! The offsets are only in memory. A coordinator knows none for the partitions that were added before it took over, and
-//! then refuses nothing.
+//! then refuses nothing. Nor does it if verification has been off at any time since the partition was added.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 
 use highwater_storage::TopicPartition;
 
@@ -31,10 +32,27 @@ impl TxnPosition {
     pub const UNKNOWN: Self = Self::BeginsFrom(i64::MIN);
 }
 
-/// For partitions of the ongoing transaction, the lowest offset that its first batch can have. The offsets are atomic
-/// because verifications only read the shard.
+/// Follows `transaction.partition.verification.enable`, which is on at first, by counting its changes.
+#[derive(Clone, Default)]
+pub(crate) struct VerificationSwitch(Arc<AtomicU64>);
+
+impl VerificationSwitch {
+    pub(crate) fn set(&self, is_enabled: bool) {
+        if self.period().is_some() != is_enabled {
+            self.0.fetch_add(1, Relaxed);
+        }
+    }
+
+    /// A number that stays the same for as long as verification is on; `None` while it is off.
+    pub(super) fn period(&self) -> Option<u64> {
+        Some(self.0.load(Relaxed)).filter(|changes| changes.is_multiple_of(2))
+    }
+}
+
+/// For partitions of the ongoing transaction, the [period](VerificationSwitch::period) in which they were added, and the
+/// lowest offset that its first batch can have. The offsets are atomic because verifications only read the shard.
 #[derive(Default)]
-pub(super) struct FirstOffsets(BTreeMap<TopicPartition, AtomicI64>);
+pub(super) struct FirstOffsets(BTreeMap<TopicPartition, (u64, AtomicI64)>);
 
 impl FirstOffsets {
     /// Notes that the metadata is about to change from `current` to `next`.
@@ -42,23 +60,32 @@ impl FirstOffsets {
         &mut self,
         current: Option<&TransactionMetadata>,
         next: &TransactionMetadata,
+        period: Option<u64>,
     ) {
         let is_ongoing = |it: &&TransactionMetadata| it.state == TransactionState::Ongoing;
-        if !is_ongoing(&next) || next.transaction_version >= EPOCH_PER_TRANSACTION {
+        let is_verified = is_ongoing(&next) && next.transaction_version < EPOCH_PER_TRANSACTION;
+        let Some(period) = period.filter(|_| is_verified) else {
             self.0.clear();
             return;
-        }
+        };
         let current = current.filter(is_ongoing);
         for partition in &next.partitions {
             if current.is_none_or(|it| !it.partitions.contains(partition)) {
-                self.0.insert(partition.clone(), AtomicI64::new(i64::MAX));
+                self.0
+                    .insert(partition.clone(), (period, AtomicI64::new(i64::MAX)));
             }
         }
     }
 
     /// Notes what a leader says. Returns `false` if the transaction that it has open is an earlier one.
-    pub(super) fn admits(&self, partition: &TopicPartition, position: TxnPosition) -> bool {
-        let Some(lowest) = self.0.get(partition) else {
+    pub(super) fn admits(
+        &self,
+        partition: &TopicPartition,
+        position: TxnPosition,
+        period: Option<u64>,
+    ) -> bool {
+        let known = self.0.get(partition);
+        let Some((_, lowest)) = known.filter(|(added_in, _)| Some(*added_in) == period) else {
             return true;
         };
         match position {

@@ -11,5 +11,6 @@ mod tests;
 
 pub(crate) use effects::{Action, Append};
 pub use first_offsets::TxnPosition;
+pub(crate) use first_offsets::VerificationSwitch;
 pub(crate) use shard::TransactionShard;
 pub(crate) use transitions::{Outcome, Request};

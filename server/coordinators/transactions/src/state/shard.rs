@@ -15,7 +15,7 @@ use kafka_protocol::ResponseError;
 
 use super::effects::{Action, Append, Step};
 use super::entry::Entry;
-use super::first_offsets::TxnPosition;
+use super::first_offsets::{TxnPosition, VerificationSwitch};
 use super::transitions::{Outcome, Request, check_producer};
 use crate::markers::MARKER_BYTES;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
@@ -31,6 +31,7 @@ pub(crate) struct TransactionShard {
     coordinator_epoch: i32,
     /// The finalized `transaction.version`; only read here.
     feature_level: Arc<AtomicI16>,
+    pub(super) verification: VerificationSwitch,
     entries: BTreeMap<TransactionalId, Entry>,
     /// The ids whose last record was written by a newer release. They are not served: a new producer id would neither
     /// fence the old producer nor end its transaction.
@@ -47,11 +48,13 @@ impl TransactionShard {
         config: TransactionConfig,
         coordinator_epoch: i32,
         feature_level: Arc<AtomicI16>,
+        verification: VerificationSwitch,
     ) -> Self {
         TransactionShard {
             config,
             coordinator_epoch,
             feature_level,
+            verification,
             entries: BTreeMap::new(),
             unreadable: BTreeSet::new(),
             timers: BTreeSet::new(),
@@ -93,8 +96,10 @@ impl TransactionShard {
             return Err(ResponseError::ConcurrentTransactions);
         }
         let first_offsets = &self.entries[id].first_offsets;
+        let period = self.verification.period();
         let verify = |(partition, position): &(TopicPartition, TxnPosition)| {
-            if metadata.partitions.contains(partition) && first_offsets.admits(partition, *position)
+            if metadata.partitions.contains(partition)
+                && first_offsets.admits(partition, *position, period)
             {
                 Ok(())
             } else {
@@ -193,6 +198,7 @@ impl TransactionShard {
             config: self.config,
             coordinator_epoch: self.coordinator_epoch,
             feature_level: self.feature_level.load(Ordering::Relaxed),
+            verification_period: self.verification.period(),
             now,
             replies: Vec::new(),
             appends: Vec::new(),

@@ -146,6 +146,7 @@ impl RunningBroker {
             id,
             &broker.replicas,
             &broker.groups,
+            &broker.transactions,
             &broker.config,
             server.settings(),
             security,

@@ -228,12 +228,15 @@ pub(super) fn config_subscriber(
     id: BrokerId,
     replicas: &Arc<ReplicaManager>,
     groups: &Arc<GroupCoordinator>,
+    transactions: &Arc<TransactionCoordinator>,
     config: &Arc<DynamicConfig>,
     network: NetworkSettings,
     security: Arc<NodeSecurity>,
 ) -> MetadataSubscriber {
     let (replicas, config) = (Arc::clone(replicas), Arc::clone(config));
-    let groups = Arc::clone(groups);
+    let (groups, transactions) = (Arc::clone(groups), Arc::clone(transactions));
+    transactions
+        .set_verification_enabled(config.current().transaction_partition_verification_enable);
     let own = [ConfigResource::default_broker(), ConfigResource::broker(id)];
     Box::new(move |image, delta| {
         if !own
@@ -261,6 +264,7 @@ pub(super) fn config_subscriber(
         if config.streams() != streams_before {
             groups.set_streams_config(config.streams().as_ref().clone());
         }
+        transactions.set_verification_enabled(now.transaction_partition_verification_enable);
         if now.security != before.security {
             security.look_again();
         }

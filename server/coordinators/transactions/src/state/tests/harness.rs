@@ -81,7 +81,7 @@ impl Harness {
     pub(super) fn new(feature_level: i16) -> Self {
         let feature_level = Arc::new(AtomicI16::new(feature_level));
         Harness {
-            shard: TransactionShard::new(CONFIG, 0, feature_level.clone()),
+            shard: TransactionShard::new(CONFIG, 0, feature_level.clone(), Default::default()),
             feature_level,
             now: Now {
                 wall_ms: 1_000_000,
@@ -237,8 +237,12 @@ impl Harness {
     }
 
     pub(super) fn replayed(&self) -> TransactionShard {
-        let mut shard =
-            TransactionShard::new(CONFIG, self.coordinator_epoch, self.feature_level.clone());
+        let mut shard = TransactionShard::new(
+            CONFIG,
+            self.coordinator_epoch,
+            self.feature_level.clone(),
+            Default::default(),
+        );
         for (offset, record) in (0..).zip(&self.log) {
             shard.replay(offset, record.clone(), self.now);
         }

@@ -85,6 +85,25 @@ fn a_transaction_that_is_open_from_before_the_first_verification_is_an_earlier_o
 }
 
 #[test]
+fn an_unverified_partition_is_refused_only_if_verification_has_been_on_since_it_was_added() {
+    for (when_added, meanwhile) in [(false, false), (false, true), (true, false), (true, true)] {
+        let (mut h, p) = Harness::at_epoch(1, 0);
+        h.shard.verification.set(when_added);
+        let add = crate::state::Request::AddPartitions {
+            producer: p,
+            partitions: vec![partition(0)],
+            transaction_version: 0,
+        };
+        h.call(add).unwrap();
+        h.shard.verification.set(meanwhile);
+        h.shard.verification.set(true);
+        let asked = [(partition(0), crate::TxnPosition::OpenSince(0))];
+        let verdicts = h.shard.verify(ID, p, &asked).unwrap();
+        assert_eq!(verdicts[0].is_err(), when_added && meanwhile);
+    }
+}
+
+#[test]
 fn a_pending_commit_is_not_timed_out() {
     let (mut h, p) = Harness::ongoing(2, 0);
     h.send(end(p, true, 0));

@@ -137,10 +137,7 @@ impl ProducerStateManager {
             return Ok(SequenceCheck::Duplicate(original));
         }
         self.check_epoch(entry, header)?;
-        if origin == AppendOrigin::Client
-            && !is_in_sequence(entry, header)
-            && !self.is_ahead_of_evicted(header)
-        {
+        if origin == AppendOrigin::Client && !is_in_sequence(entry, header) {
             if header.producer_epoch == entry.producer_epoch
                 && !entry.is_history_complete()
                 && let Some(scan) = HistoryScan::new(header.producer_id, entry)

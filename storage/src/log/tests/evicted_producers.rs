@@ -85,7 +85,7 @@ fn an_evicted_producer_goes_on_and_a_new_one_starts_anywhere() {
         2
     );
     assert!(log.knows_producer(4, NOW_MS) && !log.knows_producer(5, NOW_MS));
-    for (producer_id, sequence) in [(0, 2), (1, 7), (8, 5)] {
+    for (producer_id, sequence) in [(0, 2), (1, 7)] {
         let info = append(&log, &numbered(producer_id, sequence));
         assert!(!info.expect("appended").duplicate);
     }
@@ -177,14 +177,17 @@ fn evict_only_producer(log: &Log) {
 }
 
 #[test]
-fn a_producer_goes_on_whose_state_in_memory_has_expired_before_that_in_a_file() {
+fn a_batch_of_an_evicted_producer_does_not_pass_the_one_before_it() {
     let root = tempfile::tempdir().expect("a directory");
     let (_logs, log) = start(root.path());
     append(&log, &numbered(0, 0)).expect("appended");
     evict_only_producer(&log);
-    append(&log, &backdated(0, 1)).expect("appended");
-    log.expire_producers(NOW_MS, DAY_MS);
-    assert!(!append(&log, &numbered(0, 2)).expect("appended").duplicate);
+    let gap = append(&log, &numbered(0, 2));
+    assert!(matches!(gap, Err(AppendError::OutOfOrderSequence(_))));
+    for sequence in [1, 2] {
+        let info = append(&log, &numbered(0, sequence));
+        assert!(!info.expect("appended").duplicate);
+    }
 }
 
 #[test]

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use super::{ProducerStateEntry, ProducerStateManager};
 use crate::producer_state::evicted_file::{EvictedFile, Producer};
-use crate::record_batch::BatchHeader;
 
 /// So many waiting producers are written at once. Fewer wait for the next sweep.
 const DUE_PRODUCERS: usize = 64;
@@ -173,16 +172,5 @@ impl ProducerStateManager {
     /// Notes that a file is damaged. Returns whether that is news.
     pub(crate) fn note_damaged_file(&mut self) -> bool {
         !std::mem::replace(&mut self.evicted.has_damaged_file, true)
-    }
-
-    /// Whether a batch lies ahead of the state of an evicted producer. A file may have an outdated state, if the later one
-    /// has expired or an earlier release has forgotten it. So like an unknown producer, this one may go on anywhere.
-    pub(super) fn is_ahead_of_evicted(&self, header: &BatchHeader) -> bool {
-        let entry = self.evicted.waiting.get(&header.producer_id);
-        entry.is_some_and(|entry| {
-            // Sequences wrap around.
-            let distance = header.base_sequence.wrapping_sub(entry.last_sequence()) & i32::MAX;
-            header.producer_epoch > entry.producer_epoch || (1..i32::MAX / 2).contains(&distance)
-        })
     }
 }

@@ -374,14 +374,17 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Whether a batch is a stand-in for a lost marker, or is aborted by one.
+    /// Whether a batch is a stand-in for a lost marker, is aborted by one, or is a later marker. That one may be the real
+    /// end of such a transaction, and counts again when the hole is filled.
     fn awaits_lost_marker(&self, header: &BatchHeader) -> bool {
-        let marker = if header.is_control() {
-            Some(header.base_offset)
-        } else {
-            self.aborts
-                .marker_of(header.producer_id, header.base_offset)
-        };
+        if header.is_control() {
+            let mut holes = self.holes.iter();
+            return holes
+                .any(|hole| !hole.markers.is_empty() && hole.markers.start <= header.base_offset);
+        }
+        let marker = self
+            .aborts
+            .marker_of(header.producer_id, header.base_offset);
         marker.is_some_and(|at| self.holes.iter().any(|hole| hole.markers.contains(&at)))
     }
 

@@ -212,6 +212,36 @@ fn an_abort_behind_a_stand_in_counts_once_the_lost_segment_is_restored() {
 }
 
 #[test]
+fn compaction_keeps_the_real_abort_behind_a_stand_in() {
+    let plain = |log: &Log| _ = append(log, &keyed(&[(9, Some(9))])).unwrap();
+    let (fixture, middle) = three_segments([
+        &|log| _ = put(log, (1, 0), 0, 0),
+        &|log| (0..2).for_each(|_| plain(log)),
+        &plain,
+    ]);
+    let path = fixture.dir().join(file_name(middle, ".log"));
+    let backup = std::fs::read(&path).unwrap();
+    lose(&fixture, middle);
+    remove_all(&fixture, ".snapshot");
+    let log = fixture.open();
+    log.accept_holes_below(i64::MAX);
+    end(&log, (1, 0), ABORT, 1).unwrap();
+    end(&log, (1, 1), COMMIT, 1).unwrap();
+    for round in 0..3 {
+        plain(&log);
+        roll(&log);
+        committed(&log);
+        assert!(pass(
+            &log,
+            NOW_MS + round * (log.config().delete_retention_ms + 1)
+        ));
+    }
+    log.close().unwrap();
+    std::fs::write(&path, backup).unwrap();
+    assert_eq!(committed(&fixture.open()), [1, 2, 8]);
+}
+
+#[test]
 fn compaction_goes_on_around_a_hole_and_leaves_it_restorable() {
     let plain = |log: &Log| _ = append(log, &keyed(&[(9, Some(9))])).unwrap();
     let (fixture, middle) = three_segments([

@@ -220,8 +220,7 @@ impl OpenLog {
             if !listing.txn_indexes.contains(&base_offset) {
                 segment.txn_index.assume_empty();
             }
-            if !is_there
-                || !(segment.offset_index.looks_whole() && segment.time_index.looks_whole())
+            if !(is_there && segment.offset_index.looks_whole() && segment.time_index.looks_whole())
             {
                 segment.rebuild_indexes(self.config.index_interval_bytes, false)?;
                 segment.finish_and_close()?;

@@ -425,6 +425,22 @@ fn a_crash_at_any_step_of_a_new_copy_or_its_undoing_keeps_the_old_log() {
 }
 
 #[test]
+fn an_outdated_log_has_no_write_whose_failure_a_restore_would_miss() {
+    assert!(on_disk(1, |disk| {
+        let unwatched = with_logs(disk, |logs, disk| {
+            let log = logs.get(&name()).expect("online");
+            log.begin_new_copy(1, RECORDS).expect("begun");
+            log.restore_outdated_log(0).expect("restored");
+            disk.take_unwatched_writes()
+        });
+        for path in unwatched.expect("no crash") {
+            assert!(!path.to_string_lossy().ends_with("index"), "{path:?}");
+        }
+        true
+    }));
+}
+
+#[test]
 fn a_crash_at_any_step_of_deleting_an_outdated_log_leaves_all_of_it_or_nothing() {
     let work = |logs: &LogManager, _: &Disk| {
         let log = logs.get(&name()).expect("online");

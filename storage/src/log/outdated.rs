@@ -179,6 +179,12 @@ impl Log {
         self.take_snapshot(&mut self.writer.lock(), end_offset, true)?;
         let mut of_producers = evicted_paths(dir)?;
         of_producers.extend(list_snapshots(dir)?.into_iter().map(|(_, path)| path));
+        // A restore opens the files anew, and would not learn of a failed writeback. A flush does not cover the indexes
+        // below the recovery point.
+        for segment in segments {
+            segment.write_pending()?;
+            self.on_writeback(segment.finish_writeback())?;
+        }
         let rename_all = || {
             old.write(dir, OUTDATED_LOG_BEGUN)?;
             for segment in segments.iter().rev() {

@@ -429,7 +429,15 @@ fn an_outdated_log_has_no_write_whose_failure_a_restore_would_miss() {
     assert!(on_disk(1, |disk| {
         let unwatched = with_logs(disk, |logs, disk| {
             let log = logs.get(&name()).expect("online");
-            log.begin_new_copy(1, RECORDS).expect("begun");
+            // The roll gives the flushed segment its last entry in the time index.
+            let mut batch = RecordBatchBuilder::new();
+            batch.append(7, None, Some(b"later"));
+            let batch = batch.build().expect("a batch");
+            log.append_as_leader(&batch, LeaderEpoch(9), AppendOrigin::Client, 0)
+                .expect("appended");
+            log.flush().expect("flushed");
+            log.roll_now(0).expect("rolled");
+            log.begin_new_copy(1, RECORDS + 1).expect("begun");
             log.restore_outdated_log(0).expect("restored");
             disk.take_unwatched_writes()
         });

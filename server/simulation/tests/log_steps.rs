@@ -439,6 +439,7 @@ fn an_outdated_log_has_no_write_whose_failure_a_restore_would_miss() {
             log.roll_now(0).expect("rolled");
             log.begin_new_copy(1, RECORDS + 1).expect("begun");
             log.restore_outdated_log(0).expect("restored");
+            log.offset_for_timestamp(7, RECORDS + 1).expect("searched");
             disk.take_unwatched_writes()
         });
         for path in unwatched.expect("no crash") {

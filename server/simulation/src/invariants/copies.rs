@@ -392,6 +392,10 @@ impl Copies {
     /// if the log could lead in place of `winner`.
     fn before_hole(&self, node: i32, log: Contents, winner: Option<&Contents>) -> Contents {
         let could_lead = winner.is_some_and(|winner| log.could_replace(winner));
+        // Segments that compaction had emptied take no batch with them, but the broker cannot know that they were empty.
+        if !could_lead && self.has_lost_head(node) {
+            return Contents::default();
+        }
         let own = self.damages.iter().filter(|damage| damage.node == node);
         let mut open = own.filter(|damage| {
             let first_gone = damage.before.reaching(damage.left.end_offset).first();
@@ -401,6 +405,17 @@ impl Copies {
         });
         open.next()
             .map_or_else(|| log.clone(), |damage| damage.left.clone())
+    }
+
+    /// Whether a fault has removed the first segments of a replica of a compacted partition.
+    fn has_lost_head(&self, node: i32) -> bool {
+        let is_headless = |log_dirs: &[PathBuf]| {
+            let dirs = files::find(log_dirs, &self.name, self.topic_id);
+            dirs.iter().any(|dir| files::has_lost_head(dir))
+        };
+        self.is_compacted
+            && self.exposure.loss_of(node) == Some(Loss::Synced)
+            && (self.copies.get(&node)).is_some_and(|copy| is_headless(&copy.log_dirs))
     }
 
     fn on_election(&mut self, election: Election, committed: Range<i64>) {

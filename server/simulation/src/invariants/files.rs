@@ -28,6 +28,12 @@ pub(super) fn base_offsets(dir: &Path) -> Vec<i64> {
     offsets
 }
 
+/// Whether the first segment is the placeholder that a start puts where it has found the first segments removed.
+pub(super) fn has_lost_head(dir: &Path) -> bool {
+    let first = base_offsets(dir).first().map(|it| segment_path(dir, *it));
+    first.is_some_and(|path| path.with_extension("lost").exists())
+}
+
 /// A range of a segment's bytes.
 pub(super) fn read_range(dir: &Path, base_offset: i64, range: Range<u32>) -> Option<Bytes> {
     let mut bytes = vec![0; range.len()];

@@ -96,6 +96,11 @@ impl SharePartition {
         let stretches = acknowledgements.iter().flat_map(Acknowledgement::stretches);
         for (first_offset, last_offset, kind) in stretches {
             for (first_offset, run) in self.window.cut_out(first_offset, last_offset) {
+                if run.lock.is_none() {
+                    // The record was deleted and archived, which must be stored first too.
+                    needs_write = true;
+                    continue;
+                }
                 let (tally, records) = (&mut self.tally, count(first_offset, run));
                 run.next_state = Some(match kind {
                     ACCEPT => {
@@ -158,7 +163,11 @@ impl SharePartition {
             }
             let runs = self.window.from(first_offset);
             for (offset, run) in runs.take_while(|(offset, _)| *offset <= one.last_offset) {
+                let is_deleted = run.state == DeliveryState::Archived
+                    && run.last_offset.min(one.last_offset) < self.log_start_offset;
                 match &run.lock {
+                    // As below the start offset, which an earlier record holds back.
+                    None if is_deleted => {}
                     None => {
                         return refuse(
                             offset,

@@ -125,6 +125,8 @@ pub struct SharePartition {
     is_write_due: bool,
     /// A lower bound on the next lock expiry. The lock that set it may already be gone.
     next_lock_end_ms: Option<i64>,
+    /// The highest log start that was followed.
+    log_start_offset: i64,
     tally: Tally,
 }
 
@@ -196,6 +198,7 @@ impl SharePartition {
     /// Archives the records that retention or DeleteRecords has removed, except for records whose acknowledgement is
     /// being stored and those that wait for a dead letter or may yet get one.
     pub fn follow_log_start(&mut self, log_start_offset: i64, limits: &Limits) {
+        self.log_start_offset = self.log_start_offset.max(log_start_offset);
         let start_offset = self.start_offset();
         if start_offset < log_start_offset {
             self.archive(start_offset, log_start_offset - 1, |run| {

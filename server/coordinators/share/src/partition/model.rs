@@ -225,6 +225,8 @@ impl World {
                     }
                     (Some((_, until_ms)), RELEASE) => *until_ms = self.now_ms,
                     (Some(_), _) => drop(self.may_be_final.insert(offset)),
+                    // A deleted record counts as one below the start offset.
+                    (None, _) if offset < self.log_start_offset => {}
                     (None, _) => panic!("{member} has acknowledged {offset} without a lock"),
                 }
             }

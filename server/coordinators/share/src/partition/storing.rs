@@ -37,6 +37,7 @@ impl SharePartition {
             sent_start_offset: None,
             is_write_due: false,
             next_lock_end_ms: None,
+            log_start_offset: 0,
             tally: Tally::default(),
         }
     }

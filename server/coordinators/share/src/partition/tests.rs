@@ -232,6 +232,21 @@ fn nothing_below_the_log_start_is_delivered() {
 }
 
 #[test]
+fn a_deleted_record_can_be_acknowledged_while_an_earlier_one_holds_the_start_back() {
+    let mut queue = Queue::with_batches_of(10, 4);
+    queue.fetch(10);
+    assert_eq!(queue.begin("a", &[(0, 0, &[RELEASE])]), Ok(true));
+    queue.partition.follow_log_start(25, &queue.limits);
+    queue.write(true);
+    assert_eq!(queue.partition.start_offset(), 0);
+    assert_eq!(queue.begin("a", &[(5, 9, &[ACCEPT])]), Ok(true));
+    assert_eq!(
+        queue.begin("a", &[(0, 0, &[ACCEPT])]),
+        Err(InvalidRecordState)
+    );
+}
+
+#[test]
 fn acknowledgements_are_taken_all_or_not_at_all() {
     let mut queue = Queue::with_batches_of(10, 3);
     assert_eq!(

@@ -28,14 +28,12 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use highwater_host::fs;
-
 use self::later_state::invalidate_from;
 pub(super) use self::later_state::remove_snapshots_after;
 use super::Log;
 use super::aborts::find_aborted;
 use super::damage::keep_file;
-use super::listing::{LOST_SUFFIX, Listing, remove};
+use super::listing::{LOST_SUFFIX, Listing, remove, sync_dir};
 use super::open::OpenLog;
 use super::producers::Replay;
 use super::recovery_mark::RECOVERY_MARK;
@@ -465,7 +463,7 @@ fn remove_stand_in(dir: &Path, base_offset: i64) -> Result<(), StorageError> {
 
 fn remove_synced(dir: &Path, base_offset: i64, suffix: &str) -> Result<(), StorageError> {
     remove(&dir.join(file_name(base_offset, suffix)))?;
-    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
+    sync_dir(dir)
 }
 
 /// The error for a hole that has fewer offsets than transactions that may have ended in it.

@@ -4,12 +4,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use highwater_host::fs;
-
 use super::is_stand_in;
 use crate::checkpoint::{Durability, write_atomically};
 use crate::errors::StorageError;
-use crate::log::listing::{Listing, remove};
+use crate::log::listing::{Listing, remove, sync_dir};
 use crate::log::recovery_mark::RECOVERY_MARK;
 use crate::producer_state::snapshot_file;
 use crate::segment::{Segment, TXN_INDEX_SUFFIX, file_name};
@@ -55,7 +53,7 @@ pub(in crate::log) fn remove_snapshots_after(
             remove(&path)?;
         }
     }
-    fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))
+    sync_dir(dir)
 }
 
 /// Whether the snapshot at `path` has an open transaction that begins before `offset`.

@@ -9,9 +9,12 @@
 //!   lock.
 //! - A producer whose id is outside the range of every file, as a new one's mostly is, costs no read. Any other costs a
 //!   binary search in each file, and sweeps merge the files so that each has over twice the producers of all later ones.
-//! - If a start finds a file damaged, or a file has the state of truncated batches, it is removed together with the
-//!   snapshots, which lack its producers. The replay then begins at the first segment.
+//! - A producer's state outlasts its earlier states, even if it has an older timestamp: it is not forgotten while a file
+//!   that has not expired may have the producer.
+//! - If a start finds a file damaged or deleted, or a file has the state of truncated batches, it is removed together
+//!   with the snapshots, which lack its producers. The replay then begins at the first segment.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
@@ -23,7 +26,9 @@ use super::lost_markers::remove_snapshots_after;
 use super::producers::Replay;
 use super::{Log, Writer};
 use crate::errors::StorageError;
-use crate::producer_state::evicted_file::{EVICTED_SUFFIX, EvictedFile, Producer, merged};
+use crate::producer_state::evicted_file::{
+    EVICTED_SUFFIX, EXPECTED_SUFFIX, EvictedFile, Producer, merged,
+};
 use crate::producer_state::{ProducerStateEntry, ProducerStateManager};
 use crate::record_batch::BatchHeader;
 use crate::segment::base_offset_of;
@@ -142,9 +147,11 @@ impl Log {
             } else if kept + 1 < files.len() {
                 let sources = files.split_off(kept);
                 let end_offset = sources.iter().map(|it| it.end_offset).max().unwrap_or(0);
-                let live = merged(dir, &sources)
-                    .filter(|producer| !matches!(producer, Ok((_, entry)) if expiry.covers(entry)));
-                files.push(EvictedFile::write(dir, number, end_offset, live)?);
+                let is_gone =
+                    |(id, entry): &Producer| expiry.covers(entry) && !expiry.spares(*id, &files);
+                let live = merged(dir, &sources).filter(|it| !it.as_ref().is_ok_and(is_gone));
+                let file = EvictedFile::write(dir, number, end_offset, live)?;
+                files.push(file);
                 sources
             } else {
                 break;
@@ -159,7 +166,8 @@ impl Log {
     /// Durably removes all files, before the log begins anew.
     pub(super) fn remove_evicted_files(&self) -> Result<(), StorageError> {
         let dir = &self.location().dir;
-        remove_files(dir, list_files(dir)?)
+        let (present, expected) = list_files(dir)?;
+        remove_files(dir, present.union(&expected).copied())
     }
 }
 
@@ -220,8 +228,10 @@ pub(super) fn load_evicted_files(
     replay: &mut Replay<'_>,
     segments: &SegmentList,
 ) -> Result<(), StorageError> {
-    let (dir, mut files, mut unusable) = (replay.dir, Vec::new(), Vec::new());
-    for number in list_files(dir)? {
+    let (dir, mut files) = (replay.dir, Vec::new());
+    let (present, expected) = list_files(dir)?;
+    let mut unusable = Vec::from_iter(expected.difference(&present).copied());
+    for number in present {
         let checked = EvictedFile::open(dir, number).and_then(|file| {
             if !producers.evicted_files().contains(&file) {
                 file.verify(dir)?;
@@ -237,12 +247,18 @@ pub(super) fn load_evicted_files(
     if !unusable.is_empty() {
         tracing::warn!(
             dir = %dir.display(),
-            "the state of evicted producers is damaged or ahead of the log; rebuilding it from the whole log"
+            "the state of evicted producers is damaged, deleted or ahead of the log; rebuilding it from the whole log"
         );
         let first_offset = segments.as_slice()[0].base_offset();
         (replay.mark, replay.latest_snapshot) = (None, first_offset);
         remove_snapshots_after(dir, segments.as_slice(), first_offset)?;
         remove_files(dir, unusable)?;
+    }
+    for file in files.iter().filter(|it| !expected.contains(&it.number)) {
+        // A full disk must not keep the log from opening.
+        if let Err(error) = EvictedFile::expect(dir, file.number) {
+            tracing::warn!(%error, "the loss of a file of evicted producers would not be noticed");
+        }
     }
     producers.set_evicted_files(files);
     Ok(())
@@ -250,31 +266,34 @@ pub(super) fn load_evicted_files(
 
 /// The paths of the files of evicted producers in `dir`.
 pub(super) fn evicted_paths(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
-    let numbers = list_files(dir)?.into_iter();
-    Ok(numbers.map(|it| EvictedFile::path(dir, it)).collect())
+    let (present, expected) = list_files(dir)?;
+    let files = present.iter().map(|it| EvictedFile::path(dir, *it));
+    let notes = (expected.iter()).map(|it| EvictedFile::expected_path(dir, *it));
+    Ok(notes.chain(files).collect())
 }
 
-/// The numbers of the files in `dir`, in ascending order.
-fn list_files(dir: &Path) -> Result<Vec<i64>, StorageError> {
+/// The numbers of the files that are in `dir`, and of those that are [expected](EvictedFile::expect) there.
+fn list_files(dir: &Path) -> Result<(BTreeSet<i64>, BTreeSet<i64>), StorageError> {
     let failed = |error| StorageError::io("list", dir, error);
-    let mut numbers = Vec::new();
+    let (mut present, mut expected) = (BTreeSet::new(), BTreeSet::new());
     for file in fs::read_dir(dir).map_err(failed)? {
         let name = file.map_err(failed)?.file_name();
-        numbers.extend(
-            name.to_str()
-                .and_then(|it| base_offset_of(it, EVICTED_SUFFIX)),
-        );
+        let name = name.to_str().unwrap_or_default();
+        present.extend(base_offset_of(name, EVICTED_SUFFIX));
+        expected.extend(base_offset_of(name, EXPECTED_SUFFIX));
     }
-    numbers.sort_unstable();
-    Ok(numbers)
+    Ok((present, expected))
 }
 
-/// Durably removes the files with these `numbers`.
+/// Durably removes the files with these `numbers`. They are first no longer expected, so that a crash looks like no loss.
 fn remove_files(dir: &Path, numbers: impl IntoIterator<Item = i64>) -> Result<(), StorageError> {
-    let mut has_removed = false;
-    for number in numbers {
-        remove(&EvictedFile::path(dir, number))?;
-        has_removed = true;
+    let numbers = Vec::from_iter(numbers);
+    if numbers.is_empty() {
+        return Ok(());
     }
-    if has_removed { sync_dir(dir) } else { Ok(()) }
+    for path in [EvictedFile::expected_path, EvictedFile::path] {
+        (numbers.iter()).try_for_each(|number| remove(&path(dir, *number)))?;
+        sync_dir(dir)?;
+    }
+    Ok(())
 }

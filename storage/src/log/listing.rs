@@ -10,7 +10,7 @@ use super::recovery_mark::RECOVERY_MARK;
 use super::truncated_file::TruncatedFile;
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::{StorageError, if_found};
-use crate::producer_state::evicted_file::EVICTED_SUFFIX;
+use crate::producer_state::evicted_file::{EVICTED_SUFFIX, EXPECTED_SUFFIX};
 use crate::producer_state::snapshot_file;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchError, BatchHeader, verify_crc};
 use crate::segment::{
@@ -93,7 +93,7 @@ impl Listing {
                 listing.placeholders.insert(base_offset);
             } else if let Some(offset) = snapshot_file::snapshot_offset(name) {
                 listing.snapshots.insert(offset);
-            } else if name.ends_with(EVICTED_SUFFIX) {
+            } else if name.ends_with(EVICTED_SUFFIX) || name.ends_with(EXPECTED_SUFFIX) {
                 listing.has_evicted = true;
             } else if name == PARTITION_METADATA {
                 listing.has_metadata = true;

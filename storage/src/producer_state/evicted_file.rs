@@ -15,6 +15,8 @@ use crate::errors::StorageError;
 use crate::segment::file_name;
 
 pub(crate) const EVICTED_SUFFIX: &str = ".evicted";
+/// The suffix of an empty file beside each of these, by which a start notices that one was deleted.
+pub(crate) const EXPECTED_SUFFIX: &str = ".evicted.expected";
 const VERSION: u8 = 0;
 const CRC_BYTES: usize = 4;
 /// The producer id, its state and the checksum.
@@ -42,6 +44,18 @@ pub(crate) struct EvictedFile {
 impl EvictedFile {
     pub(crate) fn path(dir: &Path, number: i64) -> PathBuf {
         dir.join(file_name(number, EVICTED_SUFFIX))
+    }
+
+    pub(crate) fn expected_path(dir: &Path, number: i64) -> PathBuf {
+        dir.join(file_name(number, EXPECTED_SUFFIX))
+    }
+
+    /// Notes that the file, which is on disk, has to be there at each later start. If a crash loses the note, that start
+    /// makes it again.
+    pub(crate) fn expect(dir: &Path, number: i64) -> Result<(), StorageError> {
+        let path = Self::expected_path(dir, number);
+        let created = fs::create(&path).map(drop);
+        created.map_err(|error| StorageError::io("create", &path, error))
     }
 
     /// Durably writes `producers`, which come in the order of their ids.
@@ -85,6 +99,7 @@ impl EvictedFile {
                 .and_then(|()| fs::rename(&unfinished, &path))
                 .and_then(|()| fs::sync_dir(dir))
                 .map_err(failed)?;
+            Self::expect(dir, number)?;
             Ok(Self {
                 number,
                 count,

@@ -150,6 +150,19 @@ fn damaged_files_are_rebuilt_at_startup() {
 }
 
 #[test]
+fn deleted_files_are_rebuilt_at_startup() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (logs, log) = start(root.path());
+    replicate_all(&log);
+    logs.close(1).expect("closed");
+    for path in files(&log.dir(), ".evicted") {
+        std::fs::remove_file(path).expect("removed");
+    }
+    drop((logs, log));
+    assert_retries_are_recognised(&start(root.path()).1, 2 * PRODUCERS);
+}
+
+#[test]
 fn idle_producers_are_recognised_until_they_expire() {
     let root = tempfile::tempdir().expect("a directory");
     let (logs, log) = start(root.path());
@@ -201,4 +214,29 @@ fn an_evicted_producer_with_old_timestamps_is_known_until_the_next_check_for_exp
     assert!(append(&log, &backdated(0, 0)).expect("a retry").duplicate);
     log.expire_producers(NOW_MS, DAY_MS);
     assert!(!log.knows_producer(0, NOW_MS));
+}
+
+#[test]
+fn an_evicted_state_does_not_return_when_a_later_one_with_an_older_timestamp_expires() {
+    for restarts in [false, true] {
+        let root = tempfile::tempdir().expect("a directory");
+        let (mut logs, mut log) = start(root.path());
+        append(&log, &numbered(0, 0)).expect("appended");
+        evict_only_producer(&log);
+        append(&log, &backdated(0, 1)).expect("appended");
+        if restarts {
+            logs.close(1).expect("closed");
+            drop((logs, log));
+            (logs, log) = start(root.path());
+        }
+        log.expire_producers(NOW_MS, DAY_MS);
+        logs.run_flush(NOW_MS);
+        assert!(!append(&log, &backdated(0, 2)).expect("appended").duplicate);
+        log.expire_producers(NOW_MS + DAY_MS, DAY_MS);
+        logs.run_flush(NOW_MS + DAY_MS);
+        assert!(!log.knows_producer(0, NOW_MS + DAY_MS));
+        for suffix in [".evicted", ".evicted.expected"] {
+            assert!(files(&log.dir(), suffix).is_empty());
+        }
+    }
 }

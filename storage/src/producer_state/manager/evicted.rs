@@ -35,6 +35,12 @@ impl Expiry {
     pub(crate) fn covers_file(self, file: &EvictedFile) -> bool {
         Some(file.last_timestamp) <= self.up_to_ms && file.end_offset <= self.end_offset
     }
+
+    /// Whether one of `files` may have a state of this producer that has not expired. A later state must then be kept,
+    /// or a look-up would bring the earlier one back.
+    pub(crate) fn spares(self, id: i64, files: &[EvictedFile]) -> bool {
+        (files.iter()).any(|file| file.producer_ids.contains(&id) && !self.covers_file(file))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -72,6 +78,21 @@ impl Evicted {
     pub(super) fn clear(&mut self) {
         (self.waiting, self.end_offset, self.attempted) = (BTreeMap::new(), 0, 0);
         self.expiry = Expiry::default();
+    }
+
+    /// Whether the state of this producer has to be kept although it has expired: see [`Expiry::spares`].
+    pub(super) fn spares(&self, id: i64) -> bool {
+        self.expiry.spares(id, &self.files)
+    }
+
+    /// Forgets the waiting producers for which `has_expired` holds, unless they are [spared](Expiry::spares).
+    pub(super) fn expire(
+        &mut self,
+        expiry: Expiry,
+        has_expired: impl Fn(&ProducerStateEntry) -> bool,
+    ) {
+        self.expiry = expiry;
+        (self.waiting).retain(|id, entry| !has_expired(entry) || expiry.spares(*id, &self.files));
     }
 
     /// Whether a file may have this producer.

@@ -28,11 +28,11 @@ impl ProducerStateManager {
     pub fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
         self.verifications.remove_expired(now_ms, expiration_ms);
         let has_expired = |entry: &ProducerStateEntry| is_expired(entry, now_ms, expiration_ms);
-        self.evicted.waiting.retain(|_, entry| !has_expired(entry));
-        self.evicted.expiry = Expiry {
+        let expiry = Expiry {
             up_to_ms: Some(now_ms.saturating_sub(expiration_ms)),
             end_offset: self.map_end_offset,
         };
+        self.evicted.expire(expiry, has_expired);
         self.remove(Removal::Expiry, has_expired)
     }
 
@@ -119,7 +119,7 @@ impl ProducerStateManager {
     ) -> usize {
         let before = self.producers.len();
         for (id, entry) in self.producers.extract_if(.., |_, entry| is_meant(entry)) {
-            if removal == Removal::Eviction {
+            if removal == Removal::Eviction || self.evicted.spares(id) {
                 self.evicted.add(id, entry, self.map_end_offset);
             }
         }

@@ -35,7 +35,9 @@ impl ProducerStateManager {
     pub(crate) fn restore(&mut self, entries: &[SnapshotEntry], now_ms: i64, expiration_ms: i64) {
         for restored in entries {
             let entry = restored.to_entry();
-            if is_expired(&entry, now_ms, expiration_ms) {
+            if is_expired(&entry, now_ms, expiration_ms)
+                && !self.evicted.spares(restored.producer_id)
+            {
                 continue;
             }
             if let Some(first_offset) = entry.current_txn_first_offset {

@@ -3,7 +3,7 @@
 //! Debian and Ubuntu map a machine's own name to 127.0.1.1. A node that binds to that name can connect to its peers, but
 //! they cannot connect to it.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use highwater_config::{BrokerConfig, HttpAddress};
@@ -101,8 +101,7 @@ fn other_controllers(config: &BrokerConfig) -> impl Iterator<Item = &str> {
 
 /// False for a name that cannot be resolved, which the connections to it report.
 fn is_elsewhere(host: &str) -> bool {
-    // Only an address of this machine can be bound.
-    let is_here = |it: &SocketAddr| is_local(it) || UdpSocket::bind(it).is_ok();
+    let is_here = |it: &SocketAddr| is_local(it) || net::is_own_address(it.ip());
     net::resolve(host, 0).is_ok_and(|addresses| !addresses.iter().any(is_here))
 }
 

@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Weak};
 
 use crate::addresses;
@@ -24,6 +24,35 @@ pub fn resolve(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
 /// Fails if the port is in use on the address that the socket would report. Another address is left out with a warning.
 pub fn bind(name: &str, port: u16, options: BindOptions) -> io::Result<Box<dyn BoundSocket>> {
     bind_beside(&[], name, port, options, Loopback::AsNamed)
+}
+
+/// Whether `ip` is an address of this machine. Sends nothing.
+#[doc(hidden)]
+pub fn is_own_address(ip: IpAddr) -> bool {
+    let can_bind =
+        |ip| addresses::bind(vec![SocketAddr::new(ip, 0)], BindOptions::default()).is_ok();
+    let unassigned: IpAddr = match ip {
+        IpAddr::V4(_) => Ipv4Addr::new(240, 0, 0, 1).into(),
+        IpAddr::V6(_) => Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 1).into(),
+    };
+    // With `ip_nonlocal_bind`, as beside keepalived, any address can be bound.
+    can_bind(ip) && (!can_bind(unassigned) || is_its_own_source(ip))
+}
+
+/// Whether packets to `ip` would come from `ip`. That holds for the addresses of this machine, except for an interface's
+/// second one in a subnet.
+fn is_its_own_source(ip: IpAddr) -> bool {
+    let source = || {
+        let any: IpAddr = match ip {
+            IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+            IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+        };
+        let socket = UdpSocket::bind((any, 0))?;
+        // This only chooses a route.
+        socket.connect((ip, 9))?;
+        socket.local_addr()
+    };
+    ip.is_loopback() || ip.is_unspecified() || source().is_ok_and(|source| source.ip() == ip)
 }
 
 /// What a listener on 127.0.0.1 is bound to.

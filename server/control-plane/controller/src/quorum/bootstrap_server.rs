@@ -6,7 +6,7 @@
 use std::net::Ipv4Addr;
 
 use highwater_config::settings::QuorumSettings;
-use highwater_host::net::{self, BindOptions};
+use highwater_host::net;
 
 use super::member::Address;
 
@@ -25,8 +25,10 @@ pub(super) fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&Add
 /// The address may still lead to this node, through a load balancer or a name that is registered later. Only a ping
 /// shows that.
 pub(super) fn remote_bootstrap_server(settings: &QuorumSettings) -> Option<&Address> {
-    // Only an address of this machine can be bound.
-    let is_here = |host| net::bind(host, 0, BindOptions::default()).is_ok();
+    let is_here = |host| {
+        let addresses = net::resolve(host, 0).unwrap_or_default();
+        addresses.iter().any(|it| net::is_own_address(it.ip()))
+    };
     foreign_bootstrap_server(settings).filter(|it| is_beside(settings, it) || !is_here(&it.0))
 }
 

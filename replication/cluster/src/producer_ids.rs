@@ -8,6 +8,7 @@ use highwater_types::{BrokerEpoch, BrokerId};
 use super::brokers::check_broker_epoch;
 use super::error::ClusterError;
 use super::image::ClusterImage;
+use super::rebuilds;
 use super::records::{MetadataRecord, ProducerIdsRecord};
 
 pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
@@ -19,8 +20,23 @@ pub fn allocate_producer_ids(
     broker_id: BrokerId,
     broker_epoch: BrokerEpoch,
 ) -> Result<(Vec<MetadataRecord>, Range<i64>), ClusterError> {
+    allocate_producer_ids_with(image, broker_id, broker_epoch, || 0)
+}
+
+/// As [`allocate_producer_ids`]. The first block after a [rebuild](rebuilds) skips a `random` number of blocks: the same
+/// backup may have been restored before, and producers may still use the ids that were given out then.
+#[doc(hidden)]
+pub fn allocate_producer_ids_with(
+    image: &ClusterImage,
+    broker_id: BrokerId,
+    broker_epoch: BrokerEpoch,
+    random: impl FnOnce() -> u32,
+) -> Result<(Vec<MetadataRecord>, Range<i64>), ClusterError> {
     check_broker_epoch(image, broker_id, broker_epoch)?;
-    let first = image.next_producer_id();
+    let mut records = Vec::from_iter(rebuilds::first_producer_ids_record(image));
+    let blocks = if records.is_empty() { 0 } else { random() };
+    let skipped = i64::from(blocks) * PRODUCER_ID_BLOCK_SIZE;
+    let first = image.next_producer_id().saturating_add(skipped);
     let Some(next_producer_id) = first.checked_add(PRODUCER_ID_BLOCK_SIZE) else {
         return Err(ClusterError::UnknownServerError(format!(
             "Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit: {first}"
@@ -31,5 +47,6 @@ pub fn allocate_producer_ids(
         broker_epoch: broker_epoch.0,
         next_producer_id,
     };
-    Ok((vec![record.into()], first..next_producer_id))
+    records.push(record.into());
+    Ok((records, first..next_producer_id))
 }

@@ -9,6 +9,8 @@ use super::image::{ClusterImage, ConfigResource};
 use super::records::MetadataRecord;
 
 const KEY: &str = "rebuilds";
+/// The count at the last allocation of producer ids.
+const PRODUCER_IDS_KEY: &str = "rebuilds-at-producer-ids";
 
 fn resource() -> ConfigResource {
     ConfigResource {
@@ -19,7 +21,11 @@ fn resource() -> ConfigResource {
 
 /// The number of rebuilds that `image` has been through.
 pub fn count(image: &ClusterImage) -> u32 {
-    let stored = image.configs(&resource()).and_then(|it| it.get(KEY));
+    stored(image, KEY)
+}
+
+fn stored(image: &ClusterImage, key: &str) -> u32 {
+    let stored = image.configs(&resource()).and_then(|it| it.get(key));
     stored.and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
@@ -27,4 +33,11 @@ pub fn count(image: &ClusterImage) -> u32 {
 pub fn next_record(image: &ClusterImage) -> MetadataRecord {
     let next = count(image).saturating_add(1);
     config_record(&resource(), KEY, Some(next.to_string()))
+}
+
+/// If no producer ids have been allocated since the last rebuild, the record that notes such an allocation.
+pub(crate) fn first_producer_ids_record(image: &ClusterImage) -> Option<MetadataRecord> {
+    let count = count(image);
+    (stored(image, PRODUCER_IDS_KEY) != count)
+        .then(|| config_record(&resource(), PRODUCER_IDS_KEY, Some(count.to_string())))
 }

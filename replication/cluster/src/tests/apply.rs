@@ -1,5 +1,5 @@
 use super::super::ApplyError;
-use super::super::producer_ids::allocate_producer_ids;
+use super::super::producer_ids::{allocate_producer_ids, allocate_producer_ids_with};
 use super::super::records::*;
 use super::super::replay::{Replay, ReplayError};
 use super::*;
@@ -197,6 +197,21 @@ fn a_name_deleted_and_made_again_in_one_step_is_both_in_the_delta() {
         [old]
     );
     assert_eq!(delta.created_topics, [TopicId(topic_id)].into());
+}
+
+#[test]
+fn only_the_first_block_of_producer_ids_after_a_rebuild_is_random() {
+    let mut image = cluster_of(&[1]);
+    let epoch = image.broker(BrokerId(1)).expect("registered").epoch;
+    for (is_rebuilt, start) in [(false, 0), (true, 8000), (false, 9000), (true, 17_000)] {
+        if is_rebuilt {
+            image = apply(&image, &[crate::rebuilds::next_record(&image)]);
+        }
+        let allocated = allocate_producer_ids_with(&image, BrokerId(1), epoch, || 7);
+        let (records, block) = allocated.expect("a block");
+        assert_eq!(block, start..start + 1000);
+        image = apply(&image, &records);
+    }
 }
 
 #[test]

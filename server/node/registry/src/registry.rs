@@ -37,6 +37,7 @@ impl Registry {
             cache: Cache::new(memory::for_cache(&account.memory)),
             // A rebuild needs all nodes stopped.
             rebuilds: highwater_cluster::rebuilds::count(&broker.image()),
+            random: highwater_host::random::u32(),
         });
         Self {
             replica: Replica::new(broker, account),

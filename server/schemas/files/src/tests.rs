@@ -22,6 +22,7 @@ impl Registry for InMemory {
             cluster_id: String::new(),
             default_level: Level::Backward,
             rebuilds: 0,
+            random: 0,
             cache: Cache::new(0),
         };
         let mut subjects = self.0.lock().unwrap();

@@ -27,6 +27,8 @@ pub struct Context {
     pub cache: Cache,
     /// How often the cluster's metadata has been rebuilt, as in a restore from a backup.
     pub rebuilds: u32,
+    /// Varies how many ids are skipped after a rebuild, since the same backup may have been restored before.
+    pub random: u32,
 }
 
 pub struct Call {

@@ -128,6 +128,7 @@ impl<'a> Request<'a> {
     /// restored topic lacks the latest schemas, whose ids clients and records elsewhere still use.
     fn next_id(&mut self) -> Result<i32> {
         const IDS_PER_REBUILD: i32 = 1_000_000;
+        const MOST_RANDOM_IDS: u32 = 10_000_000;
 
         let (highest_id, rebuilds) = (self.subjects.highest_id, self.context.rebuilds);
         let next = highest_id.checked_add(1).ok_or(Error::NoIdsLeft)?;
@@ -136,6 +137,8 @@ impl<'a> Request<'a> {
         }
         let new_rebuilds = rebuilds.saturating_sub(self.subjects.rebuilds);
         let wanted = IDS_PER_REBUILD.saturating_mul(new_rebuilds.try_into().unwrap_or(i32::MAX));
+        let random = (self.context.random % MOST_RANDOM_IDS).cast_signed();
+        let wanted = wanted.saturating_add(random * new_rebuilds.min(1).cast_signed());
         // An import may have left few ids.
         let id = next + wanted.min((i32::MAX - next) / 2);
         self.records.push(highest_id_record(id, rebuilds));

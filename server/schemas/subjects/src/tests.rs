@@ -26,6 +26,7 @@ impl Default for Context {
             default_level: Level::Backward,
             cache: Cache::new(64 << 20),
             rebuilds: 0,
+            random: 0,
         }
     }
 }

@@ -162,3 +162,15 @@ fn ids_are_skipped_once_for_each_rebuild_of_the_cluster() {
     it.context.rebuilds = 1;
     assert_eq!(it.add("h", &plain(8)), Ok((1, (i32::MAX - 5).into())));
 }
+
+#[test]
+fn two_restores_of_one_backup_skip_to_different_ids() {
+    let ids = [7, u32::MAX].map(|random| {
+        let mut it = Registry::default();
+        it.context.random = random;
+        assert_eq!(it.add("a", &plain(1)), Ok((1, 1)));
+        it.context.rebuilds = 1;
+        it.add("b", &plain(2))
+    });
+    assert_eq!(ids, [Ok((1, 1_000_009)), Ok((1, 5_967_297))]);
+}

@@ -18,7 +18,7 @@ use crate::quorum::Source;
 
 /// How long a controller without a lease holds its answers. They should reach a client before its own timeout, which is
 /// 30 seconds by default.
-const FATE_TIMEOUT: Duration = Duration::from_secs(20);
+const LONGEST_HOLD: Duration = Duration::from_secs(20);
 
 /// What became of a proposed entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,7 +84,7 @@ pub(crate) struct InFlight {
 impl InFlight {
     /// Handles the end of this node's lease at `now`. The requests that change nothing are sent on to `leader` at once.
     pub(crate) fn on_lease_lost(&mut self, leader: Option<i32>, now: Instant) {
-        self.gives_up_at.get_or_insert(now + FATE_TIMEOUT);
+        self.gives_up_at.get_or_insert(now + LONGEST_HOLD);
         for release in self.releases.reading.drain(..) {
             release(Err(ControllerError::NotController { leader }.into()));
         }

@@ -13,27 +13,29 @@
 //! is active when that is applied. Request A then yields the offsets 103 and 104. B and C arrive while A's entry is in
 //! flight. They are decided after it, C on top of B's records, and share the entry that starts at 105.
 
+mod group;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
 use highwater_host::clock;
 use highwater_host::clock::now_ms;
-use highwater_metadata::{MetadataError, MetadataPublisher, data_batch, leader_change_batch};
+use highwater_metadata::{MetadataError, MetadataPublisher, leader_change_batch};
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::records::AbortTransactionRecord;
-use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use self::group::Group;
 use super::bootstrap::first_records;
 use super::handle::ChangeRequest;
-use super::in_flight::{Fate, InFlight, Place, Releases};
+use super::in_flight::{Fate, InFlight, Place};
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
-use super::quorum::{MetadataEntry, Quorum, QuorumEvent, Role};
+use super::quorum::{Quorum, QuorumEvent, Role};
 use crate::deadline::sleep_until_due;
 use crate::error::ControllerError;
 use crate::quorum_state;
@@ -95,81 +97,6 @@ pub(super) struct WriterState {
     waiting: VecDeque<Box<dyn ChangeRequest>>,
     is_stopping: bool,
     failed: Option<Arc<str>>,
-}
-
-/// Decided requests that will be proposed as one entry.
-struct Group {
-    epoch: i32,
-    base_offset: i64,
-    /// The committed image plus the records of the group so far.
-    image: ClusterImage,
-    batches: BytesMut,
-    releases: Releases,
-    /// Whether every record deletes a topic. Such a group frees disk space, so it may use the reserve.
-    only_deletes: bool,
-}
-
-impl Group {
-    /// An empty group of requests, which will share one Raft entry of `epoch`. Its records will follow those of
-    /// `image`.
-    fn new(image: &ClusterImage, epoch: i32) -> Self {
-        Self {
-            epoch,
-            base_offset: image.offset() + 1,
-            image: image.clone(),
-            batches: BytesMut::new(),
-            releases: Releases::default(),
-            only_deletes: true,
-        }
-    }
-
-    /// Adds `records` as one batch, and applies them to the group's image, so that the next request sees them. After an
-    /// error the group is unchanged.
-    fn add(&mut self, records: &[MetadataRecord], now_ms: i64) -> Result<(), MetadataError> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let base_offset = self.image.offset() + 1;
-        let image = self.image_with(records, base_offset + records.len() as i64 - 1)?;
-        let batch = data_batch(records, base_offset, self.epoch, now_ms)?;
-        self.batches.extend_from_slice(&batch);
-        self.image = image;
-        let deletes = |record: &MetadataRecord| matches!(record, MetadataRecord::RemoveTopic(_));
-        self.only_deletes &= records.iter().all(deletes);
-        Ok(())
-    }
-
-    /// Adds a control batch of one record, which takes an offset but changes no metadata.
-    fn add_control(&mut self, batch: &Bytes) -> Result<(), MetadataError> {
-        self.image = self.image_with(&[], self.image.offset() + 1)?;
-        self.batches.extend_from_slice(batch);
-        Ok(())
-    }
-
-    /// The group's image after `records`, advanced to `last_offset`.
-    fn image_with(
-        &self,
-        records: &[MetadataRecord],
-        last_offset: i64,
-    ) -> Result<ClusterImage, MetadataError> {
-        let applied = self.image.apply(records, last_offset, self.epoch);
-        applied
-            .map(|(image, _)| image)
-            .map_err(|source| MetadataError::Apply {
-                offset: last_offset + 1,
-                source,
-            })
-    }
-
-    /// Moves the group's batches into an entry for the quorum.
-    fn entry(&mut self) -> MetadataEntry {
-        MetadataEntry {
-            epoch: self.epoch,
-            base_offset: self.base_offset,
-            end_offset: self.image.offset() + 1,
-            batches: std::mem::take(&mut self.batches).freeze(),
-        }
-    }
 }
 
 impl Writer {

@@ -79,9 +79,7 @@ fn a_transaction_of_version_1_waits_for_a_marker_on_its_way_to_a_former_leader()
         .set("transaction.state.log.replication.factor", 1)
         .set("transaction.state.log.min.isr", 1);
     for_highwater_cluster(&options, |cluster| {
-        let mut coordinator = TxnProducer::coordinator(&mut cluster.connect(1).unwrap(), ID);
-        let producer = TxnProducer::start(&mut coordinator, ID);
-        let own = (cluster.partition(1, "__transaction_state", 0).unwrap()).leader;
+        let (producer, mut coordinator, own) = start_producer(cluster);
         let (former, next) = (own % 3 + 1, (own + 1) % 3 + 1);
         cluster.create_topic("t", &[&[former, next]], &[]);
         let mut connection = cluster.connect(own).unwrap();
@@ -156,9 +154,7 @@ fn a_new_leader_goes_on_with_an_open_transaction_unless_it_has_lost_the_marker()
         .with_controller_apart()
         .set("transaction.state.log.num.partitions", 1);
     for_highwater_cluster(&options, |cluster| {
-        let mut coordinator = TxnProducer::coordinator(&mut cluster.connect(1).unwrap(), ID);
-        let producer = TxnProducer::start(&mut coordinator, ID);
-        let own = (cluster.partition(1, "__transaction_state", 0).unwrap()).leader;
+        let (producer, mut coordinator, own) = start_producer(cluster);
         let other = own % 3 + 1;
         let topics = ["ongoing", "lost", "unwritten"];
         for topic in topics {
@@ -223,6 +219,14 @@ fn a_new_leader_goes_on_with_an_open_transaction_unless_it_has_lost_the_marker()
             assert_eq!((data.last_stable_offset, aborted), (2, vec![0]), "{topic}");
         }
     });
+}
+
+/// Starts a producer where `__transaction_state` has one partition. Also returns its coordinator's connection and id.
+fn start_producer(cluster: &Cluster) -> (TxnProducer, Connection, i32) {
+    let mut coordinator = TxnProducer::coordinator(&mut cluster.connect(1).unwrap(), ID);
+    let producer = TxnProducer::start(&mut coordinator, ID);
+    let partition = cluster.partition(1, "__transaction_state", 0).unwrap();
+    (producer, coordinator, partition.leader)
 }
 
 /// The first request waits for the coordinator; the others must not overtake it.

@@ -52,6 +52,7 @@ pub use self::local::LocalRegistry;
 use self::registry::Registry;
 use self::writer::Writer;
 
+const LISTENERS_KEY: &str = "schema.registry.listeners";
 /// The node's memory for each HTTP connection that it serves. One takes up to a quarter of that outside of any budget.
 const MEMORY_PER_CONNECTION: usize = 400 << 10;
 /// The same for each open socket, which takes about a kilobyte until it is served.
@@ -79,7 +80,7 @@ impl BoundRegistry {
     pub fn bind(config: &DynamicConfig, loopback: Loopback) -> io::Result<Option<Self>> {
         let settings = config.static_config();
         let config = settings.schema_registry().map_err(io::Error::other)?;
-        let sockets = WebSockets::bind_on(&config.listeners, loopback).map_err(with_own_setting)?;
+        let sockets = WebSockets::bind_for(LISTENERS_KEY, &config.listeners, loopback)?;
         Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
     }
 
@@ -98,9 +99,9 @@ impl BoundRegistry {
         // Beside a password, the token is only for monitoring, as it is in the console.
         let has_password = security.basic.is_some() || self.config.login.is_some();
         security.token_file.take_if(|_| has_password);
-        let security = WebSecurity::load(&security, current.security.reload_interval)
-            .and_then(|security| security.with_own_login(self.config.login.clone()))
-            .map_err(with_own_setting)?;
+        let security =
+            WebSecurity::load_for(LISTENERS_KEY, &security, current.security.reload_interval)
+                .and_then(|security| security.with_own_login(self.config.login.clone()))?;
         let account = broker.schemas_account(Bound {
             key: "schema.registry.max.bytes",
             limit: self.config.max_bytes,
@@ -117,8 +118,7 @@ impl BoundRegistry {
             open: (account.memory.limit / MEMORY_PER_SOCKET).min(system::descriptor_limit() / 8),
             served: account.memory.limit / MEMORY_PER_CONNECTION,
         };
-        let server = WebServer::start_kept_alive(self.sockets, api, security, connections)
-            .map_err(with_own_setting)?;
+        let server = WebServer::start_kept_alive(self.sockets, api, security, connections)?;
         if let Some(console) = console {
             console.show_schemas(Arc::new(console::Shown(Arc::downgrade(&registry))));
         }
@@ -130,13 +130,6 @@ impl BoundRegistry {
             tasks,
         })
     }
-}
-
-/// The HTTP server's errors name the setting of the node's first HTTP port.
-fn with_own_setting(error: io::Error) -> io::Error {
-    let text = error.to_string();
-    let text = text.replace("http.listeners", "schema.registry.listeners");
-    io::Error::new(error.kind(), text)
 }
 
 impl SchemaRegistry {

@@ -12,10 +12,13 @@ use highwater_tls::ServerTls;
 use tokio::task::JoinHandle;
 
 use crate::login::Login;
+use crate::server::HTTP_LISTENERS;
 
 /// What protects the HTTP port. By default nothing does.
 #[derive(Default)]
 pub struct WebSecurity {
+    /// The setting that lists the port's addresses, for messages.
+    listeners_key: &'static str,
     config: HttpSecurityConfig,
     /// A further `user:password`.
     own_login: Option<String>,
@@ -39,7 +42,18 @@ impl WebSecurity {
         config: &HttpSecurityConfig,
         reload_interval: Option<Duration>,
     ) -> io::Result<Self> {
+        Self::load_for(HTTP_LISTENERS, config, reload_interval)
+    }
+
+    /// As [`load`](Self::load), for the addresses in the setting `listeners_key`.
+    #[doc(hidden)]
+    pub fn load_for(
+        listeners_key: &'static str,
+        config: &HttpSecurityConfig,
+        reload_interval: Option<Duration>,
+    ) -> io::Result<Self> {
         let security = Self {
+            listeners_key,
             config: config.clone(),
             reload_interval,
             ..Self::default()
@@ -78,15 +92,16 @@ impl WebSecurity {
         if self.config.https.is_empty() || self.tls().is_some_and(|tls| !tls.files_changed()) {
             return Ok(());
         }
+        let key = self.listeners_key;
         let tls = ServerTls::new(&self.config.tls.0).map_err(|error| {
             let is_own = self.config.has_own_key_store && error.key.starts_with("ssl.key");
             format!(
-                "https in http.listeners: {}{error}",
+                "https in {key}: {}{error}",
                 if is_own { "http." } else { "" }
             )
         })?;
         for warning in tls.warnings() {
-            tracing::warn!("https in http.listeners: {warning}");
+            tracing::warn!("https in {key}: {warning}");
         }
         self.tls.store(Some(Arc::new(tls)));
         Ok(())

@@ -49,11 +49,18 @@ const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// Wait after an accept that failed, for lack of descriptors say.
 const ACCEPT_RETRY: Duration = Duration::from_millis(200);
 
+/// The setting with the addresses of the console, the metrics and the health probes.
+pub(crate) const HTTP_LISTENERS: &str = "http.listeners";
+
 const WRONG_HOST: &str = "this host name is not served here: use localhost or the IP address\n";
 
 /// Addresses that are taken. Who connects is refused until [`WebServer::start`].
 #[derive(Debug, Default)]
-pub struct WebSockets(Vec<(HttpAddress, Box<dyn BoundSocket>)>);
+pub struct WebSockets {
+    /// The setting that lists them, for messages.
+    key: &'static str,
+    sockets: Vec<(HttpAddress, Box<dyn BoundSocket>)>,
+}
 
 impl WebSockets {
     /// Takes every address.
@@ -67,13 +74,23 @@ impl WebSockets {
     /// As [`bind`](Self::bind), with a choice of what 127.0.0.1 stands for.
     #[doc(hidden)]
     pub fn bind_on(listeners: &[HttpAddress], loopback: Loopback) -> io::Result<Self> {
+        Self::bind_for(HTTP_LISTENERS, listeners, loopback)
+    }
+
+    /// As [`bind_on`](Self::bind_on), for the addresses in the setting `key`.
+    #[doc(hidden)]
+    pub fn bind_for(
+        key: &'static str,
+        listeners: &[HttpAddress],
+        loopback: Loopback,
+    ) -> io::Result<Self> {
         let mut sockets = Vec::new();
         for listener in listeners {
-            let socket =
-                bind(listener, listeners, loopback).map_err(|error| not_bound(listener, &error))?;
+            let socket = bind(listener, listeners, loopback)
+                .map_err(|error| not_bound(key, listener, &error))?;
             sockets.push((listener.clone(), socket));
         }
-        Ok(WebSockets(sockets))
+        Ok(Self { key, sockets })
     }
 }
 
@@ -118,10 +135,10 @@ impl WebServer {
     }
 
     fn listen(mut self, sockets: WebSockets, handler: &Arc<dyn Handler>) -> io::Result<Self> {
-        for (listener, socket) in sockets.0 {
+        for (listener, socket) in sockets.sockets {
             let socket = socket
                 .listen(BACKLOG)
-                .map_err(|error| not_bound(&listener, &error))?;
+                .map_err(|error| not_bound(sockets.key, &listener, &error))?;
             self.add(socket, &listener.host, Arc::clone(handler))?;
         }
         self.tasks.extend(self.security.follow_files());
@@ -213,9 +230,9 @@ impl Drop for WebServer {
     }
 }
 
-fn not_bound(listener: &HttpAddress, error: &io::Error) -> io::Error {
+fn not_bound(key: &str, listener: &HttpAddress, error: &io::Error) -> io::Error {
     let HttpAddress { host, port } = listener;
-    let text = format!("cannot listen on http.listeners={host}:{port}: {error}");
+    let text = format!("cannot listen on {key}={host}:{port}: {error}");
     io::Error::new(error.kind(), text)
 }
 

@@ -1,4 +1,5 @@
 """Follows docs/production.md on three machines, and then on a fourth: its settings and every one of its commands.
+The commands for backup and restore come from docs/recovery.md.
 
 The suite `docker` calls this with the binary, as the first process of new namespaces.
 """
@@ -20,6 +21,7 @@ from records import Writer, in_sync, read, write
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/production.md").read_text()
+RECOVERY = (ROOT / "docs/recovery.md").read_text()
 CLIENT = {"bootstrap.servers": "one:9092,two:9092,three:9092", "log_level": 2}
 SERVER = "--bootstrap-server one:9092"
 SETTINGS = "etc/highwater/server.properties"
@@ -96,7 +98,7 @@ def upgrade(machines: Sequence[Machine]) -> None:
 
 def back_up(machines: Sequence[Machine]) -> None:
     for machine in machines:
-        machine.run(*commands("Backup"))
+        machine.run(*commands("Backup", RECOVERY))
     for machine in machines:
         shutil.copy(machines[-1].root / "var/backups/node.tar", machine.root / "var/backups/last.tar")
 
@@ -106,7 +108,7 @@ def restore(machines: Sequence[Machine], lost: Sequence[Machine] = ()) -> str:
     for machine in machines:
         machine.run("systemctl kill --signal=KILL highwater; systemctl stop highwater; rm -r /var/lib/highwater")
     for machine in machines:
-        (script,) = commands("Restore")
+        (script,) = commands("Restore", RECOVERY)
         if lost:
             script = script.replace(" --from ", f" --lost-data {','.join(str(it.number) for it in lost)} --from ")
         if machine in lost:

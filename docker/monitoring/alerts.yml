@@ -20,7 +20,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No controller is active, so no partition leader can be elected.
-          runbook: docs/quorum.md#who-may-vote
+          runbook: docs/operations.md#who-may-vote
 
       - alert: OfflinePartitions
         expr: >
@@ -30,7 +30,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader, and can be neither written nor read."
-          runbook: docs/troubleshooting.md#a-partition-without-a-leader
+          runbook: docs/recovery.md#a-partition-without-a-leader
 
       - alert: UnderMinIsrPartitions
         expr: kafka_server_replicamanager_underminisrpartitioncount > 0
@@ -58,14 +58,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has elected a leader that may lack acknowledged records."
-          runbook: docs/troubleshooting.md#truncated-records
+          runbook: docs/recovery.md#truncated-records
 
       - alert: OfflineLogDirectory
         expr: kafka_log_logmanager_offlinelogdirectorycount > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a log directory that has failed."
-          runbook: docs/troubleshooting.md#disks
+          runbook: docs/recovery.md#disks
 
       - alert: LogDirectoryAlmostFull
         expr: highwater_log_dir_usable_bytes / highwater_log_dir_total_bytes < 0.1

@@ -316,7 +316,7 @@ fn a_start_that_is_stopped_while_it_waits_for_a_controller_keeps_the_clean_shutd
     });
 }
 
-/// The steps of docs/troubleshooting.md#bring-back-a-stray-directory.
+/// The steps of docs/recovery.md#bring-back-a-stray-directory.
 #[test]
 fn a_stray_directory_is_brought_back_by_renaming_it() {
     for_highwater_cluster(&options(), |cluster| {

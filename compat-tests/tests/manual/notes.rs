@@ -18,6 +18,13 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/kubernetes.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),
     ("docs/monitoring.md", "docker compose ", "it needs a Docker daemon; `demonstrations` of the `docker` suite runs it as it stands"),
     ("docs/production.md", "", "it needs several machines; `hosts` of the `docker` suite runs all its commands on some"),
+    ("docs/recovery.md", "systemctl ", "backup and restore need several machines; `hosts` of the `docker` suite runs them on some"),
+    ("docs/recovery.md", "(umask ", "the same"),
+    ("docs/recovery.md", "until highwater health ", "the same"),
+    ("docs/recovery.md", "tar ", "the same"),
+    ("docs/recovery.md", "last=", "the same"),
+    ("docs/recovery.md", "highwater recover-metadata --from $last", "the same"),
+    ("docs/recovery.md", "rm -r $last", "the same"),
     ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
     ("docs/test-cluster.md", "python3 -m ", "a build of the wheel, which `python/check` makes and installs"),
     ("docs/test-cluster.md", "highwater test-cluster ", "the block needs one shell; `python/check` runs it as it stands"),
@@ -114,7 +121,17 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
         printf '%s\\n' process.roles=controller node.id=4 controller.quorum.bootstrap.servers=127.0.0.1:9093 \\
           listeners=CONTROLLER://127.0.0.1:9095 controller.listener.names=CONTROLLER log.dirs=four >four.properties")),
 
-    ("docs/quorum.md", "highwater metadata-quorum ", After("highwater cluster --brokers 3")),
+    ("docs/recovery.md", "highwater leader-election ", After(BROKER_WITH_ORDERS)),
+    ("docs/recovery.md", "highwater dump-log ", After("
+        mkdir orders-0
+        cp */orders-0/00000000000000000000.log orders-0/00000000000000000020.log.1767225600000.truncated")),
+    ("docs/recovery.md", "mv orders-0 ", After("mkdir orders-0.0123456789abcdef-stray")),
+    ("docs/recovery.md", "highwater recover-metadata data/1 ", After("
+        highwater cluster --brokers 3
+        ^C
+        mkdir -p data/2 data/3 /var/lib/highwater copy-of-1
+        mv highwater-cluster/broker-1 data/1
+        cp -r data/1/meta.properties data/1/__cluster_metadata-0 copy-of-1")),
 
     ("docs/replication.md", "highwater playground", With(NO_BROWSER)),
 
@@ -159,22 +176,10 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/tools.md", "highwater delegation-tokens --create ", With("| tee token.txt")),
     ("docs/tools.md", "highwater delegation-tokens --expire ", After("HMAC=$(awk '/User:/ { print $2 }' token.txt | tail -1)")),
 
-    ("docs/transactions.md", "$transactions list", After(BROKER_WITH_ORDERS)),
-    ("docs/transactions.md", "$transactions list",
-        After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -m 60 -X transactional.id=orders-1")),
-    // No transaction hangs on a healthy broker. The `tools` suite aborts one that does.
-    ("docs/transactions.md", "$transactions abort ", FailsWith("Could not find any open transactions")),
-
     ("docs/troubleshooting.md", "highwater doctor\n", After(BROKER_WITH_ORDERS)),
     ("docs/troubleshooting.md", "highwater doctor", With(DEFAULT_BROKER)),
-    ("docs/troubleshooting.md", "highwater dump-log ", After("
-        mkdir orders-0
-        cp */orders-0/00000000000000000000.log orders-0/00000000000000000020.log.1767225600000.truncated")),
-    ("docs/troubleshooting.md", "mv orders-0 ", After("mkdir orders-0.0123456789abcdef-stray")),
-    ("docs/troubleshooting.md", "highwater recover-metadata data/1 ", After("
-        highwater cluster --brokers 3
-        ^C
-        mkdir -p data/2 data/3 /var/lib/highwater copy-of-1
-        mv highwater-cluster/broker-1 data/1
-        cp -r data/1/meta.properties data/1/__cluster_metadata-0 copy-of-1")),
+    ("docs/troubleshooting.md", "$transactions list",
+        After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -m 60 -X transactional.id=orders-1")),
+    // No transaction hangs on a healthy broker. The `tools` suite aborts one that does.
+    ("docs/troubleshooting.md", "$transactions abort ", FailsWith("Could not find any open transactions")),
 ];

@@ -92,7 +92,7 @@ def upgrade(machines: Sequence[Machine]) -> None:
     for machine in machines:
         machine.run(restart)
     until("no replica is missing", lambda: machines[0].run(under_replicated) == "")
-    for block in commands("Going back to an earlier release", (ROOT / "CHANGELOG.md").read_text()):
+    for block in commands("Going back to an earlier release"):
         machines[0].run(block)
 
 

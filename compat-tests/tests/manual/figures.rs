@@ -158,9 +158,10 @@ fn the_readme_has_the_measured_build_times() {
     let claims = [
         format!("the first build takes {run} minutes"),
         format!("takes another {test} minutes"),
-        format!("builds in about {release} minutes"),
     ];
     assert_has(&read("README.md"), &claims);
+    let claim = format!("builds in about {release} minutes");
+    assert!(read("docs/start.md").contains(&claim), "{claim}");
 }
 
 #[test]

@@ -87,8 +87,9 @@ const NO_BROWSER: &str = "--no-open";
 /// The notes of the examples that are run.
 #[rustfmt::skip]
 pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
-    ("README.md", "cargo run", As("highwater")),
-    ("README.md", "cargo run -- playground", As("highwater playground --no-open")),
+    ("README.md", "cargo run\n", As("highwater")),
+    ("README.md", "cargo run -- --console ", After(IN_CLONE)),
+    ("README.md", "cargo run -- --console ", With("--schema-registry")),
     ("README.md", "echo hello ", After("mkdir -p target/debug && ln -s $(command -v highwater) target/debug")),
     ("README.md", "echo hello ", With(DEFAULT_BROKER)),
     ("README.md", "target/debug/highwater ", With(DEFAULT_BROKER)),

@@ -66,10 +66,11 @@ impl Terminal {
         done.with_context(|| format!("`{command}`"))
     }
 
-    /// Moves the manual's ports and absolute paths to this machine and this folder.
+    /// Moves the manual's ports and absolute paths to this machine and this folder, and spares the build.
     fn localize(&self, command: &str) -> Result<String> {
         let folder = self.folder.path().display();
         let command = command
+            .replace("cargo run -- ", "highwater ")
             .replace(" --schema-registry", " --schema-registry=8081")
             .replace(" --console --schema", " --console=9644 --schema")
             .replace("highwater cluster ", "highwater cluster --port 9092 ")

@@ -17,11 +17,11 @@ ROOTS = ["highwater_storage", "highwater_replication", "highwater"]
 ITEMS = Path(__file__).resolve().parent.parent / "items"
 
 
-def lines_by_file(library: Library) -> dict[str, list[str]]:
+def lines_by_file(library: Library, roots: list[str]) -> dict[str, list[str]]:
     files: dict[str, list[str]] = {}
     named: list[Item] = []
     used: set[Item] = set()
-    for root in ROOTS:
+    for root in roots:
         lines = files[root] = []
         for path, item in library.exports(root):
             lines.append(f"use {path} as _;")
@@ -42,10 +42,10 @@ def lines_by_file(library: Library) -> dict[str, list[str]]:
 
 
 def main(documentation: Path) -> None:
-    for name, lines in lines_by_file(Library(documentation, ROOTS)).items():
+    for name, lines in lines_by_file(Library(documentation, ROOTS), ROOTS).items():
         file = ITEMS / f"{name}.rs"
         known = set(file.read_text().splitlines()) if file.exists() else set()
-        added = [line for line in dict.fromkeys(lines) if line not in known]
+        added = [line for line in dict.fromkeys(lines) if line and line not in known]
         with file.open("a") as output:
             output.writelines(f"{line}\n" for line in added)
         print(f"{file.name}: {len(added)} lines added to {len(known)}")

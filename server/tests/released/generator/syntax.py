@@ -53,7 +53,8 @@ class Syntax:
                 return f"impl {self.bounds(inner)}"
             case "dyn_trait":
                 lifetimes = [self.lifetime(inner["lifetime"])] if inner["lifetime"] else []
-                return "dyn " + " + ".join([*map(self.trait, inner["traits"]), *lifetimes])
+                traits = [*map(self.trait, inner["traits"])]
+                return "_" if "_" in traits else "dyn " + " + ".join([*traits, *lifetimes])
             case "function_pointer":
                 signature = inner["sig"]
                 inputs = [input_type for _, input_type in signature["inputs"]]

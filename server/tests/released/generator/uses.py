@@ -9,7 +9,7 @@ from library import Item, Json
 from syntax import Syntax, angled, variant
 
 # A type that no program can name. It is inferred, which Rust allows only in a function's body.
-UNNAMED = re.compile(r"(?<![\w'])_(?!\w)")
+UNNAMED = re.compile(r"(?<![\w'])_(?!\w|: )")
 # The traits that the compiler implements and that are not part of the promise.
 UNPROMISED = {"Freeze", "UnsafeUnpin", "UnwindSafe", "RefUnwindSafe", "StructuralPartialEq", "TrivialClone", "Drop"}
 # The async functions whose futures cannot move between threads. rustdoc does not say which they are.
@@ -24,9 +24,9 @@ RECEIVER_LIFETIME = generics_of("'this", {"lifetime": {"outlives": []}})
 
 
 def checker(syntax: Syntax, generics: list[Json], signature: str, body: str, qualifier: str = "") -> str:
-    """A line with a function that is type-checked and never called."""
+    """A line with a function that is type-checked and never called. It is empty if no program can declare that."""
     head = f"{qualifier}fn f{syntax.parameters(generics)}{signature}{syntax.where(generics)}"
-    return f"const _: () = {{ {head} {{ {body} }} }};"
+    return "" if UNNAMED.search(head) else f"const _: () = {{ {head} {{ {body} }} }};"
 
 
 def applied(path: str, item: Item) -> str:
@@ -49,6 +49,11 @@ def function(syntax: Syntax, path: str, item: Item, outer: list[Json]) -> Iterat
         if borrowed != output:
             inputs[0], output, generics = f"&'this {inputs[0][1:]}", borrowed, [RECEIVER_LIFETIME, *generics]
 
+    if any("impl " in text and UNNAMED.search(text) for text in inputs):
+        return  # Nothing can be inferred for such an argument.
+    if "impl " in output and UNNAMED.search(output):
+        output = "_"
+
     kinds = [(parameter["name"], *variant(parameter["kind"])) for parameter in own["params"]]
     explicit = angled(name for name, kind, inner in kinds if kind != "lifetime" and not inner.get("is_synthetic"))
     callee = f"{path}::{explicit}" if explicit else path
@@ -62,7 +67,7 @@ def function(syntax: Syntax, path: str, item: Item, outer: list[Json]) -> Iterat
 
     if UNNAMED.search(output):
         yield checker(syntax, generics, parameters, f"let _: {output} = {result};", qualifier)
-    elif qualifier or "impl " in "".join([*inputs, output]):
+    elif qualifier or "impl " in "".join([*inputs, output]) or len(named) < len(inputs):
         yield checker(syntax, generics, f"{parameters} -> {output}", result, qualifier)
     else:
         # A call would let a changed type pass that coerces to the old one. A function pointer does not.
@@ -129,7 +134,7 @@ def impls(syntax: Syntax, owner: Item, blocks: list[Item]) -> Iterator[str]:
                 yield from value(inside, f"<{self_type}>::{member.name}", member, outer)
             continue
         bound = replace(inside, elided="'static").path(inner["trait"])
-        if UNNAMED.search(self_type + bound):
+        if UNNAMED.search(self_type) or UNNAMED.search(bound):
             continue
         for member in members:
             if member.kind == "assoc_type":
@@ -144,7 +149,10 @@ def impls(syntax: Syntax, owner: Item, blocks: list[Item]) -> Iterator[str]:
 
 
 def implementation(syntax: Syntax, path: str, item: Item, members: list[Item]) -> str:
-    """Implements a trait with these members alone. The associated types are those of any other implementation."""
+    """Implements a trait with these members alone. The associated types are those of any other implementation.
+
+    The line is empty if no program can write that implementation.
+    """
     trait = applied(path, item)
     body = []
     for member in members:
@@ -162,7 +170,8 @@ def implementation(syntax: Syntax, path: str, item: Item, members: list[Item]) -
     own = syntax.parameters([item.inner["generics"]])[1:-1]
     parameters = angled(filter(None, [own, f"Other: {trait}"]))
     head = f"impl{parameters} {trait} for Mine<Other> where Self: {syntax.bounds(item.inner['bounds']) or 'Sized'}"
-    return f"const _: () = {{ struct Mine<Other>(Other); {head} {{ {' '.join(body)} }} }};"
+    line = f"const _: () = {{ struct Mine<Other>(Other); {head} {{ {' '.join(body)} }} }};"
+    return "" if UNNAMED.search(line) else line
 
 
 def trait(syntax: Syntax, path: str, item: Item) -> Iterator[str]:

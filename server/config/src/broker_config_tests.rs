@@ -101,7 +101,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
     };
     let synonyms: Vec<&str> = highwater_types::log_config::TOPIC_CONFIG_KEYS
         .iter()
-        .filter(|key| key.unsupported_reason().is_none())
+        .filter(|key| !key.name.starts_with("local.") && !key.name.starts_with("remote."))
         .flat_map(|key| key.synonyms.iter().map(|synonym| synonym.name))
         .collect();
     let read: std::collections::BTreeSet<&str> = FIELDS

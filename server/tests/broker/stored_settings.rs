@@ -199,7 +199,7 @@ fn what_kafka_3_has_stored_for_all_brokers_deletes_nothing() {
         |node| node.store(ALL_BROKERS, &stored),
         |node| {
             assert_eq!(node.described(TOPIC, "retention.ms"), "-1");
-            assert_eq!(node.described(TOPIC, "local.retention.ms"), "-2");
+            assert_eq!(node.described(TOPIC, "local.retention.ms"), "1000");
         },
     );
 }

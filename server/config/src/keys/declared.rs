@@ -164,13 +164,13 @@ settings! {
         "compression.gzip.level": Int = "-1", between(1, 9).or_minus_one().cluster_wide() => "Compression level when batches are stored with gzip; -1 for the codec's default.";
         "compression.lz4.level": Int = "9", between(1, 17).cluster_wide() => "Compression level when batches are stored with lz4.";
         "compression.zstd.level": Int = "3", between(-131072, 22).cluster_wide() => "Compression level when batches are stored with zstd.";
+        "log.local.retention.bytes": Long = "-2", at_least(-2).cluster_wide().no_counterpart("it applies only with tiered storage, which is always off") => "Size kept locally of a partition with remote storage; -2 means the same as `log.retention.bytes`.";
+        "log.local.retention.ms": Long = "-2", at_least(-2).cluster_wide().no_counterpart("it applies only with tiered storage, which is always off") => "Time records stay local with remote storage; -2 means the same as `log.retention.ms`.";
+        "log.remote.copy.lag.bytes": Long = "-1", at_least(-1).cluster_wide().no_counterpart("it applies only with tiered storage, which is always off") => "Number of bytes that are held back from being copied to remote storage.";
+        "log.remote.copy.lag.ms": Long = "0", at_least(-1).cluster_wide().no_counterpart("it applies only with tiered storage, which is always off") => "Age that records must reach before they are copied to remote storage.";
     }
     not_supported_yet {
         "num.replica.alter.log.dirs.threads": Int => "Number of threads that move replicas between directories.";
-        "log.local.retention.bytes": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Size kept locally of a partition with remote storage; -2 means the same as `log.retention.bytes`.";
-        "log.local.retention.ms": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Time records stay local with remote storage; -2 means the same as `log.retention.ms`.";
-        "log.remote.copy.lag.bytes": Long = "-1", at_least(-1).cluster_wide().refused_unless_default() => "Number of bytes that are held back from being copied to remote storage.";
-        "log.remote.copy.lag.ms": Long = "0", at_least(-1).cluster_wide().refused_unless_default() => "Age that records must reach before they are copied to remote storage.";
     }
 
     "Topics":

@@ -104,24 +104,23 @@ fn bad_values_are_refused_with_kafkas_words() {
 }
 
 #[test]
-fn values_that_nothing_would_act_on_are_refused() {
-    let table = [
-        ("remote.storage.enable", "true"),
+fn tiered_storage_is_refused_and_its_other_settings_change_nothing() {
+    assert!(matches!(
+        parse("remote.storage.enable", "true"),
+        Err(ConfigError::NotSupported { .. })
+    ));
+    for (key, value) in [
+        ("remote.storage.enable", "false"),
         ("local.retention.ms", "5"),
         ("local.retention.bytes", "5"),
         ("remote.log.copy.disable", "true"),
         ("remote.copy.lag.ms", "5"),
         ("remote.copy.lag.bytes", "5"),
         ("remote.log.delete.on.disable", "true"),
-    ];
-    for (key, value) in table {
-        assert!(
-            matches!(parse(key, value), Err(ConfigError::NotSupported { .. })),
-            "{key}"
-        );
-        let default = topic_config_key(key).and_then(|key| key.default);
-        assert!(parse(key, default.expect("has a default")).is_ok(), "{key}");
+    ] {
+        assert_eq!(parse(key, value), Ok(LogConfig::default()), "{key}");
     }
+    assert!(parse("local.retention.ms", "-3").is_err());
 }
 
 #[test]

@@ -7,6 +7,7 @@ use highwater_config::ConfigSynonym;
 use highwater_replication::cluster::{ClusterImage, ConfigMap, ConfigResource};
 use highwater_storage::TOPIC_CONFIG_KEYS;
 use highwater_storage::log_config::ConfigType;
+use kafka_protocol::protocol::StrBytes;
 
 use crate::node::ClusterPart;
 
@@ -16,6 +17,8 @@ pub(super) const BROKER_LOGGER: i8 = 8;
 const TOPIC_CONFIG_SOURCE: i8 = 1;
 /// The source of a value that nobody set.
 const DEFAULT_CONFIG_SOURCE: i8 = 5;
+/// What the names of the topic keys that Apache Kafka lacks begin with.
+const OWN_PREFIX: &str = "highwater.";
 
 /// A key that sets a value.
 pub(super) struct Synonym {
@@ -49,15 +52,22 @@ pub(super) fn dynamic_broker_configs(
 }
 
 /// Every key of a topic on which `overrides` are set, by name, with the value that is in effect.
+///
+/// A key that Apache Kafka lacks is left out unless it is set or `asked` for. Tools such as MirrorMaker copy every
+/// listed key, and Kafka refuses a topic with an unknown one.
 pub(super) fn topic_config_entries(
     part: &ClusterPart,
     image: &ClusterImage,
     overrides: &ConfigMap,
+    asked: &[StrBytes],
 ) -> Vec<TopicConfigEntry> {
     let (all_brokers, this_broker) = dynamic_broker_configs(part, image);
     let defaults = &part.config.current().topic_defaults;
-    let keys =
-        (TOPIC_CONFIG_KEYS.iter()).filter(|key| !key.internal || overrides.contains_key(key.name));
+    let keys = TOPIC_CONFIG_KEYS.iter().filter(|key| {
+        let is_wanted =
+            !key.name.starts_with(OWN_PREFIX) || asked.iter().any(|it| it.as_str() == key.name);
+        (is_wanted && !key.internal) || overrides.contains_key(key.name)
+    });
     let mut entries: Vec<TopicConfigEntry> = keys
         .map(|key| {
             let synonyms = part

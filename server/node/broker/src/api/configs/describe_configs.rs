@@ -129,8 +129,9 @@ struct View<'a> {
 impl View<'_> {
     fn describe(&self, resource: &DescribeConfigsResource) -> Entries {
         let name = resource.resource_name.as_str();
+        let asked = resource.configuration_keys.as_deref().unwrap_or_default();
         let entries = match ResourceType::from_id(resource.resource_type) {
-            Some(ResourceType::Topic) => self.topic(name)?,
+            Some(ResourceType::Topic) => self.topic(name, asked)?,
             Some(ResourceType::Broker) if name.is_empty() => {
                 let (all_brokers, _) = dynamic_broker_configs(self.part, self.image);
                 self.broker_entries(self.part.config.describe_all_brokers(&all_brokers))
@@ -156,7 +157,6 @@ impl View<'_> {
                 loggers::describe()?
             }
         };
-        let asked = resource.configuration_keys.as_deref().unwrap_or_default();
         let is_asked =
             |entry: &DescribeConfigsResourceResult| asked.is_empty() || asked.contains(&entry.name);
         Ok(entries.into_iter().filter(is_asked).collect())
@@ -175,14 +175,14 @@ impl View<'_> {
         }
     }
 
-    fn topic(&self, name: &str) -> Entries {
+    fn topic(&self, name: &str, asked: &[StrBytes]) -> Entries {
         topic_name::validate(name)?;
         if self.image.topic(name).is_none() {
             // Kafka leaves the text of an unknown topic empty.
             return Err(Refusal::new(ResponseError::UnknownTopicOrPartition, ""));
         }
         let overrides = self.image.topic_configs(name).cloned().unwrap_or_default();
-        let entries = topic_config_entries(self.part, self.image, &overrides).into_iter();
+        let entries = topic_config_entries(self.part, self.image, &overrides, asked).into_iter();
         Ok(entries.map(|entry| self.topic_entry(entry)).collect())
     }
 

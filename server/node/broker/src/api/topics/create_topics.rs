@@ -139,7 +139,7 @@ fn created_topic(
         result.configs = Some(Vec::new());
         result.topic_config_error_code = ResponseError::TopicAuthorizationFailed.code();
     } else {
-        let entries = topic_config_entries(part, image, configs)
+        let entries = topic_config_entries(part, image, configs, &[])
             .into_iter()
             .map(|entry| {
                 CreatableTopicConfigs::default()

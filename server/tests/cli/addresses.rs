@@ -156,6 +156,17 @@ fn in_a_container_with_two_networks() {
 }
 
 #[test]
+fn a_name_whose_ipv4_address_is_elsewhere_starts_with_a_warning() {
+    let hosts = "127.0.0.1 localhost\n192.0.2.7 box inner\nfd00::1 box\n127.0.1.1 inner\n";
+    if is_on_machine(hosts, "ip address add fd00::1/128 dev lo") {
+        for name in ["box", "inner"] {
+            let (node, _dir) = start("", &format!("listeners=PLAINTEXT://{name}:9092"));
+            node.until_logged("but not on 192.0.2.7");
+        }
+    }
+}
+
+#[test]
 fn with_the_hosts_file_of_macos() {
     if is_on_machine(MACOS, "") {
         assert_every_port_is_on("localhost", &BOTH);

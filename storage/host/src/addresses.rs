@@ -88,10 +88,23 @@ pub(crate) fn bind(
         IpAddr::V6(ip) if ip.is_unicast_link_local() => (true, 2),
         IpAddr::V6(ip) => (ip.is_loopback(), 1),
     });
-    let mut last_error = None;
+    let (mut last_error, mut lost) = (None, Vec::new());
     while let Some(&address) = addresses.first() {
         addresses.retain(|other| *other != address);
-        match host::with(|host| host.bind(address, options)) {
+        let bound = host::with(|host| host.bind(address, options));
+        match &bound {
+            Err(error) if address.is_ipv4() => lost.push(format!("{} ({error})", address.ip())),
+            Ok(_) if !lost.is_empty() && (address.is_ipv6() || address.ip().is_loopback()) => {
+                tracing::warn!(
+                    "listening on {}, but not on {}, which the host name also stands for. Clients that use IPv4, as \
+                     Java's do, may be unable to connect: correct the name's address, or listen on 0.0.0.0",
+                    address.ip(),
+                    lost.join(" or ")
+                );
+            }
+            _ => {}
+        }
+        match bound {
             Ok(main) if addresses.is_empty() => return Ok(main),
             Ok(main) => {
                 addresses.sort();

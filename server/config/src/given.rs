@@ -216,6 +216,10 @@ impl Given {
         for warning in others.filter_map(Property::warning) {
             reason.extend(["\n  also: ", &warning]);
         }
+        // The value is a default, which the user would look for in vain.
+        if blamed.is_none() && key == "listener.security.protocol.map" {
+            return ConfigError::Conflict(format!("{key} is not set: {reason}"));
+        }
         match blamed.and_then(|property| property.place.clone()) {
             Some(place) => TextError::Malformed(place, error.to_string()).into(),
             None => error,

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use crate::listeners::SecurityProtocol;
 
-type Entries = BTreeMap<String, String>;
+pub(super) type Entries = BTreeMap<String, String>;
 
-const LISTENERS: &str = "listeners";
-const ADVERTISED: &str = "advertised.listeners";
-const CONTROLLER_NAMES: &str = "controller.listener.names";
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
-const ROLES: &str = "process.roles";
-const VOTERS: &str = "controller.quorum.voters";
+pub(super) const LISTENERS: &str = "listeners";
+pub(super) const ADVERTISED: &str = "advertised.listeners";
+pub(super) const CONTROLLER_NAMES: &str = "controller.listener.names";
+pub(super) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+pub(super) const ROLES: &str = "process.roles";
+pub(super) const VOTERS: &str = "controller.quorum.voters";
 const DEFAULT: &str = "PLAINTEXT://:9092";
 /// The name of the controller's listener that Bitnami's image presumes.
 const CONTROLLER: &str = "CONTROLLER";
@@ -146,12 +146,12 @@ pub(super) fn list<'a>(given: &'a Entries, key: &str) -> impl Iterator<Item = &'
         .filter(|item| !item.is_empty())
 }
 
-fn name_and_port(listener: &str) -> Option<(&str, u16)> {
+pub(super) fn name_and_port(listener: &str) -> Option<(&str, u16)> {
     let (name, address) = listener.split_once("://")?;
     Some((name, address.rsplit_once(':')?.1.parse().ok()?))
 }
 
-fn has_listener(given: &Entries, key: &str, name: &str) -> bool {
+pub(super) fn has_listener(given: &Entries, key: &str, name: &str) -> bool {
     list(given, key)
         .filter_map(name_and_port)
         .any(|(found, _)| found.eq_ignore_ascii_case(name))

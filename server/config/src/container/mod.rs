@@ -1,6 +1,7 @@
 //! What suits a node in a container, where nothing else is said.
 
 pub(crate) mod bitnami;
+mod confluent_local;
 pub(crate) mod data_dir;
 mod listeners;
 mod secrets;
@@ -110,6 +111,7 @@ pub(crate) fn in_container(
             || !["listeners", "advertised.listeners", "log.dirs"].contains(&key.as_str())
     });
     listeners::replace_old_keys(&mut given);
+    confluent_local::complete(&mut given);
     let mut entries = container_defaults(&given);
     if let Some(dir) = entries.get_mut("log.dirs") {
         data_dir::find().clone_into(dir);

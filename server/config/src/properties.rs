@@ -15,7 +15,7 @@ use crate::text::{Place, TextError, decode_text, is_invisible, numbered_lines, r
 /// # Errors
 /// The line number (from 1) and the reason, for a `\u` without four hexadecimal digits or a damaged encoding.
 pub fn parse_properties(bytes: &[u8]) -> Result<Vec<(String, String)>, (usize, String)> {
-    let entries = parse_text(&decode_text(bytes)?)?.into_iter();
+    let entries = parse_text(&decode_text(bytes)?, &[])?.into_iter();
     Ok(entries
         .map(|(_, property)| (property.key, property.written))
         .collect())
@@ -26,7 +26,20 @@ pub fn parse_properties(bytes: &[u8]) -> Result<Vec<(String, String)>, (usize, S
 /// # Errors
 /// When the file cannot be read or parsed.
 pub fn read_properties_file(path: &Path) -> Result<Vec<Property>, TextError> {
-    let entries = parse_text(&read_text(path)?).map_err(|error| TextError::at(path, error))?;
+    read_properties_file_with(path, &[])
+}
+
+/// As [`read_properties_file`], but the values of the `literal` keys have no escapes, as in librdkafka's files.
+///
+/// # Errors
+/// When the file cannot be read or parsed.
+#[doc(hidden)]
+pub fn read_properties_file_with(
+    path: &Path,
+    literal: &[&str],
+) -> Result<Vec<Property>, TextError> {
+    let entries = parse_text(&read_text(path)?, literal);
+    let entries = entries.map_err(|error| TextError::at(path, error))?;
     let placed = entries.into_iter().map(|(line, property)| Property {
         place: Some(Place {
             path: path.to_owned(),
@@ -38,12 +51,18 @@ pub fn read_properties_file(path: &Path) -> Result<Vec<Property>, TextError> {
 }
 
 /// Each entry with the number of its first line.
-fn parse_text(text: &str) -> Result<Vec<(usize, Property)>, (usize, String)> {
+fn parse_text(text: &str, literal: &[&str]) -> Result<Vec<(usize, Property)>, (usize, String)> {
     let mut entries = Vec::new();
     let mut lines = numbered_lines(text);
     while let Some((first, line)) = lines.next() {
         let line = line.trim_start_matches(is_invisible);
         if line.starts_with(['#', '!']) {
+            continue;
+        }
+        if let Some((key, value)) = line.split_once('=')
+            && literal.contains(&key.trim_end())
+        {
+            entries.push((first, Property::new(key.trim_end(), value)));
             continue;
         }
         let (mut line, mut last) = (line.to_owned(), first);

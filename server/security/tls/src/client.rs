@@ -87,6 +87,15 @@ impl ClientTls {
         })
     }
 
+    /// Accepts any server, for a user who has turned verification off.
+    #[doc(hidden)]
+    pub fn without_verification(self) -> Self {
+        Self {
+            checks_trust: false,
+            ..self
+        }
+    }
+
     /// Whether this trust store would have accepted the server of an open connection. The error says why not.
     #[doc(hidden)]
     pub fn still_trusts(&self, server: &PeerChain) -> Result<(), String> {

@@ -9,6 +9,7 @@ mod direct;
 mod error;
 mod exceptions;
 mod leaders;
+mod librdkafka;
 mod log_dirs;
 mod metadata;
 mod missing_security;

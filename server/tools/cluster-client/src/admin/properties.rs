@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use highwater_client::{Backoff, ClientConfig};
 use highwater_config::{
-    Property, drop_overridden, is_provider_key, read_properties_file, resolve_references,
+    Property, drop_overridden, is_provider_key, read_properties_file, read_properties_file_with,
+    resolve_references,
 };
 use highwater_host::java::{SystemProperties, process_variable};
 use kafka_protocol::protocol::StrBytes;
 
 use super::error::KafkaError;
+use super::librdkafka;
 use crate::warnings::warn;
 
 /// The numeric properties that are 64-bit in Kafka. All others are 32-bit.
@@ -37,6 +39,8 @@ const KNOWN: &[&str] = &[
     "bootstrap.servers",
     "client.id",
     "default.api.timeout.ms",
+    // librdkafka's other name for `bootstrap.servers`.
+    "metadata.broker.list",
     "reconnect.backoff.max.ms",
     "reconnect.backoff.ms",
     "request.timeout.ms",
@@ -86,7 +90,9 @@ impl ClientProperties {
     /// # Errors
     /// The errors of [`load`](Self::load), and when a config provider fails.
     pub fn load_with(file: Option<&Path>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
-        let read = file.map(read_properties_file).transpose();
+        let read = file
+            .map(|it| read_properties_file_with(it, librdkafka::LITERAL))
+            .transpose();
         let mut given = read
             .map_err(|error| KafkaError::config(error.to_string()))?
             .unwrap_or_default();
@@ -125,6 +131,11 @@ impl ClientProperties {
 
     fn find(&self, key: &str) -> Option<&Property> {
         self.entries.iter().rfind(|property| property.key == key)
+    }
+
+    /// Whether a property is set, and not by the file.
+    pub(super) fn is_of_option(&self, key: &str) -> bool {
+        self.find(key).is_some_and(|it| it.place.is_none())
     }
 
     /// All values that the file and the overrides give for `key`, as they were written.

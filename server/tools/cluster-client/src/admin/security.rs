@@ -7,11 +7,12 @@ use highwater_sasl::{ClientLogin, JaasFile, Mechanism, Settings};
 use highwater_tls::ClientTls;
 
 use super::error::KafkaError;
+use super::librdkafka::{self, Translated};
 use super::properties::ClientProperties;
 use crate::warnings::warn;
 
 const PROTOCOL: &str = "security.protocol";
-const MECHANISM: &str = "sasl.mechanism";
+pub(super) const MECHANISM: &str = "sasl.mechanism";
 
 impl ClientProperties {
     pub(super) fn security_protocol(&self) -> Result<SecurityProtocol, KafkaError> {
@@ -25,37 +26,61 @@ impl ClientProperties {
     /// file that the Java system properties name.
     pub(super) fn security(&self, java: &SystemProperties) -> Result<ClientSecurity, KafkaError> {
         let protocol = self.security_protocol()?;
-        let given =
-            (self.keys()).filter_map(|key| Some((key.to_owned(), self.get(key)?.to_owned())));
+        let mut translated = Translated::new(self, "");
+        if protocol.has_sasl() {
+            translated.add_login()?;
+        }
         let settings: Settings = java_defaults(java, "client")
             .into_iter()
-            .chain(given)
+            .chain(translated.settings.clone())
             .collect();
-        let mechanism = self
-            .get(MECHANISM)
-            .and_then(|name| Mechanism::parse(name).ok());
+        let mechanism = (settings.get(MECHANISM)).and_then(|name| Mechanism::parse(name).ok());
         let login = mechanism
             .filter(|_| protocol.has_sasl())
             .map(|it| (it, &settings));
         check_java_options(java, &settings, protocol.has_tls(), login.as_slice())
             .map_err(KafkaError::config)?;
-        let tls = protocol.has_tls().then(|| ClientTls::new(&settings));
-        let tls = (tls.transpose()).map_err(|error| self.unusable(error.key, &error.cause))?;
-        for warning in tls.iter().flat_map(ClientTls::warnings) {
-            warn(&warning);
-        }
-        let login = (protocol.has_sasl()).then(|| self.login(&settings, java));
+        let tls = (protocol.has_tls()).then(|| self.tls("", java_defaults(java, "client")));
+        let tls = tls.transpose()?;
+        let login = (protocol.has_sasl()).then(|| Self::login(&translated, &settings, java));
         Ok(ClientSecurity::new(tls, login.transpose()?))
     }
 
-    fn login(
+    /// Loads the keystore and the truststore of the properties that begin with `prefix`, which override `defaults`.
+    ///
+    /// # Errors
+    /// When a property is invalid or not supported, or a store cannot be read.
+    #[doc(hidden)]
+    pub fn tls(
         &self,
+        prefix: &str,
+        defaults: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<ClientTls, KafkaError> {
+        let mut translated = Translated::new(self, prefix);
+        for (key, value) in defaults {
+            translated.settings.entry(key).or_insert(value);
+        }
+        let is_verified = translated.add_tls()?;
+        let tls = ClientTls::new(&translated.settings);
+        let tls = tls.map_err(|error| translated.unusable(error.key, &error.cause))?;
+        for warning in tls.warnings() {
+            warn(&warning);
+        }
+        Ok(if is_verified {
+            tls
+        } else {
+            tls.without_verification()
+        })
+    }
+
+    fn login(
+        translated: &Translated<'_>,
         settings: &Settings,
         java: &SystemProperties,
     ) -> Result<ClientLogin, KafkaError> {
-        let mechanism = Mechanism::parse(self.get(MECHANISM).unwrap_or("GSSAPI"))
-            .map_err(|reason| self.unusable(MECHANISM, &reason))?;
-        let has_entry = self
+        let mechanism = Mechanism::parse(settings.get(MECHANISM).map_or("GSSAPI", |it| it))
+            .map_err(|reason| translated.unusable(MECHANISM, &reason))?;
+        let has_entry = settings
             .get("sasl.jaas.config")
             .is_some_and(|it| !it.is_empty());
         let path = JaasFile::named_by(java).filter(|_| !has_entry);
@@ -66,12 +91,18 @@ impl ClientProperties {
             let section = file.as_ref().and_then(JaasFile::entries_for_client);
             ClientLogin::new(mechanism, settings, section)
         })
-        .map_err(|error| self.unusable(&error.key, &error.reason))
+        .map_err(|error| translated.unusable(&error.key, &error.reason))
     }
 
     /// Whether a TLS or SASL property applies to the configured `security.protocol`; `None` for any other property.
     pub(super) fn has_use_for(&self, key: &str) -> Option<bool> {
         let protocol = self.security_protocol().ok()?;
+        if librdkafka::TLS_KEYS.contains(&key) {
+            return Some(protocol.has_tls());
+        }
+        if librdkafka::LOGIN_KEYS.contains(&key) {
+            return Some(protocol.has_sasl());
+        }
         let is_known =
             key == MECHANISM || highwater_sasl::KEYS.contains(&key) || keys::find(key).is_some();
         match key.split_once('.').filter(|_| is_known)? {

@@ -16,8 +16,6 @@ use hyper_util::rt::TokioIo;
 use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
 
-use crate::error::warn;
-
 const PREFIX: &str = "schema.registry.";
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
@@ -212,20 +210,14 @@ impl Server {
 
 /// By `schema.registry.ssl.*`, or without any of those by the `ssl.*` that are used for the brokers.
 fn tls(properties: &ClientProperties) -> Result<ClientTls> {
-    let has_own = properties
-        .keys()
-        .any(|key| key.starts_with("schema.registry.ssl."));
-    let prefix = if has_own { PREFIX } else { "" };
-    let setting = |key: &str| {
-        Some((
-            key.strip_prefix(prefix)?.to_owned(),
-            properties.get(key)?.to_owned(),
-        ))
+    let is_own = |key: &str| {
+        key.strip_prefix(PREFIX)
+            .is_some_and(|it| it.contains("ssl."))
     };
-    let tls = ClientTls::new(&properties.keys().filter_map(setting).collect());
-    let tls = tls.map_err(|error| anyhow!("{prefix}{}: {}", error.key, error.cause))?;
-    for warning in tls.warnings() {
-        warn(&warning);
-    }
-    Ok(tls)
+    let prefix = if properties.keys().any(is_own) {
+        PREFIX
+    } else {
+        ""
+    };
+    Ok(properties.tls(prefix, [])?)
 }

@@ -91,7 +91,7 @@ impl Connection {
             .filter_map(|it| it.split_once('='));
         let last = of_file
             .chain(of_options)
-            .rfind(|(key, _)| *key == "bootstrap.servers");
+            .rfind(|(key, _)| ["bootstrap.servers", "metadata.broker.list"].contains(key));
         last.is_some_and(|(_, servers)| ![LOCAL_BROKER, "localhost:9092"].contains(&servers.trim()))
     }
 

@@ -1,7 +1,8 @@
 //! The output template of `consume -f`, in kcat's syntax.
 
 use std::io::{self, Write};
-use std::str::FromStr;
+use std::iter::{Peekable, from_fn};
+use std::str::{self, FromStr};
 
 use bytes::Bytes;
 use highwater_cluster_client::consumer::Received;
@@ -27,14 +28,14 @@ impl FromStr for Template {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (mut bytes, mut tokens) = (text.bytes(), Vec::new());
+        let (mut bytes, mut tokens) = (text.bytes().peekable(), Vec::new());
         while let Some(byte) = bytes.next() {
             tokens.push(match byte {
                 b'%' => placeholder(bytes.next())
                     .ok_or("after %, expected one of s k h t p o T S K R %")?,
-                b'\\' => {
-                    Token::Byte(escape(&mut bytes).ok_or(r"after \, expected one of n r t xNN \")?)
-                }
+                b'\\' => Token::Byte(
+                    escape(&mut bytes).ok_or(r"after \x, expected a hexadecimal number")?,
+                ),
                 _ => Token::Byte(byte),
             });
         }
@@ -63,16 +64,34 @@ fn placeholder(letter: Option<u8>) -> Option<Token> {
     })
 }
 
-fn escape(bytes: &mut impl Iterator<Item = u8>) -> Option<u8> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    Some(match bytes.next()? {
-        b'n' => b'\n',
-        b'r' => b'\r',
-        b't' => b'\t',
-        b'\\' => b'\\',
-        b'x' => (16 * digit(bytes.next()?)? + digit(bytes.next()?)?) as u8,
-        _ => return None,
+/// The byte that a backslash and what follows it stand for. As in kcat, a number is written as in C, and any other
+/// character stands for itself.
+fn escape(bytes: &mut Peekable<str::Bytes<'_>>) -> Option<u8> {
+    if bytes.next_if_eq(&b'0').is_some() {
+        return match bytes.next_if(|it| matches!(it, b'x' | b'X')) {
+            Some(_) => number(bytes, 16, 2),
+            None => number(bytes, 8, usize::MAX).or(Some(0)),
+        };
+    }
+    if let Some(decimal) = number(bytes, 10, usize::MAX) {
+        return Some(decimal);
+    }
+    Some(match bytes.next_if(|it| *it != b'%') {
+        None => b'\\',
+        Some(b'n') => b'\n',
+        Some(b'r') => b'\r',
+        Some(b't') => b'\t',
+        Some(b'x') => number(bytes, 16, 2)?,
+        Some(other) => other,
     })
+}
+
+/// The low byte of a number of up to `most` digits, or `None` if no digit follows.
+fn number(bytes: &mut Peekable<str::Bytes<'_>>, radix: u8, most: usize) -> Option<u8> {
+    let digit = |byte: u8| char::from(byte).to_digit(radix.into());
+    let digits = from_fn(|| bytes.next_if(|it| digit(*it).is_some()).and_then(digit));
+    let digits = digits.take(most).map(|it| it as u8);
+    digits.reduce(|sum, it| sum.wrapping_mul(radix).wrapping_add(it))
 }
 
 impl Template {
@@ -103,5 +122,24 @@ impl Template {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escapes_are_those_of_kcat() {
+        for (text, expected) in [
+            (r#"\n\Partition\"\\"#, &b"\nPartition\"\\"[..]),
+            (r"\033[1m\27\0x1b\x1b\xa", b"\x1b[1m\x1b\x1b\x1b\n"),
+            (r"\x41BC\0\08", b"ABC\0\x008"),
+            (r"\%%\", br"\%\"),
+        ] {
+            let expected = Vec::from_iter(expected.iter().copied().map(Token::Byte));
+            assert_eq!(text.parse::<Template>().unwrap().0, expected, "{text}");
+        }
+        assert!(r"\xZ".parse::<Template>().is_err());
     }
 }

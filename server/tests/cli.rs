@@ -37,6 +37,8 @@ mod node;
 mod nodes;
 #[path = "cli/other_images.rs"]
 mod other_images;
+#[path = "cli/other_tools.rs"]
+mod other_tools;
 #[path = "cli/output.rs"]
 mod output;
 #[path = "cli/pages.rs"]

@@ -20,7 +20,7 @@ impl Broker {
 
     /// Expects this exit code, and each of `texts` once on standard error.
     #[track_caller]
-    fn assert_says(&self, line: &str, input: &str, code: i32, texts: &[&str]) {
+    pub(super) fn assert_says(&self, line: &str, input: &str, code: i32, texts: &[&str]) {
         let output = self.try_with(line, input.as_bytes());
         let said = stderr(&output);
         assert_eq!(output.status.code(), Some(code), "{line}: {said}");

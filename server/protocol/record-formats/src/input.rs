@@ -7,9 +7,11 @@ use std::sync::Arc;
 use highwater_host::text::decode_text;
 use memchr::memchr;
 
+use crate::objects::Objects;
+
 const BUFFER_BYTES: usize = 128 << 10;
-/// The longest line of JSON, so that a file without line ends does not fill the memory.
-const MAX_JSON_BYTES: u64 = 256 << 20;
+/// The largest JSON object, so that one without an end does not fill the memory.
+const MAX_JSON_BYTES: usize = 256 << 20;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The characters of Windows-1252's bytes 0x80 to 0x9f. For the others it agrees with Unicode.
@@ -21,7 +23,8 @@ pub type Warn = Arc<dyn Fn(&str) + Send + Sync>;
 pub enum Format {
     /// Lines of text in any usual encoding, which become UTF-8.
     Text,
-    /// As `Text`, for [`json_lines`](crate::json_lines).
+    /// JSON objects, for [`json_lines`](crate::json_lines). UTF-16 becomes UTF-8, and other bytes are left as they are.
+    /// A piece is empty if no object ends in the line that was read, so that a call waits for one line at most.
     Json,
     /// The bytes between line feeds.
     RawLines,
@@ -42,7 +45,10 @@ pub struct Pieces {
     warn: Warn,
     /// `None` before the first line.
     encoding: Option<Encoding>,
+    /// For JSON, a line or a part of a long one, of which `objects` has `taken` some bytes.
     piece: Vec<u8>,
+    taken: usize,
+    objects: Objects,
     /// The remaining lines of an input whose lines end in CR.
     rest: VecDeque<Vec<u8>>,
     /// A terminal reports the end of its input only once.
@@ -60,6 +66,8 @@ impl Pieces {
             warn,
             encoding: None,
             piece: Vec::new(),
+            taken: 0,
+            objects: Objects::default(),
             rest: VecDeque::new(),
             has_ended: false,
             line_number: 0,
@@ -70,6 +78,9 @@ impl Pieces {
 
     /// Whether the next piece is in the buffer, so that reading it does not wait.
     pub fn is_ready(&self) -> bool {
+        if self.format == Format::Json && self.taken < self.piece.len() {
+            return true;
+        }
         let buffer = self.input.buffer();
         match self.encoding {
             Some(Encoding::Utf16(unit)) => buffer
@@ -81,8 +92,43 @@ impl Pieces {
         }
     }
 
-    /// The next piece, or `None` at the end. An error's text speaks of the input as "it".
-    pub fn read(&mut self) -> io::Result<Option<&[u8]>> {
+    /// The next piece with the number of the line in which it begins, or `None` at the end. An error's text speaks of
+    /// the input as "it".
+    pub fn read(&mut self) -> io::Result<Option<(u64, &[u8])>> {
+        if self.format == Format::Json {
+            return self.read_object();
+        }
+        let number = self.line_number + 1;
+        Ok(self.read_line()?.map(|line| (number, line)))
+    }
+
+    fn read_object(&mut self) -> io::Result<Option<(u64, &[u8])>> {
+        if self.taken == self.piece.len() && !self.has_ended {
+            self.piece.clear();
+            self.taken = 0;
+            self.read_text_line()?;
+        }
+        let is_complete = if self.taken < self.piece.len() {
+            let (count, is_complete) = self.objects.take(&self.piece[self.taken..]);
+            self.taken += count;
+            is_complete
+        } else if self.objects.finish() {
+            true
+        } else if self.objects.is_in_array() {
+            return Err(io::Error::other("it is cut off: its JSON array has no end"));
+        } else {
+            return Ok(None);
+        };
+        let (line, text) = (self.objects.first_line, &self.objects.text);
+        if text.len() > MAX_JSON_BYTES {
+            let most = MAX_JSON_BYTES >> 20;
+            let cause = format!("the record in line {line} has more than {most} MiB");
+            return Err(io::Error::other(cause));
+        }
+        Ok(Some((line, if is_complete { text } else { &[] })))
+    }
+
+    fn read_line(&mut self) -> io::Result<Option<&[u8]>> {
         self.piece.clear();
         self.line_number += 1;
         if let Some(line) = self.rest.pop_front() {
@@ -128,7 +174,7 @@ impl Pieces {
 
     fn read_past_line_feed(&mut self) -> io::Result<()> {
         let room = match self.format {
-            Format::Json => MAX_JSON_BYTES.saturating_sub(self.piece.len() as u64),
+            Format::Json => BUFFER_BYTES as u64,
             _ => u64::MAX,
         };
         // Most lines are in the buffer, and this search is several times as fast as that of `read_until`.
@@ -141,11 +187,7 @@ impl Pieces {
         let count = (&mut self.input)
             .take(room)
             .read_until(b'\n', &mut self.piece)?;
-        self.has_ended = count == 0 || self.piece.last() != Some(&b'\n');
-        if self.has_ended && count as u64 == room {
-            let cause = format!("it has a line of more than {} MiB", MAX_JSON_BYTES >> 20);
-            return Err(io::Error::other(cause));
-        }
+        self.has_ended = count == 0 || (self.piece.last() != Some(&b'\n') && (count as u64) < room);
         Ok(())
     }
 
@@ -163,7 +205,14 @@ impl Pieces {
             (&mut self.input)
                 .take(missing)
                 .read_to_end(&mut self.piece)?;
-            if self.piece.last_chunk().map(|it| unit(*it)) == Some(b'\n'.into()) {
+            let last = self.piece.last_chunk().map(|it| unit(*it));
+            let is_part = self.format == Format::Json && self.piece.len() >= BUFFER_BYTES;
+            let is_in_pair = matches!(last, Some(0xd800..=0xdbff));
+            if last == Some(b'\n'.into()) || (is_part && !is_in_pair) {
+                break;
+            }
+            if is_part {
+                (&mut self.input).take(2).read_to_end(&mut self.piece)?;
                 break;
             }
             self.read_past_line_feed()?;
@@ -189,11 +238,11 @@ impl Pieces {
         }
     }
 
-    /// The line in UTF-8. Warns once about invalid bytes, and once about zero bytes, which JSON refuses anyway.
+    /// The line in UTF-8. Warns once about invalid bytes, and once about zero bytes.
     fn text(&mut self) -> &[u8] {
-        let (number, is_text) = (self.line_number, self.format == Format::Text);
+        let number = self.line_number;
         let is_utf8 = matches!(self.encoding, Some(Encoding::Utf8));
-        if is_text && is_utf8 && !self.has_met_zero && self.piece.contains(&0) {
+        if is_utf8 && !self.has_met_zero && self.piece.contains(&0) {
             self.has_met_zero = true;
             (self.warn)(&format!(
                 "Line {number} contains NUL (0x00) bytes. If the input is UTF-16, save it as UTF-8; \
@@ -202,18 +251,12 @@ impl Pieces {
         }
         if str::from_utf8(&self.piece).is_err() {
             if !std::mem::replace(&mut self.has_met_invalid, true) {
-                let remedy = if is_text { "--raw" } else { "value_base64" };
                 (self.warn)(&format!(
                     "Line {number} has bytes that are not UTF-8, so such bytes are read as Windows-1252. \
-                     Use {remedy} to send them unchanged."
+                     Use --raw to send them unchanged."
                 ));
             }
-            let mut line = String::new();
-            for chunk in self.piece.utf8_chunks() {
-                line.push_str(chunk.valid());
-                line.extend(chunk.invalid().iter().copied().map(windows_1252));
-            }
-            self.piece = line.into_bytes();
+            self.piece = with_windows_1252(&self.piece).into_bytes();
         }
         let mut line = &self.piece[..];
         while let [0xef, 0xbb, 0xbf, after_mark @ ..] = line {
@@ -231,6 +274,16 @@ impl Pieces {
     }
 }
 
+/// Reads the bytes that are not UTF-8 as Windows-1252.
+pub(crate) fn with_windows_1252(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(windows_1252));
+    }
+    text
+}
+
 fn windows_1252(byte: u8) -> char {
     let special = usize::from(byte).checked_sub(0x80);
     (special.and_then(|index| WINDOWS_1252.chars().nth(index))).unwrap_or(char::from(byte))
@@ -244,17 +297,48 @@ mod tests {
         let input = Box::new(io::Cursor::new(bytes.to_vec()));
         let mut input = Pieces::new(input, format, Arc::new(|_| {}));
         let mut pieces = Vec::new();
-        while let Some(piece) = input.read().map_err(|error| error.to_string())? {
+        while let Some((_, piece)) = input.read().map_err(|error| error.to_string())? {
             pieces.push(piece.to_vec());
         }
         Ok(pieces)
     }
 
     #[test]
-    fn a_line_of_json_without_an_end_is_refused() {
-        let line = io::Cursor::new(vec![0; MAX_JSON_BYTES as usize + 1]);
-        let mut input = Pieces::new(Box::new(line), Format::Json, Arc::new(|_| {}));
-        assert!(input.read().unwrap_err().to_string().contains("256 MiB"));
+    fn a_json_object_without_an_end_is_refused() {
+        let input = Box::new(io::repeat(b'a'));
+        let mut input = Pieces::new(input, Format::Json, Arc::new(|_| {}));
+        let error = std::iter::repeat_with(|| input.read().err())
+            .flatten()
+            .next();
+        assert!(error.unwrap().to_string().contains("256 MiB"));
+    }
+
+    #[test]
+    fn an_array_in_one_line_is_read_in_parts() {
+        let object = format!(r#"{{"a":"{}"}}"#, "😀".repeat(100));
+        for padding in 0..3 {
+            let text = format!(
+                "\u{feff}{:padding$}[{}]",
+                "",
+                vec![&*object; 2000].join(",")
+            );
+            let utf16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+            for bytes in [text.into_bytes(), utf16] {
+                let input = Box::new(io::Cursor::new(bytes));
+                let (mut input, mut count) =
+                    (Pieces::new(input, Format::Json, Arc::new(|_| {})), 0);
+                while let Some((_, piece)) = input.read().unwrap() {
+                    count += usize::from(piece == object.as_bytes());
+                    assert!(input.piece.len() <= 3 * BUFFER_BYTES);
+                }
+                assert_eq!(count, 2000);
+            }
+        }
+        assert!(
+            pieces(b"[{},{}", Format::Json)
+                .unwrap_err()
+                .contains("cut off")
+        );
     }
 
     #[test]

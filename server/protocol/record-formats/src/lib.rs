@@ -5,7 +5,7 @@
 //!
 //! `fetched` walks over the committed records of a fetch, and `replay` follows the schema registry's topic with it.
 //! `search` decides which records of any topic a search matches, for the console and for `highwater consume`.
-//! `json_lines` saves and loads such records, and `input` cuts a file into lines.
+//! `json_lines` saves and loads such records, and `input` cuts a file into lines or, with `objects`, into JSON objects.
 
 mod coordinator;
 #[doc(hidden)]
@@ -16,6 +16,7 @@ mod json;
 #[doc(hidden)]
 pub mod json_lines;
 mod metadata;
+mod objects;
 mod reader;
 #[doc(hidden)]
 pub mod replay;

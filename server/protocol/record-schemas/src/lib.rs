@@ -81,6 +81,15 @@ impl Schemas for Registered {
         Ok(Encoded { data, misfit })
     }
 
+    fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>> {
+        let decoded = self.decoder.decode(data, header, MAX_JSON_BYTES)?;
+        Some(
+            decoded
+                .map(|it| it.json)
+                .map_err(|it| anyhow!("{}", it.reason)),
+        )
+    }
+
     fn restore(
         &mut self,
         choice: &Choice,

@@ -6,6 +6,7 @@ use std::fmt;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
+use memchr::memchr2;
 use serde::de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
@@ -17,6 +18,7 @@ pub(super) struct Line<'a> {
     /// As JSON.
     pub(super) topic: Option<&'a str>,
     pub(super) partition: Option<u32>,
+    pub(super) has_offset: bool,
     pub(super) timestamp: Option<i64>,
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
     pub(super) key: Field<'a>,
@@ -55,17 +57,22 @@ pub(super) struct Original {
 }
 
 impl<'a> Line<'a> {
-    pub(super) fn parse(text: &'a str) -> Result<Self> {
+    /// `number` is that of the line in which the text begins.
+    pub(super) fn parse(text: &'a str, number: u64) -> Result<Self> {
         ensure!(
             text.trim_ascii_start().starts_with('{'),
-            "a line must be {EXAMPLE}"
+            "a record must be {EXAMPLE}"
         );
         let line: Self = serde_json::from_str(text).map_err(|error| {
-            let cause = error.to_string().replace(" at line 1 column", " at column");
+            let place = match error.line() as u64 {
+                0 | 1 => " at column".to_owned(),
+                line => format!(" at line {} column", number + line - 1),
+            };
+            let own_place = format!(" at line {} column", error.line());
             if error.is_eof() {
-                anyhow!("the JSON is cut off. A record must be on one line, as `jq -c` prints it")
+                anyhow!("the JSON is cut off")
             } else {
-                anyhow!(cause)
+                anyhow!(error.to_string().replace(&own_place, &place))
             }
         })?;
         ensure!(
@@ -105,7 +112,10 @@ impl<'a> Visitor<'a> for Members {
             match name.as_bytes() {
                 b"topic" => line.topic = Some(map.next_value::<&RawValue>()?.get()),
                 b"partition" => line.partition = map.next_value()?,
-                b"offset" => IgnoredAny = map.next_value()?,
+                b"offset" => {
+                    IgnoredAny = map.next_value()?;
+                    line.has_offset = true;
+                }
                 b"timestamp" => line.timestamp = map.next_value()?,
                 b"headers" => Headers(line.headers) = map.next_value()?,
                 [b'k', b'e', b'y', suffix @ ..] => line.key.take(&name, suffix, &mut map)?,
@@ -181,8 +191,21 @@ fn plain(json: &str) -> Result<Option<Bytes>> {
                 .context("a string has half of a surrogate pair")?
                 .into(),
         },
+        other if memchr2(b'\n', b'\r', other).is_some() => without_layout(other).into(),
         other => Bytes::copy_from_slice(other),
     }))
+}
+
+/// JSON without the whitespace between its tokens, which in an indented file is not the record's own.
+fn without_layout(json: &[u8]) -> Vec<u8> {
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    let mut bytes = json.to_vec();
+    bytes.retain(|&byte| {
+        is_in_string ^= byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        is_in_string || !byte.is_ascii_whitespace()
+    });
+    bytes
 }
 
 /// `None` if more than quotes and backslashes are escaped. Most values are JSON inside a string, for which serde_json

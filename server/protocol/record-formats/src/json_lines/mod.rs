@@ -1,11 +1,12 @@
 //! Records as lines of JSON, which `consume --json` and the console write, and `produce --json` and a starting broker
-//! read.
+//! read. They also read indented objects and arrays, and the `exports` of other tools.
 //!
 //! # Invariants
 //! - Reading a written line gives the same bytes, apart from the id that its schema has in another cluster.
 //! - What a line shows is what is loaded. JSON does not always determine the bytes, as with the order of Protobuf's
 //!   fields, so such a line also has the original bytes. They are used only while they still decode to the line's JSON.
 
+mod exports;
 mod line;
 mod reader;
 mod schemas;
@@ -15,6 +16,7 @@ mod tests;
 mod writer;
 
 use bytes::Bytes;
+pub use exports::is_export;
 pub use reader::{Reader, read};
 pub use schemas::{Choice, Encoded, SchemaName, Schemas};
 pub use target::Target;
@@ -44,12 +46,12 @@ pub enum Part {
 impl Part {
     pub const BOTH: [Part; 2] = [Part::Key, Part::Value];
 
-    fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         ["key", "value"][self as usize]
     }
 
     /// The header that can name the schema.
-    fn header(self) -> &'static str {
+    pub fn header(self) -> &'static str {
         ["__key_schema_id", "__value_schema_id"][self as usize]
     }
 }

@@ -1,15 +1,21 @@
 //! Turns lines into records, and decides which schema each key and value gets.
 
+use std::collections::VecDeque;
 use std::io::Read;
 use std::iter::from_fn;
+use std::ops::Range;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
+use super::exports::{Doubt, Translator, is_of_kcat, looks_like_base64};
 use super::line::{Content, Field, FieldSchema, Line, Original, from_base64};
 use super::target::Warning;
 use super::{Choice, Entry, Part, SchemaName, Target};
-use crate::input::{Format, Pieces};
+use crate::input::{Format, Pieces, with_windows_1252};
+
+/// The years 2001 to 2286 in seconds, which as milliseconds are early in 1970.
+const SECONDS: Range<i64> = 1_000_000_000..10_000_000_000;
 
 /// The records of a file, which is read as they are taken. The caller must stop at the first error.
 pub fn read(
@@ -18,43 +24,145 @@ pub fn read(
     warn: impl Fn(&str) + Send + Sync + 'static,
 ) -> impl Iterator<Item = Result<Entry>> + Send {
     let warn = Arc::new(warn);
-    let mut lines = Pieces::new(Box::new(input), Format::Json, warn.clone());
-    let (mut reader, mut number) = (Reader::new(target), 0);
+    let mut objects = Pieces::new(Box::new(input), Format::Json, warn.clone());
+    let (mut reader, mut entries) = (Reader::new(target), VecDeque::new());
     from_fn(move || {
-        loop {
-            number += 1;
-            let entry = match lines.read().transpose()? {
-                Ok(line) => reader.entry(number, line),
+        while entries.is_empty() {
+            let read = match objects.read().transpose()? {
+                Ok((number, object)) => (reader
+                    .read(number, object, &mut |it| entries.push_back(it)))
+                .map_err(|cause| anyhow!("Line {number}: {cause}")),
                 Err(error) => Err(anyhow!("the file cannot be read: {error}")),
             };
             reader.target.warnings.drain(..).for_each(|it| warn(&it));
-            if let Some(entry) = entry.transpose() {
-                return Some(entry.map_err(|cause| anyhow!("Line {number}: {cause}")));
+            if let Err(error) = read {
+                return Some(Err(error));
             }
         }
+        entries.pop_front().map(Ok)
     })
 }
 
 pub struct Reader {
     pub target: Target,
+    /// Whether strings in `key` and in `value` are Base64, although the file does not say so.
+    pub is_base64: [bool; 2],
     first_topic: Option<String>,
+    /// The latest line, and how many objects have begun in it.
+    place: (u64, u64),
 }
 
 impl Reader {
     pub fn new(target: Target) -> Self {
-        let first_topic = None;
         Reader {
             target,
-            first_topic,
+            is_base64: [false; 2],
+            first_topic: None,
+            place: (0, 0),
         }
     }
 
-    /// The record of the line with this number, or `None` if the line is blank.
-    pub fn entry(&mut self, number: u64, line: &[u8]) -> Result<Option<Entry>> {
-        if line.trim_ascii_start().is_empty() {
-            return Ok(None);
+    /// Passes the records of an object to `take`. Empty text has none, and another tool's list can have several.
+    pub fn read(&mut self, number: u64, object: &[u8], take: &mut dyn FnMut(Entry)) -> Result<()> {
+        if object.is_empty() {
+            return Ok(());
         }
-        let line = Line::parse(str::from_utf8(line)?)?;
+        let before = if self.place.0 == number {
+            self.place.1
+        } else {
+            0
+        };
+        self.place = (number, before + 1);
+        let read = match str::from_utf8(object) {
+            Ok(text) => self.read_text(number, text, take),
+            Err(_) => self.read_bytes(number, object, take),
+        };
+        read.map_err(|cause| match before {
+            0 => cause,
+            _ => anyhow!("in its record {}, {cause}", before + 1),
+        })
+    }
+
+    /// Reads an object that is not UTF-8.
+    fn read_bytes(
+        &mut self,
+        number: u64,
+        object: &[u8],
+        take: &mut dyn FnMut(Entry),
+    ) -> Result<()> {
+        let latin1 = String::from_iter(object.iter().copied().map(char::from));
+        if !is_of_kcat(&latin1) {
+            self.doubt(number, Doubt::Windows1252);
+            return self.read_text(number, &with_windows_1252(object), take);
+        }
+        self.doubt(number, Doubt::RawBytes);
+        let mut translator = Translator::new(&self.target, self.is_base64);
+        translator.is_latin1 = true;
+        let lines = translator.translate(&latin1)?.unwrap_or_default();
+        self.read_translated(number, &lines, translator.doubts, take)
+    }
+
+    fn read_text(&mut self, number: u64, text: &str, take: &mut dyn FnMut(Entry)) -> Result<()> {
+        // Go writes this escape for bytes that are not UTF-8, and rpk's records have the same fields as ours.
+        if text.contains("\\ufffd") {
+            self.doubt(number, Doubt::Replaced);
+        }
+        let error = match Line::parse(text, number) {
+            Ok(mut line) => {
+                self.apply_base64(number, &mut line)?;
+                take(self.entry(number, line)?);
+                return Ok(());
+            }
+            Err(error) => error,
+        };
+        let mut translator = Translator::new(&self.target, self.is_base64);
+        let lines = translator.translate(text)?.ok_or(error)?;
+        self.read_translated(number, &lines, translator.doubts, take)
+    }
+
+    fn read_translated(
+        &mut self,
+        number: u64,
+        lines: &[String],
+        doubts: Vec<Doubt>,
+        take: &mut dyn FnMut(Entry),
+    ) -> Result<()> {
+        doubts.into_iter().for_each(|it| self.doubt(number, it));
+        for line in lines {
+            take(self.entry(number, Line::parse(line, number)?)?);
+        }
+        Ok(())
+    }
+
+    /// The REST proxy's records have our fields except for the timestamp, and in its binary format they are in Base64.
+    fn apply_base64(&mut self, number: u64, line: &mut Line<'_>) -> Result<()> {
+        let is_of_proxy = line.has_offset && line.timestamp.is_none();
+        for (part, field) in [(Part::Key, &mut line.key), (Part::Value, &mut line.value)] {
+            let is_base64 = self.is_base64[part as usize];
+            if (is_base64 || is_of_proxy)
+                && let Some(Content::Json(json)) = field.content
+                && let Ok(text) = serde_json::from_str::<String>(json)
+            {
+                if is_base64 {
+                    field.content = Some(Content::Binary(from_base64(&text)?));
+                } else if looks_like_base64(&text) {
+                    self.doubt(number, Doubt::Base64(part));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn doubt(&mut self, number: u64, doubt: Doubt) {
+        self.target
+            .warn(Warning::Doubt(doubt), number, |topic| doubt.text(topic));
+    }
+
+    fn entry(&mut self, number: u64, line: Line<'_>) -> Result<Entry> {
+        if !self.target.ignores_timestamps && line.timestamp.is_some_and(|it| SECONDS.contains(&it))
+        {
+            self.doubt(number, Doubt::Seconds);
+        }
         if let Some(topic) = line.topic
             && self.first_topic.get_or_insert_with(|| topic.to_owned()) != topic
         {
@@ -74,7 +182,7 @@ impl Reader {
         self.fill(&mut entry, Part::Value, line.value)?;
         self.fill(&mut entry, Part::Key, line.key)?;
         self.target.check_accepted(&entry)?;
-        Ok(Some(entry))
+        Ok(entry)
     }
 
     fn fill(&mut self, entry: &mut Entry, part: Part, field: Field<'_>) -> Result<()> {

@@ -37,6 +37,9 @@ pub trait Schemas: Send {
 
     fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded>;
 
+    /// The JSON of a key or value, or `None` if neither it nor its header names a schema.
+    fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>>;
+
     /// Makes saved bytes name the chosen schema, and returns whether they then decode to `json`.
     fn restore(
         &mut self,

@@ -3,6 +3,7 @@
 use anyhow::{Context as _, Result, anyhow, ensure};
 use highwater_host::clock::now_ms;
 
+use super::exports::Doubt;
 use super::{Choice, Entry, Part, Schemas};
 
 pub struct Target {
@@ -34,6 +35,7 @@ pub(super) enum Warning {
     Partition,
     Timestamp,
     Topics,
+    Doubt(Doubt),
     NoSchema(Part),
     LogicalType(Part),
 }

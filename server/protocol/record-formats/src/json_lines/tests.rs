@@ -31,11 +31,12 @@ fn a_person_writes_only_what_matters() {
 fn a_bad_line_is_named_with_its_cause() {
     for (line, cause) in [
         ("hello", "one object"),
-        (r#"[{"value":1}]"#, "one object"),
-        ("{", "jq -c"),
+        (r#"[[{"value":1}]]"#, "one object"),
+        ("{", "cut off"),
+        ("{\n\"value\": x}", "at line 3 column"),
         (r#"{"key":"a"}"#, "`value` is missing"),
         (r#"{"values":1}"#, "found `values`"),
-        (r#"{"value":1} {"value":2}"#, "at column 13"),
+        (r#"{"value":1} {"valu":2}"#, "in its record 2, expected"),
         (r#"{"value":1,"value_base64":""}"#, "twice"),
         (r#"{"value_base64":"!"}"#, "Base64"),
         (r#"{"value":"\ud800"}"#, "surrogate"),

@@ -26,23 +26,19 @@ pub(super) struct Input {
 pub(super) type Chunks = mpsc::Receiver<Result<Vec<Record>>>;
 
 impl Input {
-    /// `to_record` receives each line with its number. The thread is not joined when the tool exits early.
+    /// `add_records` receives each piece with the number of its line. The thread is not joined when the tool exits early.
     pub(super) fn read(
         self,
-        mut to_record: impl FnMut(u64, &[u8]) -> Result<Option<Record>> + Send + 'static,
+        mut add_records: impl FnMut(u64, &[u8], &mut Vec<Record>) -> Result<()> + Send + 'static,
     ) -> Result<Chunks> {
         let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
         let mut lines = Pieces::new(self.source, self.format, Arc::new(warn));
-        let mut number = 0;
         // Returns whether more may follow.
         let mut fill = move |chunk: &mut Vec<Record>| -> Result<bool> {
             let unreadable = |error| anyhow!("Cannot read {}: {error}.", self.name);
-            while let Some(line) = lines.read().map_err(unreadable)? {
-                number += 1;
-                if let Some(record) = to_record(number, line)? {
-                    chunk.push(record);
-                }
-                if chunk.len() == MAX_CHUNK_RECORDS || !lines.is_ready() {
+            while let Some((number, line)) = lines.read().map_err(unreadable)? {
+                add_records(number, line, chunk)?;
+                if chunk.len() >= MAX_CHUNK_RECORDS || !lines.is_ready() {
                     return Ok(true);
                 }
             }

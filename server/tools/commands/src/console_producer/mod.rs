@@ -35,9 +35,10 @@ pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write
         source: Box::new(io::stdin()),
         format: Format::RawLines,
     };
-    let chunks = input.read(move |_, line| {
+    let chunks = input.read(move |_, line, records| {
         let entry = reader.record(strip_end(line)).map_err(Error::msg)?;
-        Ok(Some(record_of(entry)))
+        records.push(record_of(entry));
+        Ok(())
     })?;
     work.run(chunks, out).await
 }

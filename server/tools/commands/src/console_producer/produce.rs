@@ -10,7 +10,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use highwater_cluster_client::producer::Record;
 use highwater_record_formats::input::Format;
-use highwater_record_formats::json_lines::{Entry, Part, Reader, Target};
+use highwater_record_formats::json_lines::{Entry, Part, Reader, Target, is_export};
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};
@@ -45,13 +45,17 @@ pub(crate) struct ProduceArguments {
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
 
-    /// Read the lines of `consume --json`; one that you write needs only a value: {"key":"a","value":{"total":5}}
+    /// Read what `consume --json`, kcat, rpk or a Kafka console has saved; your own records need only a value: {"key":"a","value":{"total":5}}
     #[arg(short, long, short_alias = 'J', conflicts_with_all = READER, conflicts_with_all = ["key", "key_separator", "raw", "whole"])]
     json: bool,
 
     /// With --json: ignore this field, so that records are placed by key, or get the current time
     #[arg(long, value_name = "FIELD", requires = "json", value_delimiter = ',')]
     ignore: Vec<Ignored>,
+
+    /// With --json: the strings in this field are Base64, as in the REST proxy's binary format
+    #[arg(long, value_name = "FIELD", requires = "json", value_delimiter = ',', value_parser = ["key", "value"])]
+    base64: Vec<String>,
 
     /// Send the bytes between line feeds as they are, without converting text to UTF-8
     #[arg(long, conflicts_with_all = READER)]
@@ -115,7 +119,16 @@ pub(crate) async fn run(
         target.ignores_timestamps = arguments.ignore.contains(&Ignored::Timestamp);
         Box::pin(work.begin_loading(&mut target)).await?;
         let mut reader = Reader::new(target);
-        input.read(move |number, line| json_record(&mut reader, &headers, number, line))?
+        reader.is_base64 =
+            Part::BOTH.map(|part| arguments.base64.iter().any(|it| it == part.name()));
+        input.read(move |number, object, records| {
+            let read = reader.read(number, object, &mut |mut entry| {
+                entry.headers.extend_from_slice(&headers);
+                records.push(record_of(entry));
+            });
+            print_warnings(&mut reader.target);
+            read.map_err(|cause| bad_line(number, &cause))
+        })?
     } else {
         let mut parser = LineParser {
             format,
@@ -125,8 +138,12 @@ pub(crate) async fn run(
             key: arguments.key.map(Bytes::from),
             key_separator: arguments.key_separator.map(|it| it.replace("\\t", "\t")),
             headers,
+            has_hinted: false,
         };
-        input.read(move |number, line| parser.record(number, line))?
+        input.read(move |number, line, records| {
+            records.extend(parser.record(number, line)?);
+            Ok(())
+        })?
     };
     let result = work.run(chunks, out).await;
     let summary = work.counts.summary();
@@ -161,21 +178,6 @@ fn open(path: Option<PathBuf>, format: Format, work: &mut Work) -> Result<Input>
     })
 }
 
-fn json_record(
-    reader: &mut Reader,
-    headers: &[(Bytes, Option<Bytes>)],
-    number: u64,
-    line: &[u8],
-) -> Result<Option<Record>> {
-    let entry = reader.entry(number, line);
-    let Some(mut entry) = entry.map_err(|cause| bad_line(number, &cause))? else {
-        return Ok(None);
-    };
-    print_warnings(&mut reader.target);
-    entry.headers.extend_from_slice(headers);
-    Ok(Some(record_of(entry)))
-}
-
 fn bad_line(number: u64, cause: &Error) -> Error {
     let cause = cause.to_string();
     anyhow!(
@@ -199,16 +201,38 @@ struct LineParser {
     key: Option<Bytes>,
     key_separator: Option<String>,
     headers: Vec<(Bytes, Option<Bytes>)>,
+    has_hinted: bool,
 }
 
 impl LineParser {
     fn record(&mut self, number: u64, line: &[u8]) -> Result<Option<Record>> {
-        let skips_blanks =
-            self.target.chosen(Part::Value).is_some() && !matches!(self.format, Format::Whole(_));
-        if skips_blanks && line.trim_ascii().is_empty() {
+        let is_line = !matches!(self.format, Format::Whole(_));
+        let is_blank = is_line && line.trim_ascii().is_empty();
+        if is_blank && self.target.chosen(Part::Value).is_some() {
             self.reader.line_number += 1;
             return Ok(None);
         }
+        if is_line
+            && !self.has_hinted
+            && let Some(hint) = hint(number, line)
+        {
+            warn(&format!("Line {number} {hint}"));
+            self.has_hinted = true;
+        }
+        let mut entry = match self.split(number, line) {
+            // It lacks a separator, like the one that an editor leaves at the end of a file.
+            Err(_) if is_blank => return Ok(None),
+            entry => entry?,
+        };
+        entry.key = self.key.clone().or(entry.key);
+        entry.headers.extend_from_slice(&self.headers);
+        encode(&mut entry, &mut self.target, self.has_null_marker)
+            .map_err(|cause| bad_line(number, &cause))?;
+        print_warnings(&mut self.target);
+        Ok(Some(record_of(entry)))
+    }
+
+    fn split(&mut self, number: u64, line: &[u8]) -> Result<Entry> {
         let mut entry = match self.format {
             Format::Text => self.reader.record(line).map_err(Error::msg)?,
             _ => Entry {
@@ -218,17 +242,7 @@ impl LineParser {
             },
         };
         self.split_off_key(&mut entry)?;
-        entry.key = self.key.clone().or(entry.key);
-        entry.headers.extend_from_slice(&self.headers);
-        encode(&mut entry, &mut self.target, self.has_null_marker)
-            .map_err(|cause| bad_line(number, &cause))?;
-        print_warnings(&mut self.target);
-        if number == 1 && self.format == Format::Text && is_saved_record(line) {
-            warn(
-                "Line 1 looks like a record from `consume --json`, but is written as a value. To load it, add --json.",
-            );
-        }
-        Ok(Some(record_of(entry)))
+        Ok(entry)
     }
 
     fn split_off_key(&self, entry: &mut Entry) -> Result<()> {
@@ -253,10 +267,23 @@ impl LineParser {
     }
 }
 
-fn is_saved_record(line: &[u8]) -> bool {
-    let names = ["topic", "partition", "offset", "timestamp", "headers"];
-    let json = serde_json::from_slice::<serde_json::Value>(line);
-    json.is_ok_and(|json| names.iter().all(|name| json.get(name).is_some()))
+/// What to say about a line that is probably not meant as a value.
+fn hint(number: u64, line: &[u8]) -> Option<&'static str> {
+    let line = line.trim_ascii();
+    let is_unfinished = || {
+        let parsed = serde_json::from_slice::<IgnoredAny>(line);
+        matches!(line, [b'{' | b'[', ..]) && parsed.is_err_and(|error| error.is_eof())
+    };
+    if number == 1 && is_export(line) {
+        Some("looks like a saved record, but is written as a value. To load it, add --json.")
+    } else if (number == 1 || matches!(line, b"{" | b"[" | b"[{")) && is_unfinished() {
+        Some(
+            "begins JSON that goes on in the next line, but each line is a record of its own. To send the input as \
+             one record, add --whole. For saved records, add --json; for several values, use `jq -c`.",
+        )
+    } else {
+        None
+    }
 }
 
 /// A name without `=` gives a header whose value is null, as in kcat.

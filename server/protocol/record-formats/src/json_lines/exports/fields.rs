@@ -1,0 +1,201 @@
+//! Reads the timestamps and headers of other tools.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use base64::alphabet::STANDARD;
+use base64::engine::general_purpose::PAD;
+use base64::engine::{Engine as _, GeneralPurpose};
+use chrono::{DateTime, FixedOffset};
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+
+use super::shapes::Tool;
+
+/// The key in AWS's sample events has trailing bits.
+const BASE64: GeneralPurpose =
+    GeneralPurpose::new(&STANDARD, PAD.with_decode_allow_trailing_bits(true));
+
+pub(super) type Header = (Vec<u8>, Option<Vec<u8>>);
+
+/// The members of an object, in their order and with their JSON.
+pub(super) struct Object<'a>(pub(super) Vec<(String, &'a str)>);
+
+impl<'a> Object<'a> {
+    pub(super) fn parse(json: &'a str) -> Option<Self> {
+        let mut json = serde_json::Deserializer::from_str(json);
+        json.deserialize_map(Object(Vec::new())).ok()
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|(it, _)| it == name)
+    }
+
+    /// The JSON of the first of these members that is there and not null.
+    pub(super) fn get(&self, names: &[&str]) -> Option<&'a str> {
+        let mut members = self.0.iter();
+        let found = members.find(|(name, json)| names.contains(&&**name) && *json != "null");
+        found.map(|(_, json)| *json)
+    }
+
+    pub(super) fn string(&self, name: &str) -> Option<String> {
+        string(self.get(&[name])?)
+    }
+}
+
+impl<'a> Visitor<'a> for Object<'a> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        while let Some((name, json)) = map.next_entry::<String, &RawValue>()? {
+            self.0.push((name, json.get()));
+        }
+        Ok(self)
+    }
+}
+
+pub(super) fn string(json: &str) -> Option<String> {
+    serde_json::from_str(json).ok()
+}
+
+pub(super) fn array(json: &str) -> Option<Vec<&str>> {
+    let items: Vec<&RawValue> = serde_json::from_str(json).ok()?;
+    Some(items.into_iter().map(RawValue::get).collect())
+}
+
+/// The bytes of a JSON string in Base64.
+pub(super) fn base64(json: &str) -> Result<Vec<u8>> {
+    let bytes = string(json).and_then(|text| BASE64.decode(text).ok());
+    bytes.with_context(|| format!("Base64 is expected in place of {json:.100}"))
+}
+
+pub(in crate::json_lines) fn looks_like_base64(text: &str) -> bool {
+    // Short words and numbers are valid Base64 too often.
+    let is_word = text.bytes().all(|it| it.is_ascii_lowercase());
+    let is_number = text.bytes().all(|it| it.is_ascii_digit());
+    !is_word && !is_number && BASE64.decode(text).is_ok()
+}
+
+/// Whether this may be what kafkactl makes of bytes that are not UTF-8. Ids in hexadecimal are far more common.
+pub(super) fn looks_like_binary(text: &[u8]) -> bool {
+    let is_encoded = str::from_utf8(text).is_ok_and(looks_like_base64)
+        && !text.iter().all(u8::is_ascii_hexdigit);
+    is_encoded
+        && BASE64
+            .decode(text)
+            .is_ok_and(|it| str::from_utf8(&it).is_err())
+}
+
+/// Milliseconds since 1970.
+pub(super) fn timestamp(tool: Tool, json: &str) -> Result<i64> {
+    let millis = match string(json) {
+        Some(text) => (text.parse::<DateTime<FixedOffset>>().ok()).map(|it| it.timestamp_millis()),
+        // Seconds with a fraction. A double has these to a microsecond.
+        None if tool == Tool::Akhq => {
+            (json.parse::<f64>().ok()).map(|it| (it * 1000.0).round() as i64)
+        }
+        None => json.parse().ok(),
+    };
+    millis.with_context(|| {
+        format!("the timestamp {json:.100} is neither milliseconds since 1970 nor an ISO time with a time zone")
+    })
+}
+
+pub(super) fn headers(tool: Tool, json: &str) -> Result<Vec<Header>> {
+    let mut headers = Vec::new();
+    if let Some(Object(members)) = Object::parse(json) {
+        for (name, values) in members {
+            // kcat can list all values of a name.
+            for value in array(values).unwrap_or_else(|| vec![values]) {
+                headers.push((name.clone().into_bytes(), text(value)?));
+            }
+        }
+        return Ok(headers);
+    }
+    let items = array(json).context("the headers are neither a list nor an object")?;
+    if tool == Tool::Kcat {
+        let (pairs, []) = items.as_chunks() else {
+            bail!("the last header has no value");
+        };
+        for [name, value] in pairs {
+            headers.push((text(name)?.context("a header has no name")?, text(value)?));
+        }
+        return Ok(headers);
+    }
+    for item in items {
+        // Lambda has an object from names to signed bytes.
+        if let Ok(signed) = serde_json::from_str::<BTreeMap<String, Option<Vec<i16>>>>(item) {
+            let unsigned = |bytes: Vec<i16>| bytes.into_iter().map(|it| it as u8).collect();
+            let pairs = signed.into_iter();
+            headers.extend(pairs.map(|(name, bytes)| (name.into_bytes(), bytes.map(unsigned))));
+        } else {
+            headers.push(pair(
+                tool,
+                &Object::parse(item).context("a header is no object")?,
+            )?);
+        }
+    }
+    Ok(headers)
+}
+
+fn pair(tool: Tool, pair: &Object<'_>) -> Result<Header> {
+    let known = ["key", "value", "stringValue", "Key", "Value"];
+    if let Some((name, _)) = pair.0.iter().find(|(name, _)| !known.contains(&&**name)) {
+        bail!("a header has the unknown field `{name:.100}`");
+    }
+    if let Some(name) = pair.get(&["Key"]) {
+        ensure!(tool == Tool::Kaf, "a header has `Key` in place of `key`");
+        return Ok((base64(name)?, pair.get(&["Value"]).map(base64).transpose()?));
+    }
+    let name = pair.string("key").context("a header has no name")?;
+    let value = match pair.get(&["value", "stringValue"]) {
+        None => None,
+        Some(json) if tool == Tool::RedpandaConsole => shown_header(json)?,
+        Some(json) => text(json)?,
+    };
+    Ok((name.into_bytes(), value))
+}
+
+/// What Redpanda Console shows of a key, a value or a header.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Shown<'a> {
+    #[serde(borrow)]
+    pub(super) payload: Option<&'a RawValue>,
+    #[serde(borrow)]
+    pub(super) raw_payload: Option<&'a RawValue>,
+    pub(super) encoding: String,
+    #[serde(default)]
+    pub(super) is_payload_null: bool,
+    #[serde(default, alias = "avroSchemaId")]
+    pub(super) schema_id: i64,
+    pub(super) size: Option<usize>,
+}
+
+fn shown_header(json: &str) -> Result<Option<Vec<u8>>> {
+    let shown: Shown<'_> = serde_json::from_str(json)?;
+    let Some(payload) = shown.payload.filter(|_| !shown.is_payload_null) else {
+        return Ok(None);
+    };
+    ensure!(
+        ["text", "json"].contains(&&*shown.encoding),
+        "a header is shown as {:.100}, so its bytes are unknown",
+        shown.encoding
+    );
+    let text = string(payload.get()).unwrap_or_else(|| payload.get().to_owned());
+    // Newer releases quote the text twice.
+    let unquoted = string(&text).filter(|_| shown.size != Some(text.len()));
+    Ok(Some(unquoted.unwrap_or(text).into_bytes()))
+}
+
+fn text(json: &str) -> Result<Option<Vec<u8>>> {
+    let text: Option<String> = serde_json::from_str(json)
+        .with_context(|| format!("a header's text is expected in place of {json:.100}"))?;
+    Ok(text.map(String::into_bytes))
+}

@@ -1,0 +1,160 @@
+//! Finds the objects in a stream of JSON that arrives in parts. They may be indented, share a line, or be in arrays.
+//!
+//! Only brackets and strings are followed, and the parser judges the rest. So whatever is malformed is still returned
+//! as an object, and as early as possible, so that one bad line does not swallow the file.
+
+use memchr::memchr;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    #[default]
+    Between,
+    /// In an object, where a nested value may or may not begin.
+    Object {
+        expects_value: bool,
+    },
+    String,
+    Escape,
+    /// In something that is no object, which ends with its line.
+    Stray,
+}
+
+#[derive(Default)]
+pub(crate) struct Objects {
+    state: State,
+    /// The open brackets of the object.
+    depth: usize,
+    is_in_array: bool,
+    follows_carriage_return: bool,
+    line_ends: u64,
+    /// The line in which the latest object began, from 1.
+    pub(crate) first_line: u64,
+    /// The latest object, as far as it has come.
+    pub(crate) text: Vec<u8>,
+}
+
+impl Objects {
+    /// Takes bytes until an object ends, and returns how many it took and whether `text` is complete now.
+    pub(crate) fn take(&mut self, bytes: &[u8]) -> (usize, bool) {
+        let mut start = 0;
+        if self.state == State::Between {
+            self.text.clear();
+            start = self.skip(bytes);
+        }
+        let (count, is_complete) = match self.state {
+            State::Between => (0, false),
+            State::Stray => memchr(b'\n', &bytes[start..])
+                .map_or((bytes.len() - start, false), |end| (end, true)),
+            _ => self.follow(&bytes[start..]),
+        };
+        self.text.extend_from_slice(&bytes[start..start + count]);
+        if is_complete {
+            self.state = State::Between;
+        }
+        (start + count, is_complete)
+    }
+
+    /// At the end of the input: whether `text` is an object that was cut off.
+    pub(crate) fn finish(&mut self) -> bool {
+        std::mem::take(&mut self.state) != State::Between
+    }
+
+    pub(crate) fn is_in_array(&self) -> bool {
+        self.is_in_array
+    }
+
+    /// Passes over what is between objects, and returns its length.
+    fn skip(&mut self, bytes: &[u8]) -> usize {
+        for (index, &byte) in bytes.iter().enumerate() {
+            let is_return = byte == b'\r';
+            let followed_return = std::mem::replace(&mut self.follows_carriage_return, is_return);
+            self.line_ends += u64::from(byte == b'\n' || (followed_return && !is_return));
+            match byte {
+                // Files that were joined have a byte-order mark each.
+                b' ' | b'\t' | b'\r' | b'\n' | 0xef | 0xbb | 0xbf => {}
+                b'[' if !self.is_in_array => self.is_in_array = true,
+                b']' if self.is_in_array => self.is_in_array = false,
+                b',' if self.is_in_array => {}
+                _ => {
+                    (self.first_line, self.depth) = (self.line_ends + 1, 0);
+                    self.state = match byte {
+                        b'{' => State::Object {
+                            expects_value: true,
+                        },
+                        _ => State::Stray,
+                    };
+                    return index;
+                }
+            }
+        }
+        bytes.len()
+    }
+
+    fn follow(&mut self, bytes: &[u8]) -> (usize, bool) {
+        let object = |expects_value| State::Object { expects_value };
+        for (index, &byte) in bytes.iter().enumerate() {
+            self.state = match (self.state, byte) {
+                (State::String | State::Escape, b'\n') => return (index, true),
+                (State::String, b'"') => object(false),
+                (State::String, b'\\') => State::Escape,
+                (State::String | State::Escape, _) | (_, b'"') => State::String,
+                (state, b' ' | b'\t' | b'\r' | b'\n') => {
+                    self.line_ends += u64::from(byte == b'\n');
+                    state
+                }
+                (state, b'{' | b'[') if state == object(false) => return (index, true),
+                (_, b'{' | b'[') => {
+                    self.depth += 1;
+                    object(true)
+                }
+                (_, b'}' | b']') if self.depth == 1 => return (index + 1, true),
+                (_, b'}' | b']') => {
+                    self.depth -= 1;
+                    object(false)
+                }
+                _ => object(matches!(byte, b':' | b',')),
+            };
+        }
+        (bytes.len(), false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The objects with their lines, from parts of `size` bytes.
+    fn objects(text: &str, size: usize) -> Vec<(u64, String)> {
+        let (mut objects, mut found) = (Objects::default(), Vec::new());
+        let latest = |it: &Objects| (it.first_line, String::from_utf8(it.text.clone()).unwrap());
+        for mut part in text.as_bytes().chunks(size) {
+            while !part.is_empty() {
+                let (count, is_complete) = objects.take(part);
+                found.extend(is_complete.then(|| latest(&objects)));
+                part = &part[count..];
+            }
+        }
+        found.extend(objects.finish().then(|| latest(&objects)));
+        found
+    }
+
+    #[test]
+    fn objects_are_found_wherever_the_parts_end() {
+        let nested = "{\n\"a\": [{}, \"}\\\"\\\\\"]\n}";
+        for (text, expected) in [
+            (
+                &*format!("\u{feff}[{nested},\r\n{{}}]\n[] {{}}{{}}"),
+                &[(1, nested), (4, "{}"), (5, "{}"), (5, "{}")][..],
+            ),
+            ("{}\r{}\r\r\n{}", &[(1, "{}"), (2, "{}"), (3, "{}")]),
+            ("{\"a\":1\n{}", &[(1, "{\"a\":1\n"), (2, "{}")]),
+            ("{\"a\n{", &[(1, "{\"a"), (2, "{")]),
+            ("[[1]]\nb", &[(1, "[1]]"), (2, "b")]),
+        ] {
+            let expected = Vec::from_iter(expected.iter().map(|it| (it.0, it.1.to_owned())));
+            for size in 1..=text.len() {
+                assert_eq!(objects(text, size), expected, "{text:?} by {size}");
+            }
+        }
+    }
+}

@@ -79,6 +79,7 @@ def test_each_method_sends_all_its_arguments_to_its_operation(cluster, openapi, 
         verb, call, body = raised.value.args
         if "headers" in arguments:
             arguments["headers"] = [["headers", "headers"]]
+            arguments.update({name: {"json": json.dumps(arguments[name])} for name in ("key", "value")})
         assert ([verb.lower()], f"/{call}", body or {}) == (list(item), path, arguments)
 
 

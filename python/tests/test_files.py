@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka.schema_registry import SchemaRegistryClient, avro
 from confluent_kafka.serialization import SerializationContext
 
-from highwater import Cluster, StartError
+from highwater import CallError, Cluster, StartError
 
 SHOP = Path(__file__).parents[2] / "examples/shop"
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
@@ -19,6 +19,29 @@ def test_a_deserializer_reads_the_shop(highwater_cluster: Cluster) -> None:
         customer = avro.AvroDeserializer(registry)(value, SerializationContext("customers", "value"))
     assert customer == {"name": "Björn", "email": None, "address": {"city": "Malmö", "country": "SE"}}
     assert len(highwater_cluster.records("orders")) == 12
+
+
+@pytest.mark.highwater(schemas=SHOP / "schemas", records=SHOP / "records", topics=["plain"])
+def test_a_dict_is_encoded_and_records_are_decoded(highwater_cluster: Cluster) -> None:
+    cluster = highwater_cluster
+    for topic in ("customers", "orders", "products"):
+        value = cluster.records(topic, decode=True)[0].value
+        assert isinstance(value, dict)
+        cluster.produce(topic, value, key="copy", partition=0)
+        *_, last = cluster.records(topic, partition=0, decode=True)
+        assert (last.key, last.value) == (b"copy", value)
+    assert cluster.records("customers")[-1].value == cluster.records("customers")[0].value
+
+    for topic, reason in (("customers", "nmae"), ("plain", "no subject plain-value")):
+        with pytest.raises(CallError, match=reason):
+            cluster.produce(topic, {"nmae": "Alice"})
+
+    unknown_id = b"\0\0\0\0\x63\0\0\0"
+    cluster.produce("plain", None, key=unknown_id)
+    assert [(it.key, it.value) for it in cluster.records("plain", decode=True)] == [(unknown_id, None)]
+    cluster.produce("customers", unknown_id)
+    with pytest.raises(CallError, match="cannot be decoded"):
+        cluster.records("customers", decode=True)
 
 
 def test_a_mapping_names_the_topic_and_a_bad_line_is_named(tmp_path: Path) -> None:

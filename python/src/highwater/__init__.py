@@ -8,12 +8,25 @@ with highwater.Cluster(brokers=3, topics=["orders:3"]) as cluster:
 from ._binary import find_binary
 from ._cluster import Cluster
 from ._errors import CallError, HighwaterError, HighwaterWarning, StartError
-from ._types import Broker, PartitionState, Peer, Position, Record, Request, RequestFault, Settings, State, When
+from ._types import (
+    Broker,
+    DecodedRecord,
+    PartitionState,
+    Peer,
+    Position,
+    Record,
+    Request,
+    RequestFault,
+    Settings,
+    State,
+    When,
+)
 
 __all__ = [
     "Broker",
     "CallError",
     "Cluster",
+    "DecodedRecord",
     "HighwaterError",
     "HighwaterWarning",
     "PartitionState",

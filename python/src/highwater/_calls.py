@@ -5,10 +5,12 @@ from __future__ import annotations
 import dataclasses
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar, overload
 
 from ._types import (
     Broker,
+    Content,
+    DecodedRecord,
     PartitionState,
     Peer,
     Position,
@@ -18,8 +20,10 @@ from ._types import (
     Settings,
     State,
     When,
+    as_content,
     as_payload,
     as_text,
+    from_content,
     from_payload,
 )
 
@@ -255,42 +259,56 @@ class Calls(ABC):
     def produce(
         self,
         topic: str,
-        value: str | bytes | None = None,
+        value: Content = None,
         *,
-        key: str | bytes | None = None,
+        key: Content = None,
         headers: Mapping[str, str | bytes | None] | Iterable[tuple[str, str | bytes | None]] | None = None,
         partition: int | None = None,
         timestamp: int | None = None,
     ) -> Position:
         """Writes one record with acks=all. A text is written as UTF-8, and `timestamp` is in milliseconds since 1970.
 
+        A dict, a list or a number is encoded by the latest schema of the subject TOPIC-value or TOPIC-key.
         Without a partition, the key selects one as in the Java producer. A record without a key goes to partition 0.
         """
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         answer = self._post(
             "produce",
             topic=topic,
-            value=as_payload(value),
-            key=as_payload(key),
+            value=as_content(value),
+            key=as_content(key),
             headers=[[name, as_payload(data)] for name, data in pairs],
             partition=partition,
             timestamp=timestamp,
         )
         return Position(answer["partition"], answer["offset"])
 
-    def records(self, topic: str, *, partition: int | None = None, uncommitted: bool = False) -> list[Record]:
+    @overload
+    def records(
+        self, topic: str, *, partition: int | None = None, uncommitted: bool = False, decode: Literal[True]
+    ) -> list[DecodedRecord]: ...
+
+    @overload
+    def records(
+        self, topic: str, *, partition: int | None = None, uncommitted: bool = False, decode: bool = False
+    ) -> list[Record]: ...
+
+    def records(
+        self, topic: str, *, partition: int | None = None, uncommitted: bool = False, decode: bool = False
+    ) -> list[Any]:
         """What a consumer would read now, by partition and offset.
 
-        With `uncommitted`, also the records of open and aborted transactions.
+        With `uncommitted`, also the records of open and aborted transactions. With `decode`, a key or value that has a
+        schema is decoded.
         """
-        answer = self._post("records", topic=topic, partition=partition, uncommitted=uncommitted)
+        answer = self._post("records", topic=topic, partition=partition, uncommitted=uncommitted, decode=decode or None)
         return [
-            Record(
+            (DecodedRecord if decode else Record)(
                 partition=record["partition"],
                 offset=record["offset"],
                 timestamp=record["timestamp"],
-                key=from_payload(record["key"]),
-                value=from_payload(record["value"]),
+                key=from_content(record["key"]),
+                value=from_content(record["value"]),
                 headers=[(name, from_payload(data)) for name, data in record["headers"]],
             )
             for record in answer["records"]

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import base64
+import datetime
+import json
+import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal, NamedTuple, Union
+from typing import Any, Literal, NamedTuple, Union
 
 Peer = Union[Literal["clients", "brokers", "controller"], int]
 """The other end of a link: all clients, all other brokers, the controller, or the broker with this id."""
@@ -16,6 +19,9 @@ When = Literal["before", "after"]
 Settings = Mapping[str, Union[str, int, float, bool]]
 """Kafka's configuration keys with their values."""
 
+Content = Union[str, bytes, Mapping[str, Any], list[Any], int, float, None]
+"""A key or a value: text, bytes, or what the topic's schema encodes, usually a dict."""
+
 
 def as_text(settings: Settings) -> dict[str, str]:
     """Writes the values as a properties file would have them."""
@@ -25,6 +31,28 @@ def as_text(settings: Settings) -> dict[str, str]:
 def as_payload(data: str | bytes | None) -> object:
     """Writes a key, a value or a header for the control API."""
     return {"base64": base64.b64encode(data).decode()} if isinstance(data, (bytes, bytearray)) else data
+
+
+def _json_text(value: object) -> str:
+    """The text for a value of a type that JSON lacks."""
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if isinstance(value, uuid.UUID):
+        return str(value)
+    raise TypeError(f"a value of the type {type(value).__name__} has no JSON form")
+
+
+def as_content(data: Content) -> object:
+    """Writes a key or a value for the control API, which encodes JSON by the topic's schema."""
+    if data is None or isinstance(data, (str, bytes, bytearray)):
+        return as_payload(data)
+    return {"json": json.dumps(dict(data) if isinstance(data, Mapping) else data, default=_json_text)}
+
+
+def from_content(content: str | dict[str, str] | None) -> Any:
+    if isinstance(content, dict) and "json" in content:
+        return json.loads(content["json"])
+    return from_payload(content)
 
 
 def from_payload(payload: str | dict[str, str] | None) -> bytes | None:
@@ -50,6 +78,14 @@ class Record:
     key: bytes | None
     value: bytes | None
     headers: list[tuple[str, bytes | None]]
+
+
+@dataclass(frozen=True)
+class DecodedRecord(Record):
+    """A record whose key and value are decoded, usually into a dict, if they have a schema. Others stay bytes."""
+
+    key: Any
+    value: Any
 
 
 @dataclass(frozen=True)

@@ -310,10 +310,13 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
         "records" => {
             let (topic, partition): (String, _) =
                 (fields.take("topic")?, fields.take("partition")?);
+            let decodes = fields.take::<Option<_>>("decode")?.unwrap_or(false);
             let is_uncommitted = fields.last::<Option<_>>("uncommitted")?.unwrap_or(false);
-            return Ok(
-                json!({ "records": cluster.records(&topic, partition, is_uncommitted).await? }),
-            );
+            let mut records = cluster.records(&topic, partition, is_uncommitted).await?;
+            if decodes {
+                records = cluster.decoded(&topic, records).await?;
+            }
+            return Ok(json!({ "records": records }));
         }
         "wait_for_committed" => {
             let (group, topic): (String, Option<String>) =

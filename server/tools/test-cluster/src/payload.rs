@@ -20,6 +20,27 @@ enum Written {
     Binary { base64: String },
 }
 
+/// A key or a value, which can also be `{"json": "…"}`: the text of the JSON that its schema encodes.
+#[derive(Serialize, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "a string, {\"base64\": \"…\"} or {\"json\": \"…\"} is expected"
+)]
+pub(crate) enum Content {
+    Bytes(Payload),
+    Json { json: String },
+}
+
+impl Content {
+    pub(crate) fn bytes(&self) -> Option<&[u8]> {
+        match self {
+            Self::Bytes(payload) => Some(&payload.0),
+            Self::Json { .. } => None,
+        }
+    }
+}
+
 impl Serialize for Payload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match str::from_utf8(&self.0) {

@@ -4,6 +4,7 @@
 mod brokers;
 mod partitions;
 mod records;
+mod schemas;
 mod upkeep;
 
 use std::sync::Arc;

@@ -26,11 +26,11 @@ use super::{Coordinated, partition_of, topic_of};
 use crate::cluster::{Cluster, PATIENCE, in_time, until};
 use crate::error::{CallError, Result};
 use crate::node::Serving;
-use crate::payload::Payload;
+use crate::payload::{Content, Payload};
 
 /// The maximum total size of the records in one response. Each record and each header counts [`OVERHEAD_BYTES`] in
 /// addition to its own size.
-const MAX_ANSWER_BYTES: usize = 64 << 20;
+pub(super) const MAX_ANSWER_BYTES: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 64;
 const FETCH_BYTES: i32 = 1 << 20;
 /// How often a group's committed offsets are polled.
@@ -42,19 +42,19 @@ type Visited = std::result::Result<ControlFlow<String>, BatchError>;
 pub(crate) struct NewRecord {
     pub(crate) partition: Option<i32>,
     pub(crate) timestamp: Option<i64>,
-    pub(crate) key: Option<Payload>,
-    pub(crate) value: Option<Payload>,
+    pub(crate) key: Option<Content>,
+    pub(crate) value: Option<Content>,
     pub(crate) headers: Vec<(String, Option<Payload>)>,
 }
 
 #[derive(Serialize)]
 pub(crate) struct Record {
-    partition: i32,
-    offset: i64,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
     timestamp: i64,
-    key: Option<Payload>,
-    value: Option<Payload>,
-    headers: Vec<(String, Option<Payload>)>,
+    pub(super) key: Option<Content>,
+    pub(super) value: Option<Content>,
+    pub(super) headers: Vec<(String, Option<Payload>)>,
 }
 
 impl Cluster {
@@ -67,7 +67,9 @@ impl Cluster {
         // The topic may just have been created by a client.
         self.until_known().await?;
         let count = topic_of(&*self.image()?, topic)?.partitions.len();
-        let of_key = bytes(&record.key).map(|key| partition_of_key(key, count) as i32);
+        let record = self.encoded(topic, record).await?;
+        let [key, value] = [&record.key, &record.value].map(|it| it.as_ref()?.bytes());
+        let of_key = key.map(|key| partition_of_key(key, count) as i32);
         let partition = record.partition.or(of_key).unwrap_or(0);
         let headers = Vec::from_iter(
             record
@@ -78,8 +80,8 @@ impl Cluster {
         let mut batch = RecordBatchBuilder::new();
         batch.append_with_headers(
             record.timestamp.unwrap_or_else(now_ms),
-            bytes(&record.key),
-            bytes(&record.value),
+            key,
+            value,
             &headers,
         );
         let batch = batch
@@ -134,8 +136,8 @@ impl Cluster {
                     (String::from_utf8_lossy(&name).into_owned(), payload(value))
                 });
                 let (key, value, headers) = (
-                    payload(record.key),
-                    payload(record.value),
+                    payload(record.key).map(Content::Bytes),
+                    payload(record.value).map(Content::Bytes),
                     headers.collect(),
                 );
                 records.push(Record {

@@ -252,7 +252,7 @@ fn no_stored_entry_takes_another_with_it_or_keeps_it_from_being_altered() {
             "x,127.0.0.2:0",
             Some("x,127.0.0.2:0"),
         ),
-        ("log.local.retention.ms", "5", Some("5")),
+        ("remote.fetch.max.wait.ms", "5", None),
         ("log.cleaner.dedupe.buffer.size", "5", None),
         ("log.roll.ms", "0", None),
         ("advertised.listeners", "PLAINTEXT://elsewhere:1", None),

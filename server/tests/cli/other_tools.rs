@@ -156,10 +156,13 @@ fn the_short_commands_log_in_with_librdkafkas_properties() {
 fn a_topic_lists_only_what_kafka_takes_and_stores_idle_tiering_settings() {
     const OWN: &str = "highwater.observer.replicas";
     let broker = Broker::start("--topic plain --override log.local.retention.bytes=9");
-    broker.run(&format!(
-        "topics create set --config local.retention.ms=5 --config {OWN}="
-    ));
+    broker.run("topics create set --config local.retention.ms=5");
     let address = broker.running.address("://");
+    tool(
+        &address,
+        &format!("configs --alter --topic set --add-config {OWN}=[]"),
+    )
+    .unwrap();
     let described = |topic: &'static str, keys: Option<&'static str>, key: &str| {
         let resource = DescribeConfigsResource::default()
             .with_resource_type(2)

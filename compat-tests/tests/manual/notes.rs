@@ -137,8 +137,13 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater playground", With(NO_BROWSER)),
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
-    ("docs/initial-data.md", "highwater ", After(IN_CLONE)),
-    ("docs/initial-data.md", "highwater ", With("--schema-registry")),
+    ("docs/files.md", "echo '{", After("highwater")),
+    ("docs/files.md", "echo '{", With(DEFAULT_BROKER)),
+    ("docs/files.md", "highwater consume ", With(DEFAULT_BROKER)),
+    ("docs/files.md", "highwater topics ", With(DEFAULT_BROKER)),
+    ("docs/files.md", "highwater produce ", With(DEFAULT_BROKER)),
+    ("docs/files.md", "highwater --schemas ", After(IN_CLONE)),
+    ("docs/files.md", "highwater --schemas ", With("--schema-registry")),
 
     ("docs/schema-registry.md", "highwater schemas ", With(DEFAULT_BROKER)),
     ("docs/schema-registry.md", "echo '{", With(DEFAULT_BROKER)),
@@ -149,7 +154,6 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/tools.md", "highwater topics describe ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater topics delete ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "echo 'alice:", With(DEFAULT_BROKER)),
-    ("docs/tools.md", "highwater produce ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater consume ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater groups ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater configs --alter --user alice --add-config 'SCRAM", After(SECURED_BROKER)),

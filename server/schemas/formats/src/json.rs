@@ -11,7 +11,7 @@ use std::str::FromStr;
 use indexmap::IndexMap;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use crate::{Limit, Result};
+use crate::{Excerpt, Limit, Result};
 use writer::Quoted;
 pub(crate) use writer::Writer;
 
@@ -179,6 +179,29 @@ impl Display for Json {
                 f.write_char('}')
             }
         }
+    }
+}
+
+/// A value as a message names it: with its type, so that `"3"` does not look like `3`.
+#[derive(Debug, Clone)]
+pub(crate) struct Found(String);
+
+impl From<&Json> for Found {
+    fn from(value: &Json) -> Self {
+        Self(match value {
+            Json::Null => "null".to_owned(),
+            Json::Bool(flag) => format!("the boolean {flag}"),
+            Json::Number(digits) => format!("the number {}", Excerpt::from(digits)),
+            Json::String(text) => format!("the string {}", Quoted(Excerpt::from(text))),
+            Json::Array(_) => "an array".to_owned(),
+            Json::Object(_) => "an object".to_owned(),
+        })
+    }
+}
+
+impl Display for Found {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
     }
 }
 

@@ -78,6 +78,34 @@ pub enum Origin {
     Stored,
 }
 
+/// The JSON of a record, changed for a later version of its schema.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Adapted {
+    pub json: String,
+    /// The first field that was left out.
+    pub dropped: Option<String>,
+}
+
+impl Adapted {
+    /// `None` if nothing has changed, or if no field is left, which means that the record is of another type.
+    fn new(before: &json::Json, after: &json::Json, dropped: Option<&str>) -> Option<Self> {
+        let is_emptied = after.as_object().is_some_and(|it| it.is_empty());
+        (before != after && !is_emptied).then(|| Self {
+            json: after.to_string(),
+            dropped: dropped.map(|name| Excerpt::from(name).to_string()),
+        })
+    }
+}
+
+/// Applies the rules of `protoc` that a registry lacks to a `.proto` text that [`Schema::parse`] has accepted.
+///
+/// # Errors
+/// The first mistake in the text.
+pub fn check_as_protoc(text: &str, imports: &[Import<'_>]) -> Result<()> {
+    protobuf::strict::check(text, imports)
+}
+
 /// A valid schema with its references resolved.
 pub struct Schema(Parsed);
 
@@ -254,6 +282,19 @@ impl Schema {
         match (&self.0, message) {
             (Parsed::Avro(schema), None) => schema.encode_checked(json),
             _ => Ok((self.encode(json, message)?, None)),
+        }
+    }
+
+    /// Makes the JSON of an earlier version suit this one, as a consumer would read that record: removed fields are
+    /// left out, and Avro's aliases and the defaults of its enums apply. `None` if that does not help.
+    ///
+    /// # Errors
+    /// When `json` is malformed, or there is no such message.
+    pub fn adapt(&self, json: &str, message: Option<&str>) -> Result<Option<Adapted>> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.adapt(json),
+            Parsed::Json(_) => Ok(None),
+            Parsed::Protobuf(schema) => schema.adapt(json, message),
         }
     }
 

@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::str::FromStr;
 
 use super::binary::{write_bytes, write_long, write_size};
+use super::time::Time;
 use super::unions::{self, Reading};
 use super::{Error, Fields, Id, Kind, Node, Primitive, Schema, logical};
 use crate::json::{Json, MAX_DEPTH, Object, check_depth};
 use crate::{Limit, Number, Result, Work};
 
 /// Each level of a record may be inside the wrapper of a union.
-const MAX_JSON_DEPTH: usize = 2 * MAX_DEPTH + 1;
+pub(super) const MAX_JSON_DEPTH: usize = 2 * MAX_DEPTH + 1;
 
 impl Schema {
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>> {
@@ -204,9 +205,9 @@ fn write_scalar(node: &Node, value: &Json, source: Source, data: &mut Vec<u8>) -
         (Kind::Primitive(Null), Json::Null) => {}
         (Kind::Primitive(Boolean), Json::Bool(flag)) => data.push(u8::from(*flag)),
         (Kind::Primitive(Int), _) => {
-            write_long(i32::try_from(long(value, source)?).ok()?.into(), data)
+            write_long(i32::try_from(long(node, value, source)?).ok()?.into(), data)
         }
-        (Kind::Primitive(Long), _) => write_long(long(value, source)?, data),
+        (Kind::Primitive(Long), _) => write_long(long(node, value, source)?, data),
         (Kind::Primitive(Float), _) => data.extend(float::<f32>(value)?.to_le_bytes()),
         (Kind::Primitive(Double), _) => data.extend(float::<f64>(value)?.to_le_bytes()),
         (Kind::Primitive(String), Json::String(text)) => write_bytes(text.as_bytes(), data),
@@ -220,11 +221,12 @@ fn write_scalar(node: &Node, value: &Json, source: Source, data: &mut Vec<u8>) -
     Some(())
 }
 
-/// In a record, `100.0` and `1e2` are integers too. In a default, Java takes them for doubles.
-fn long(value: &Json, source: Source) -> Option<i64> {
-    value.parse_number().or_else(|| match source {
-        Source::Record => value.parse_number::<Number>()?.to_integer(),
-        Source::Default => None,
+/// In a record, `100.0` and `1e2` are integers too, and a time may be text. In a default, Java takes neither.
+fn long(node: &Node, value: &Json, source: Source) -> Option<i64> {
+    value.parse_number().or_else(|| match (source, value) {
+        (Source::Record, Json::String(text)) => Time::of(node)?.parse(text),
+        (Source::Record, _) => value.parse_number::<Number>()?.to_integer(),
+        (Source::Default, _) => None,
     })
 }
 

@@ -3,8 +3,9 @@
 use super::Node;
 use super::logical::Logical;
 use super::parse::{MAX_NAME_BYTES, MAX_UNDEFINED};
+use super::time::Time;
 use crate::Excerpt;
-use crate::json::Json;
+use crate::json::{Found, Json};
 
 /// A `String` in here is the name of a type, whose length the parser limits.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -44,10 +45,8 @@ pub(crate) enum Error {
     InvalidDefault(crate::Error),
 
     // In the JSON of a record or a default.
-    #[error("`{value}` does not fit the type {expected}")]
-    Misfit { value: Excerpt, expected: String },
-    #[error("a value of type {0} is expected")]
-    Expected(String),
+    #[error("{value} does not fit the type {expected}")]
+    Misfit { value: Found, expected: String },
     #[error("the schema has no such field")]
     UnknownField,
     #[error("it is missing and has no default")]
@@ -88,14 +87,12 @@ impl Error {
             Some(Logical::Decimal { precision, scale }) => format!("decimal({precision}, {scale})"),
             Some(Logical::BigDecimal) => "big-decimal".to_owned(),
             Some(Logical::Uuid) => "uuid".to_owned(),
-            Some(Logical::Plain) | None => node.to_string(),
-        };
-        match value {
-            Json::Number(text) | Json::String(text) => Self::Misfit {
-                value: text.into(),
-                expected,
+            Some(Logical::Plain) | None => match Time::of(node) {
+                Some(time) => format!("{node}, which as {time}"),
+                None => node.to_string(),
             },
-            _ => Self::Expected(expected),
-        }
+        };
+        let value = value.into();
+        Self::Misfit { value, expected }
     }
 }

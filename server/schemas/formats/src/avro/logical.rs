@@ -21,7 +21,7 @@ pub(super) enum Logical {
     BigDecimal,
     /// In a `fixed`.
     Uuid,
-    /// Has the JSON of the underlying type. So dates and times are numbers, which filters can compare.
+    /// Has the JSON of the underlying type. So dates and times are printed as numbers, which filters can compare.
     Plain,
 }
 
@@ -84,9 +84,8 @@ pub(super) fn misfit(node: &Node, value: &Json) -> Option<Error> {
         "timestamp-micros" => DAYS.contains(&day(1000 * DAY_MS)?),
         _ => true,
     };
-    let text = value.text().filter(|_| !fits)?;
-    Some(Error::Misfit {
-        value: text.into(),
+    (!fits).then(|| Error::Misfit {
+        value: value.into(),
         expected: name.to_owned(),
     })
 }

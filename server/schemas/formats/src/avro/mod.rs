@@ -8,6 +8,7 @@
 //! limits. `serde_avro_fast` needs a crate under the LGPL, and some schemas take it exponential
 //! time to load. The tests compare the encoding with fastavro's.
 
+mod adapt;
 mod binary;
 mod compatibility;
 mod decode;
@@ -20,6 +21,7 @@ mod print;
 mod redefinition;
 #[cfg(test)]
 mod tests;
+mod time;
 mod types;
 mod unions;
 

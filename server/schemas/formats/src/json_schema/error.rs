@@ -7,6 +7,7 @@ use super::compatibility::MAX_PAIRS;
 use super::keywords::{Form, Keyword};
 use super::load::MAX_SUBSCHEMAS;
 use super::patterns;
+use crate::json::Found;
 use crate::{Excerpt, Limit, number};
 
 #[derive(Debug, Clone, thiserror::Error)]
@@ -34,7 +35,7 @@ pub(crate) enum Error {
     #[error("the schemas have over {MAX_PAIRS} pairs of subschemas")]
     TooManyPairs,
     /// `pointer` leads to the value in the record.
-    #[error("#{pointer} {violation} of the schema at {path}")]
+    #[error("#{pointer} {violation} of the schema at {path}{}", violation.found())]
     InvalidRecord {
         pointer: String,
         violation: Violation,
@@ -74,8 +75,20 @@ pub(crate) enum Violation {
     False,
     #[error("violates \"{0}\"")]
     Keyword(Keyword),
+    #[error("violates \"{1}\"")]
+    Value(Found, Keyword),
     #[error("lacks \"{0}\"")]
     MissingProperty(Excerpt),
+}
+
+impl Violation {
+    /// The end of a message, if the value explains it.
+    fn found(&self) -> String {
+        match self {
+            Self::Value(found, _) => format!(": it is {found}"),
+            _ => String::new(),
+        }
+    }
 }
 
 /// Why a comparison or a validation ends early.

@@ -189,6 +189,7 @@ pub(super) fn names(json: &Json) -> Result<Names, Limit> {
         defined: Vec::from_iter(own.clone()),
         own,
         needed: Vec::from_iter(needed),
+        title: json.get("title").and_then(Json::as_str).map(str::to_owned),
         package: None,
     })
 }

@@ -2,7 +2,9 @@
 
 use prost_reflect::prost::DecodeError;
 
+use super::strict::Mistake;
 use crate::Excerpt;
+use crate::json::{Found, Json};
 
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum Error {
@@ -31,6 +33,8 @@ pub(crate) enum Error {
     TooManyFiles(usize),
     #[error("the schema cannot describe records: {0}")]
     Unusable(Report),
+    #[error("invalid Protobuf in {place}: {mistake}")]
+    Forbidden { place: Excerpt, mistake: Mistake },
 
     // The choice of a message.
     #[error("the schema has no message")]
@@ -55,8 +59,8 @@ pub(crate) enum Error {
     MissingField(Excerpt),
 
     // JSON.
-    #[error("{0} is expected")]
-    Mismatch(Expected),
+    #[error("{0} is expected, not {1}")]
+    Mismatch(Expected, Found),
     #[error("{message} has no field `{field}`")]
     UnknownField { message: Excerpt, field: Excerpt },
     #[error("the field `{0}` is given under both of its names")]
@@ -66,7 +70,9 @@ pub(crate) enum Error {
     #[error("the enum has no value `{0}`")]
     UnknownSymbol(Excerpt),
     #[error("{0} does not fit the field's type")]
-    OutOfRange(Excerpt),
+    OutOfRange(Found),
+    #[error("an object with only `@type` and `value` is expected")]
+    NotTypeAndValue,
     #[error("invalid {kind}: {cause}")]
     InvalidWellKnown { kind: Excerpt, cause: Report },
 }
@@ -85,13 +91,11 @@ pub(crate) enum Expected {
     Number,
     #[error("true or false")]
     Bool,
-    #[error("an object with only `@type` and `value`")]
-    TypeAndValue,
 }
 
-impl From<Expected> for crate::Cause {
-    fn from(expected: Expected) -> Self {
-        Error::Mismatch(expected).into()
+impl Expected {
+    pub(super) fn but_found(self, value: &Json) -> crate::Error {
+        Error::Mismatch(self, value.into()).into()
     }
 }
 
@@ -104,6 +108,17 @@ impl Report {
     const MAX_CHARS: usize = 300;
 
     pub(super) fn of(error: &dyn std::error::Error) -> Self {
-        Self(error.to_string().chars().take(Self::MAX_CHARS).collect())
+        Self::cut(&error.to_string())
+    }
+
+    pub(super) fn with_source(error: &dyn std::error::Error) -> Self {
+        match error.source() {
+            Some(source) => Self::cut(&format!("{error}: {source}")),
+            None => Self::of(error),
+        }
+    }
+
+    fn cut(text: &str) -> Self {
+        Self(text.chars().take(Self::MAX_CHARS).collect())
     }
 }

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Confluent's registry demands only that a schema parses and that its type names resolve. So prost-reflect, which is
-//! as strict as `protoc`, is used only for binary data.
+//! nearly as strict as `protoc`, is used only for binary data, and for the files that users bring (`strict`).
 
 mod compatibility;
 mod descriptor;
@@ -24,6 +24,7 @@ mod print;
 mod records;
 mod serialize;
 mod spellings;
+pub(crate) mod strict;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -59,9 +60,14 @@ pub(crate) struct Schema {
 impl Schema {
     pub(crate) fn names(text: &str) -> Result<Names> {
         let file = text::parse(OWN_FILE, text)?;
+        let package = model::package(&file);
+        let messages = file.message_type.iter().map(Message::name);
+        let types = messages.chain(file.enum_type.iter().map(Enum::name));
+        let defined = types.map(|name| format!("{package}.{name}")).collect();
         let mut needed = file.dependency;
         needed.retain(|import| !Names::is_built_in(import));
         Ok(Names {
+            defined,
             needed,
             package: file.package,
             ..Names::default()

@@ -203,7 +203,7 @@ fn separate_json_names(fields: &mut [Field]) {
     }
 }
 
-fn camel_case(name: &str) -> String {
+pub(super) fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
     let mut joined = String::from_iter(words.next());
     for mut letters in words.map(str::chars) {

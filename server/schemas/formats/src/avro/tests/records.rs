@@ -105,9 +105,15 @@ fn errors_in_records_name_the_field() {
     for (json, part) in [
         ("{'a':{}}", "`a.b`: it is missing"),
         ("{'a':{'c':1}}", "`a.c`: the schema has no such field"),
-        ("{'a':{'I':{'b':0.001}}}", "`a.b`: `0.001` does not fit"),
-        ("{'a':{'b':1000}}", "`a.b`: `1000` does not fit"),
-        ("{'a':{'b':'1,5'}}", "`a.b`: `1,5` does not fit"),
+        (
+            "{'a':{'I':{'b':0.001}}}",
+            "`a.b`: the number 0.001 does not fit",
+        ),
+        ("{'a':{'b':1000}}", "`a.b`: the number 1000 does not fit"),
+        (
+            "{'a':{'b':'1,5'}}",
+            "`a.b`: the string \"1,5\" does not fit",
+        ),
     ] {
         assert_has(&schema.encode(&q(json)).unwrap_err(), part);
     }
@@ -282,4 +288,95 @@ fn big_decimals_and_uuids_are_also_read_from_avros_own_json() {
     for text in [r"'\u0002\u000f'", "' no price is known'"] {
         assert_has(&decimal.encode(&q(text)).unwrap_err(), "does not fit");
     }
+}
+
+#[test]
+fn a_refused_value_is_shown_with_its_json_type() {
+    for (json, found) in [
+        ("'3'", "the string \"3\""),
+        ("3.5", "the number 3.5"),
+        ("true", "the boolean true"),
+        ("null", "null"),
+        ("[3]", "an array"),
+    ] {
+        let error = parse("'int'").encode(&q(json)).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            format!("{found} does not fit the type int")
+        );
+    }
+}
+
+#[test]
+fn times_are_also_read_from_text_and_never_rounded() {
+    for (logical, text, number) in [
+        ("date", "1969-12-31", Some(-1_i64)),
+        ("date", "2024-02-29", Some(19782)),
+        ("date", "2023-02-29", None),
+        ("date", "24-02-29", None),
+        ("date", "2024-02-29T00:00:00Z", None),
+        ("time-millis", "00:01", Some(60_000)),
+        ("time-micros", "00:00:01.000002", Some(1_000_002)),
+        ("time-millis", "23:59:60", None),
+        (
+            "timestamp-millis",
+            "2024-02-29T12:00:00.5Z",
+            Some(1_709_208_000_500),
+        ),
+        ("timestamp-millis", "1970-01-01 01:00:00+01", Some(0)),
+        ("timestamp-millis", "1970-01-01T00:00-0030", Some(1_800_000)),
+        (
+            "timestamp-micros",
+            "1969-12-31T23:59:59.999999+00:00",
+            Some(-1),
+        ),
+        ("timestamp-millis", "1970-01-01T00:00:00.0001Z", None),
+        ("timestamp-millis", "1970-01-01T00:00:00", None),
+        ("timestamp-millis", "1970-01-01", None),
+        ("timestamp-millis", "3", None),
+        ("timestamp-nanos", "1970-01-01T00:00:00.0000000001Z", None),
+        ("timestamp-nanos", "2263-01-01T00:00:00Z", None),
+        (
+            "local-timestamp-nanos",
+            "1970-01-01T00:00:01",
+            Some(1_000_000_000),
+        ),
+        ("local-timestamp-millis", "1970-01-01T00:00:01Z", None),
+    ] {
+        let kind = if matches!(logical, "date" | "time-millis") {
+            "int"
+        } else {
+            "long"
+        };
+        let schema = parse(&format!(
+            "['null',{{'type':'{kind}','logicalType':'{logical}'}}]"
+        ));
+        let encoded = schema.encode(&format!("{text:?}"));
+        match number {
+            Some(number) => assert_eq!(
+                encoded.expect(text),
+                schema.encode(&number.to_string()).unwrap(),
+                "{text}"
+            ),
+            None => assert_has(&encoded.expect_err(text), "or text such as"),
+        }
+    }
+    let either = parse("[{'type':'int','logicalType':'date'},'string']");
+    assert_eq!(round_trip(&either, "'2024-02-29'"), q("'2024-02-29'"));
+}
+
+#[test]
+fn json_of_an_earlier_version_is_resolved_as_its_data_would_be() {
+    let inner = record("I", &[("new", "'int','aliases':['old']")]);
+    let symbols = "{'type':'enum','name':'E','symbols':['A'],'default':'A'}";
+    let list = format!("{{'type':'array','items':['null',{inner}]}}");
+    let schema = parse(&record("R", &[("list", &list), ("e", symbols)]));
+    let json = q("{'list':[{'old':1,'x':2},{'I':{'old':3}},null],'e':'B'}");
+    let adapted = schema.adapt(&json).unwrap().unwrap();
+    assert_eq!(
+        adapted.json,
+        q("{'list':[{'new':1},{'I':{'new':3}},null],'e':'A'}")
+    );
+    assert_eq!(adapted.dropped.as_deref(), Some("x"));
+    assert!(schema.adapt(&q("{'x':1}")).unwrap().is_none());
 }

@@ -53,7 +53,7 @@ impl Validator<'_> {
             }
             _ => true,
         };
-        Ok((!holds).then_some(Violation::Keyword(keyword)))
+        Ok((!holds).then(|| Violation::Value(value.into(), keyword)))
     }
 }
 

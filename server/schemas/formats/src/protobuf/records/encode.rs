@@ -27,7 +27,9 @@ pub(super) fn message(kind: &MessageDescriptor, json: &Json, depth: usize) -> Re
         (Some(WellKnown::Struct | WellKnown::List | WellKnown::Value), Json::Object(object))
             if object.keys().eq([FIELDS]) =>
         {
-            let marked = object[FIELDS].as_object().ok_or(Expected::Object)?;
+            let marked = object[FIELDS]
+                .as_object()
+                .ok_or_else(|| Expected::Object.but_found(&object[FIELDS]))?;
             fields(kind, marked.iter(), depth)
         }
         (Some(WellKnown::Struct), _) => single("fields"),
@@ -45,16 +47,22 @@ pub(super) fn message(kind: &MessageDescriptor, json: &Json, depth: usize) -> Re
         }
         (_, Json::Object(object)) => fields(kind, object.iter(), depth),
         (Some(WellKnown::Wrapper), _) => single("value"),
-        (Some(WellKnown::Text), _) => {
-            well_known::from_text(kind, json.as_str().ok_or(Expected::String)?)
+        (Some(WellKnown::Text), _) => well_known::from_text(
+            kind,
+            json.as_str()
+                .ok_or_else(|| Expected::String.but_found(json))?,
+        ),
+        (None | Some(WellKnown::Any | WellKnown::Empty), _) => {
+            Err(Expected::Object.but_found(json))
         }
-        (None | Some(WellKnown::Any | WellKnown::Empty), _) => Err(Expected::Object.into()),
     }
 }
 
 fn any(kind: &MessageDescriptor, object: &Object, depth: usize) -> Result<Vec<u8>> {
     memory::check_depth(depth + 1)?;
-    let url = object[TYPE].as_str().ok_or(Expected::String)?;
+    let url = object[TYPE]
+        .as_str()
+        .ok_or_else(|| Expected::String.but_found(&object[TYPE]))?;
     let packed = well_known::packed_type(kind, url);
     let packed = packed.ok_or_else(|| Error::UnknownMessage(url.into()))?;
     let value = match (WellKnown::of(&packed), object.get("value")) {
@@ -63,7 +71,7 @@ fn any(kind: &MessageDescriptor, object: &Object, depth: usize) -> Result<Vec<u8
             fields(&packed, members, depth + 1)?
         }
         (Some(_), Some(value)) if object.len() == 2 => message(&packed, value, depth + 1)?,
-        (Some(_), _) => return Err(Expected::TypeAndValue.into()),
+        (Some(_), _) => return Err(Error::NotTypeAndValue.into()),
     };
     let type_url = url.to_owned();
     Ok(Any { type_url, value }.encode_to_vec())
@@ -101,6 +109,39 @@ fn fields<'a>(
         return Err(Error::MissingField(missing.full_name().into()).into());
     }
     Ok(Vec::from_iter(by_number.into_values().chain([unknown])).concat())
+}
+
+/// `json` without the fields that `kind` lacks. `dropped` gets the name of the first one.
+pub(super) fn pruned<'a>(
+    kind: &MessageDescriptor,
+    json: &'a Json,
+    dropped: &mut Option<&'a str>,
+) -> Json {
+    let members = match json {
+        Json::Array(items) => {
+            return Json::Array(items.iter().map(|it| pruned(kind, it, dropped)).collect());
+        }
+        Json::Object(members) if WellKnown::of(kind).is_none() => members,
+        _ => return json.clone(),
+    };
+    let mut kept = Object::new();
+    for (key, member) in members.iter() {
+        let slot = if kind.is_map_entry() {
+            Ok(Slot::from(kind.map_entry_value_field()))
+        } else {
+            Slot::named(kind, key)
+        };
+        let member = match slot.map(|it| it.kind) {
+            Ok(Kind::Message(inner)) => pruned(&inner, member, dropped),
+            Err(_) if key != UNKNOWN_FIELDS => {
+                dropped.get_or_insert(key);
+                continue;
+            }
+            _ => member.clone(),
+        };
+        kept.insert(key.clone(), member);
+    }
+    Json::Object(kept.into())
 }
 
 /// The bytes must be whole fields. A newer schema than the one that printed them may know some of them.
@@ -188,7 +229,10 @@ impl Slot {
     }
 
     fn encode(&self, json: &Json, depth: usize) -> Result<Vec<u8>> {
-        let items = || json.as_array().ok_or(Expected::Array);
+        let items = || {
+            json.as_array()
+                .ok_or_else(|| Expected::Array.but_found(json))
+        };
         let mut out = Vec::new();
         match self.shape {
             Shape::Single => self.put(json, depth, &mut out)?,
@@ -217,7 +261,10 @@ impl Slot {
                 }
             }
             Shape::Map => {
-                for (key, json) in json.as_object().ok_or(Expected::Object)? {
+                for (key, json) in json
+                    .as_object()
+                    .ok_or_else(|| Expected::Object.but_found(json))?
+                {
                     let entry = self.entry(key, json, depth + 1);
                     encode_key(self.number, WireType::LengthDelimited, &mut out);
                     delimited(&entry.map_err(|error| error.in_field(key))?, &mut out);
@@ -247,8 +294,8 @@ impl Slot {
         memory::check_depth(depth)?;
         let entry = self.kind.as_message().expect("an entry is a message");
         let key_slot = Self::from(entry.map_entry_key_field());
-        let key = match key_slot.kind {
-            Kind::Bool => Json::Bool(key.parse().map_err(|_| Expected::Bool)?),
+        let key = match (&key_slot.kind, key.parse()) {
+            (Kind::Bool, Ok(flag)) => Json::Bool(flag),
             _ => Json::String(key.to_owned()),
         };
         let mut out = Vec::new();
@@ -263,7 +310,12 @@ fn value(kind: &Kind, json: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()
     let zigzag = |number: i64| ((number << 1) ^ (number >> 63)) as u64;
     match kind {
         Kind::Message(kind) => delimited(&message(kind, json, depth + 1)?, out),
-        Kind::String => delimited(json.as_str().ok_or(Expected::String)?.as_bytes(), out),
+        Kind::String => delimited(
+            json.as_str()
+                .ok_or_else(|| Expected::String.but_found(json))?
+                .as_bytes(),
+            out,
+        ),
         Kind::Bytes => delimited(&scalars::bytes(json)?, out),
         Kind::Bool => out.push(scalars::boolean(json)?.into()),
         Kind::Enum(kind) => encode_varint(scalars::enum_number(kind, json)? as u64, out),

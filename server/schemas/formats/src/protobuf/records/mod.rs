@@ -12,8 +12,8 @@ mod well_known;
 use prost_reflect::MessageDescriptor;
 
 use super::{Error, Schema, link, model, pool};
-use crate::Result;
 use crate::json::Json;
+use crate::{Adapted, Result};
 
 /// The key for the bytes of the fields that a message's type lacks.
 const UNKNOWN_FIELDS: &str = "[unknown_fields]";
@@ -61,12 +61,22 @@ impl Schema {
 
     pub(crate) fn encode(&self, json: &str, name: Option<&str>) -> Result<Vec<u8>> {
         let file = &self.files[0];
-        let first = file.message_type.first().map(|message| message.name());
-        let kind = self.message(name.or(first).ok_or(Error::NoMessages)?)?;
+        let kind = self.message_or_first(name)?;
         let path = path::write(file, kind.full_name());
         let mut data = path.ok_or_else(|| Error::ImportedMessage(kind.full_name().into()))?;
         data.extend(encode::message(&kind, &Json::parse(json)?, 0)?);
         Ok(data)
+    }
+
+    pub(crate) fn adapt(&self, json: &str, name: Option<&str>) -> Result<Option<Adapted>> {
+        let (value, mut dropped) = (Json::parse(json)?, None);
+        let adapted = encode::pruned(&self.message_or_first(name)?, &value, &mut dropped);
+        Ok(Adapted::new(&value, &adapted, dropped))
+    }
+
+    fn message_or_first(&self, name: Option<&str>) -> Result<MessageDescriptor> {
+        let first = self.files[0].message_type.first().map(|it| it.name());
+        self.message(name.or(first).ok_or(Error::NoMessages)?)
     }
 
     /// A message by its name with or without the package.

@@ -13,7 +13,7 @@ use crate::{Number, Result};
 fn digits(json: &Json) -> Result<&str> {
     match json {
         Json::Number(text) | Json::String(text) => Ok(text),
-        _ => Err(Expected::Number.into()),
+        _ => Err(Expected::Number.but_found(json)),
     }
 }
 
@@ -22,17 +22,20 @@ pub(super) fn integer<T: FromStr + TryFrom<i128>>(json: &Json) -> Result<T> {
     if let Ok(plain) = text.parse() {
         return Ok(plain);
     }
-    let whole = text.parse::<Number>()?.to_integer::<i128>();
+    let whole = text
+        .parse::<Number>()
+        .ok()
+        .and_then(|it| it.to_integer::<i128>());
     let fitting = whole.and_then(|whole| whole.try_into().ok());
-    fitting.ok_or_else(|| Error::OutOfRange(text.into()).into())
+    fitting.ok_or_else(|| Error::OutOfRange(json.into()).into())
 }
 
 /// The nearest value of the type. Only a word, such as `"Infinity"`, gives one that is not finite.
 pub(super) fn float<T: FromStr + Copy + Into<f64>>(json: &Json) -> Result<T> {
     let text = digits(json)?;
-    let number: T = text.parse().map_err(|_| Expected::Number)?;
+    let number: T = text.parse().map_err(|_| Expected::Number.but_found(json))?;
     if number.into().is_infinite() && text.contains(|it: char| it.is_ascii_digit()) {
-        return Err(Error::OutOfRange(text.into()).into());
+        return Err(Error::OutOfRange(json.into()).into());
     }
     Ok(number)
 }
@@ -40,7 +43,7 @@ pub(super) fn float<T: FromStr + Copy + Into<f64>>(json: &Json) -> Result<T> {
 pub(super) fn boolean(json: &Json) -> Result<bool> {
     match json {
         Json::Bool(value) => Ok(*value),
-        _ => Err(Expected::Bool.into()),
+        _ => Err(Expected::Bool.but_found(json)),
     }
 }
 
@@ -56,7 +59,7 @@ pub(super) fn enum_number(kind: &EnumDescriptor, json: &Json) -> Result<i32> {
             Some(symbol) => Ok(symbol.number()),
             None => Err(Error::UnknownSymbol(name.into()).into()),
         },
-        _ => Err(Expected::String.into()),
+        _ => Err(Expected::String.but_found(json)),
     }
 }
 
@@ -68,7 +71,9 @@ pub(super) fn bytes(json: &Json) -> Result<Vec<u8>> {
     const STANDARD: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::STANDARD, CONFIG);
     const URL_SAFE: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::URL_SAFE, CONFIG);
 
-    let text = json.as_str().ok_or(Expected::Base64)?;
+    let text = json
+        .as_str()
+        .ok_or_else(|| Expected::Base64.but_found(json))?;
     let decoded = STANDARD.decode(text).or_else(|_| URL_SAFE.decode(text));
-    decoded.map_err(|_| Expected::Base64.into())
+    decoded.map_err(|_| Expected::Base64.but_found(json))
 }

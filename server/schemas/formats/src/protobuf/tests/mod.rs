@@ -1,6 +1,7 @@
 mod compatibility;
 mod look_ups;
 mod records;
+mod strict;
 mod texts;
 mod values;
 

@@ -165,3 +165,30 @@ proptest! {
         prop_assert_eq!(decode(&VALUES, &copy[1..]).unwrap(), json);
     }
 }
+
+#[test]
+fn a_refused_value_is_shown_with_its_json_type() {
+    let schema = proto3("message M { string s = 1; bool b = 2; int32 i = 3; repeated M m = 4; }");
+    for (json, part) in [
+        (r#"{"s":3}"#, "a string is expected, not the number 3"),
+        (r#"{"b":"true"}"#, r#"not the string "true""#),
+        (r#"{"i":"x"}"#, r#"the string "x" does not fit"#),
+        (r#"{"m":{}}"#, "an array is expected, not an object"),
+    ] {
+        let error = schema.encode(json, None).unwrap_err().to_string();
+        assert!(error.contains(part), "{error}");
+    }
+}
+
+#[test]
+fn json_of_an_earlier_version_loses_only_the_removed_fields() {
+    let schema = proto3("message M { int32 a = 1; repeated M list = 2; map<string, M> map = 3; }");
+    let json = r#"{"list":[{"a":1,"x":2}],"map":{"k":{"y":3}},"[unknown_fields]":"IAE="}"#;
+    let adapted = schema.adapt(json, None).unwrap().unwrap();
+    let expected = r#"{"list":[{"a":1}],"map":{"k":{}},"[unknown_fields]":"IAE="}"#;
+    assert_eq!(
+        (&*adapted.json, adapted.dropped.as_deref()),
+        (expected, Some("x"))
+    );
+    assert!(schema.adapt(r#"{"x":1}"#, None).unwrap().is_none());
+}

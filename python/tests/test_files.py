@@ -29,3 +29,11 @@ def test_a_mapping_names_the_topic_and_a_bad_line_is_named(tmp_path: Path) -> No
     file.write_text('{"value": "a"}\nb\n')
     with pytest.raises(StartError, match="Line 2"):
         Cluster(records={"t": file})
+
+
+def test_a_mapping_binds_a_schema_to_a_topic(tmp_path: Path) -> None:
+    schema, file = tmp_path / "day.avsc", tmp_path / "days.jsonl"
+    schema.write_text('{"type": "array", "items": {"type": "int", "logicalType": "date"}}')
+    file.write_text('{"value": ["1970-01-02"]}\n')
+    with Cluster(schemas={"days": schema}, records=file) as cluster:
+        assert cluster.records("days")[0].value == b"\0\0\0\0\x01\x02\x02\0"

@@ -76,7 +76,8 @@ class Cluster(Calls):
         schema_registry: Each broker serves the schema registry, on ports that are chosen as for `console`.
         kafka_timing: Failovers and rebalances take as long as in Apache Kafka, and `kill_broker` does not wait for
             the failover. HIGHWATER_KAFKA_TIMING=true enables that for every cluster.
-        schemas: A folder or file of schemas to register, or several. This turns the schema registry on.
+        schemas: A folder or file of schemas to register, several, or a mapping from topics to files.
+            This turns the schema registry on.
         records: A file TOPIC.jsonl or a folder of such files, several of them, or a mapping from topics to files.
             The format is that of `highwater produce --json`. `reset` loads the schemas and the records again.
 
@@ -109,7 +110,7 @@ class Cluster(Calls):
         console: bool | int = False,
         schema_registry: bool | int = False,
         kafka_timing: bool = False,
-        schemas: _Path | Iterable[_Path] = (),
+        schemas: _Path | Iterable[_Path] | Mapping[str, _Path] = (),
         records: _Path | Iterable[_Path] | Mapping[str, _Path] = (),
     ) -> None:
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
@@ -122,11 +123,11 @@ class Cluster(Calls):
             raise ValueError("sasl: a user name must not contain a colon")
         arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
         arguments += [f"--topic={topic}" for topic in _topic_specs(topics)]
-        arguments += [f"--schemas={path}" for path in _paths(schemas)]
-        if isinstance(records, Mapping):
-            arguments += [f"--records={topic}={os.fspath(path)}" for topic, path in records.items()]
-        else:
-            arguments += [f"--records={path}" for path in _paths(records)]
+        for flag, files in (("--schemas", schemas), ("--records", records)):
+            if isinstance(files, Mapping):
+                arguments += [f"{flag}={topic}={os.fspath(path)}" for topic, path in files.items()]
+            else:
+                arguments += [f"{flag}={path}" for path in _paths(files)]
         arguments += [f"--override={key}={value}" for key, value in as_text(settings or {}).items()]
         self._process = Process(find_binary(), arguments)
         self._stop = weakref.finalize(self, self._process.stop)

@@ -106,8 +106,8 @@ pub(super) struct Topics {
     )]
     entries: Vec<String>,
 
-    /// Register the schemas in this folder or file at startup; implies --schema-registry
-    #[arg(long, value_name = "PATH", value_parser = |text: &str| listable(Path::new(text)))]
+    /// Register the schemas in this folder or file at startup, or a file as the schema of TOPIC; implies --schema-registry
+    #[arg(long, value_name = "[TOPIC=]PATH", value_parser = schemas_entry)]
     schemas: Vec<String>,
 
     /// Fill new topics from a file TOPIC.jsonl or a folder of such files, in the format of `produce --json`
@@ -147,6 +147,15 @@ fn listable(path: &Path) -> anyhow::Result<String> {
         )
     })?;
     Ok(text.to_owned())
+}
+
+fn schemas_entry(text: &str) -> anyhow::Result<String> {
+    let path = Path::new(text);
+    if path.exists() {
+        listable(path)
+    } else {
+        records_entry(text)
+    }
 }
 
 fn records_entry(text: &str) -> anyhow::Result<String> {

@@ -1,6 +1,6 @@
 //! `highwater schemas`.
 
-use super::process::{printed, reserve_port};
+use super::process::{printed, reserve_port, stderr};
 use super::short_forms::Broker;
 
 #[test]
@@ -94,4 +94,34 @@ fn a_registry_is_reached_with_tls_and_a_login_and_past_a_dead_url() {
 #[test]
 fn a_cluster_without_a_registry_says_how_to_get_one() {
     Broker::start("").assert_fails("schemas list", "--schema-registry");
+}
+
+#[test]
+fn a_file_is_bound_to_a_topic_and_then_checked_by_its_type() {
+    let (_reserved, address) = reserve_port();
+    let broker = Broker::start(&format!("--schema-registry={}", address.port()));
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().display();
+    let write = |name: &str, kind: &str| {
+        let text = format!("syntax = 'proto3'; message Pay {{ {kind} cents = 1; }}");
+        std::fs::write(dir.path().join(name), text).unwrap();
+    };
+    write("a=b.proto", "int64");
+    let check = format!("schemas check {folder}");
+    assert!(stderr(&broker.try_with(&check, b"")).contains("Nothing was compared"));
+    broker.run(&format!(
+        "schemas register {folder} t={folder}/a=b.proto u-key={folder}/a=b.proto"
+    ));
+    assert_eq!(broker.run("schemas list"), "t-value\nu-key\n");
+    assert_eq!(stderr(&broker.try_with(&check, b"")), "");
+
+    write("a=b.proto", "string");
+    broker.assert_fails(&check, "incompatible with u-key");
+    broker.assert_fails(&check, "Incompatible schemas: 1 of 1.");
+    broker.run(&format!("schemas check new={folder}/a=b.proto"));
+    broker.assert_fails(&format!("schemas check t={folder}"), "single file");
+    broker.assert_fails(
+        &format!("schemas check t={folder}/a=b.proto -s x"),
+        "bound to a topic",
+    );
 }

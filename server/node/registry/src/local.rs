@@ -22,6 +22,9 @@ impl LocalRegistry {
         let has_topic = self
             .shared()
             .is_ok_and(|it| it.registry.topic.id().is_some());
+        for warning in &files.warnings {
+            tracing::warn!("initial.schemas: {warning}");
+        }
         let mut options = Options::default();
         options.keeps_deleted = true;
         match files

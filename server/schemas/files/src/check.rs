@@ -1,36 +1,17 @@
 //! Compares files with a registry, and registers them.
 
 use std::collections::HashSet;
-use std::fmt;
+use std::path::Path;
 
-use highwater_schema_formats::{Format, Origin, Policy, Schema, Work};
+use highwater_schema_formats::{Format, Origin, Policy, Schema, Work, check_as_protoc};
 use highwater_subjects::{Code, Level};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::{Cause, Result, at};
-use crate::{Registry, SchemaFile, SchemaFiles, Stored, escaped};
-
-#[derive(Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// The subject has this schema already.
-    Known {
-        version: i32,
-        id: i32,
-        latest: i32,
-    },
-    /// The subject had this schema, and now has only others.
-    Deleted {
-        version: i32,
-    },
-    NewSubject,
-    Compatible,
-    Incompatible(Vec<String>),
-    Registered {
-        version: i32,
-        id: i32,
-    },
-}
+use crate::outcome::some_of;
+use crate::rehearsal::closed_mode;
+use crate::{Checked, Outcome, Registry, SchemaFile, SchemaFiles, Stored, Verdict, escaped};
 
 /// How files are compared and registered.
 #[derive(Debug, Clone, Copy, Default)]
@@ -42,48 +23,6 @@ pub struct Options {
     pub normalizes: bool,
 }
 
-/// What was found or done for one file. It prints as a line for the user.
-#[derive(Debug)]
-pub struct Outcome<'a> {
-    pub file: &'a SchemaFile,
-    pub verdict: Verdict,
-}
-
-impl fmt::Display for Outcome<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let subject = &self.file.subject;
-        write!(f, "{}: ", self.file.path.display())?;
-        match &self.verdict {
-            Verdict::Known {
-                version,
-                id,
-                latest,
-            } => {
-                write!(f, "is already version {version} of {subject}, with id {id}")?;
-                if version < latest {
-                    write!(f, "; the latest version remains {latest}")?;
-                }
-                Ok(())
-            }
-            Verdict::Deleted { version } => {
-                write!(f, "was version {version} of {subject}, which stays deleted")
-            }
-            Verdict::NewSubject => {
-                write!(f, "valid; there is no subject {subject} to compare it with")
-            }
-            Verdict::Compatible => write!(f, "compatible with {subject}"),
-            Verdict::Incompatible(reasons) => {
-                write!(f, "incompatible with {subject}")?;
-                reasons.iter().try_for_each(|it| write!(f, "\n  {it}"))
-            }
-            Verdict::Registered { version, id } => write!(
-                f,
-                "registered as version {version} of {subject}, with id {id}"
-            ),
-        }
-    }
-}
-
 #[derive(Deserialize)]
 struct Compatibility {
     is_compatible: bool,
@@ -92,75 +31,184 @@ struct Compatibility {
 }
 
 impl SchemaFiles {
-    /// Says what registering each file would do, and changes nothing.
+    /// Says what registering each file would do, and changes nothing. A file that is not bound to a subject is also
+    /// compared with every other subject that holds its type.
     ///
     /// # Errors
-    /// When the registry fails, or refuses a request.
-    pub async fn check(
-        &self,
-        registry: &dyn Registry,
-        options: Options,
-    ) -> Result<Vec<Outcome<'_>>> {
-        let mut outcomes = Vec::new();
-        for file in &self.0 {
-            let verdict = self
-                .verdict(registry, file, &outcomes, options)
-                .await
-                .map_err(at(&file.path))?;
-            outcomes.push(Outcome { file, verdict });
+    /// When `protoc` would refuse a file, or when the registry fails or refuses a request.
+    pub async fn check(&self, registry: &dyn Registry, options: Options) -> Result<Checked<'_>> {
+        let mut checked = Checked::default();
+        let mut planned = self.plan(registry, options).await?;
+        // CI often checks against a registry to which nobody may write.
+        match closed_mode(registry, None).await {
+            Some(mode) => checked.warnings.push(format!(
+                "The registry is in the mode {mode}, so `register` would refuse new versions."
+            )),
+            None => refuse_closed(registry, &mut planned).await,
         }
-        Ok(outcomes)
+        let versions = Vec::from_iter(planned.iter().map(|it| it.verdict.version()));
+        let is_matched = |it: &Outcome<'_>| it.file.is_bound && it.verdict != Verdict::NewSubject;
+        let holders = match planned.iter().find(|it| !is_matched(it)) {
+            Some(first) => self.holders(registry).await.map_err(at(&first.file.path))?,
+            None => vec![Vec::new(); planned.len()],
+        };
+        for (own, mut subjects) in planned.into_iter().zip(holders) {
+            let file = own.file;
+            if file.is_bound && own.verdict == Verdict::NewSubject && !subjects.is_empty() {
+                let (path, others) = (file.path.display(), some_of(&subjects));
+                checked.warnings.push(format!(
+                    "{path} is for the new subject {}, so it was not compared with {others}, which holds its type.",
+                    file.subject
+                ));
+            }
+            subjects.retain(|_| !file.is_bound);
+            if subjects.is_empty() || own.verdict != Verdict::NewSubject {
+                checked.outcomes.push(own);
+            }
+            for subject in subjects {
+                let outcome = self.outcome(registry, file, subject, &versions, options);
+                checked.outcomes.push(outcome.await?);
+            }
+        }
+        let uncompared = self.uncompared(&checked.outcomes);
+        if !uncompared.is_empty() {
+            checked.warnings.push(format!(
+                "Nothing was compared with {}: the subject is new or has the level NONE. To check a file against the \
+                 schema of a topic, pass TOPIC=FILE.",
+                some_of(uncompared.iter().map(|it| it.display()))
+            ));
+        }
+        Ok(checked)
+    }
+
+    /// The files that have passed without any comparison, of their own or as a part of a file that refers to them.
+    fn uncompared(&self, outcomes: &[Outcome<'_>]) -> Vec<&Path> {
+        let is_compared =
+            |it: &&Outcome<'_>| !matches!(it.verdict, Verdict::NewSubject | Verdict::Unchecked);
+        let compared = outcomes.iter().filter(is_compared);
+        let mut compared = HashSet::<_>::from_iter(compared.map(|it| &it.file.subject));
+        let mut paths = Vec::new();
+        for file in self.files.iter().rev() {
+            if compared.contains(&file.subject) {
+                compared.extend(file.references.iter().map(|it| &self.files[it.1].subject));
+            } else {
+                paths.push(&*file.path);
+            }
+        }
+        paths.reverse();
+        paths
     }
 
     /// Registers the schemas that are new, and reports each file as soon as it is done.
     ///
     /// # Errors
-    /// Before any change, if a schema is incompatible. Otherwise when the registry fails, or refuses a request.
+    /// Before any change, if a check of a file against its own subject fails. Otherwise when the registry fails, or
+    /// refuses a request.
     pub async fn register(
         &self,
         registry: &dyn Registry,
         options: Options,
         mut report: impl FnMut(&Outcome<'_>),
     ) -> Result<()> {
-        let checked = self.check(registry, options).await?;
-        for Outcome { file, verdict } in &checked {
-            if let Verdict::Incompatible(reasons) = verdict {
-                return Err(Cause::Incompatible(reasons.clone()).at(&file.path));
-            }
+        let mut planned = self.plan(registry, options).await?;
+        refuse_closed(registry, &mut planned).await;
+        for Outcome { file, verdict, .. } in &planned {
+            let cause = match verdict {
+                Verdict::Incompatible(reasons) => Cause::Incompatible(reasons.clone()),
+                Verdict::Refused(reason) => Cause::Refused(reason.clone()),
+                _ => continue,
+            };
+            return Err(cause.at(&file.path));
         }
-        let mut done = Vec::new();
-        for mut outcome in checked {
+        let (mut versions, mut has_begun) = (Vec::new(), false);
+        for mut outcome in planned {
             let file = outcome.file;
-            if !matches!(
-                outcome.verdict,
-                Verdict::Known { .. } | Verdict::Deleted { .. }
-            ) {
-                let body = body(file, &done).expect("its references come before it");
-                outcome.verdict = register(registry, file, body, options)
-                    .await
-                    .map_err(at(&file.path))?;
+            if outcome.verdict.is_new() {
+                let body = self.body(file, &versions);
+                let body = body.expect("its references come before it").to_string();
+                outcome.verdict = match register(registry, file, body, options).await {
+                    Ok(verdict) => verdict,
+                    Err(cause) if has_begun => {
+                        return Err(Cause::Interrupted(cause.into()).at(&file.path));
+                    }
+                    Err(cause) => return Err(cause.at(&file.path)),
+                };
+                has_begun = true;
             }
             report(&outcome);
-            done.push(outcome);
+            versions.push(outcome.verdict.version());
         }
         Ok(())
+    }
+
+    /// The outcome of each file for its own subject, whatever the mode.
+    async fn plan(&self, registry: &dyn Registry, options: Options) -> Result<Vec<Outcome<'_>>> {
+        // This is not a part of reading, so that a broker still starts with a file that it has registered earlier.
+        for file in &self.files {
+            if file.format == Format::Protobuf && !file.is_export {
+                let imports = self.imports(file).map_err(at(&file.path))?;
+                check_as_protoc(&file.text, &imports).map_err(at(&file.path))?;
+            }
+        }
+        let (mut outcomes, mut versions) = (Vec::new(), Vec::new());
+        for file in &self.files {
+            let outcome = self.outcome(registry, file, file.subject.clone(), &versions, options);
+            let outcome = outcome.await?;
+            versions.push(outcome.verdict.version());
+            outcomes.push(outcome);
+        }
+        if !outcomes.iter().any(|it| it.verdict.is_new()) {
+            return Ok(outcomes);
+        }
+        for (index, refusal) in self.rehearse(options.normalizes).into_iter().enumerate() {
+            let mut targets = self.files[index]
+                .references
+                .iter()
+                .map(|it| &outcomes[it.1]);
+            let deleted = targets.find(|it| matches!(it.verdict, Verdict::Deleted { .. }));
+            let refusal = refusal.or(deleted.map(|it| Cause::DeletedReference(it.subject.clone())));
+            if let Some(cause) = refusal.filter(|_| outcomes[index].verdict.is_new()) {
+                outcomes[index].verdict = Verdict::Refused(cause.to_string());
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// `earlier` has the version of each file before this one, unless that is new.
+    async fn outcome<'a>(
+        &self,
+        registry: &dyn Registry,
+        file: &'a SchemaFile,
+        subject: String,
+        earlier: &[Option<i32>],
+        options: Options,
+    ) -> Result<Outcome<'a>> {
+        let verdict = self.verdict(registry, file, &subject, earlier, options);
+        let verdict = verdict.await.map_err(at(&file.path))?;
+        Ok(Outcome {
+            file,
+            subject,
+            verdict,
+        })
     }
 
     async fn verdict(
         &self,
         registry: &dyn Registry,
         file: &SchemaFile,
-        earlier: &[Outcome<'_>],
+        subject: &str,
+        earlier: &[Option<i32>],
         options: Options,
     ) -> Result<Verdict, Cause> {
-        let path = format!("/subjects/{}", escaped(&file.subject));
+        let path = format!("/subjects/{}", escaped(subject));
         let mut versions: Vec<i32> = match registry.get(&format!("{path}/versions")).await {
             Err(error) if error.is(Code::NoSubject) => return Ok(Verdict::NewSubject),
             versions => versions?,
         };
         versions.sort_unstable();
-        let Some(body) = body(file, earlier) else {
-            return self.compare_here(registry, file, &versions).await;
+        let latest = versions.last().copied().unwrap_or_default();
+        let Some(body) = self.body(file, earlier).map(|it| it.to_string()) else {
+            return self.compare_here(registry, file, subject, &versions).await;
         };
         let lookup = format!(
             "{path}?deleted={}&normalize={}",
@@ -178,7 +226,6 @@ impl SchemaFiles {
                 return Ok(Verdict::Deleted { version });
             }
             Ok(Stored { version, id, .. }) => {
-                let latest = versions.pop().unwrap_or(version);
                 return Ok(Verdict::Known {
                     version,
                     id,
@@ -190,11 +237,12 @@ impl SchemaFiles {
         }
         let target = format!("/compatibility{path}/versions?verbose=true");
         let answer: Compatibility = registry.ask("POST", &target, body).await?;
-        Ok(if answer.is_compatible {
-            Verdict::Compatible
-        } else {
-            Verdict::Incompatible(answer.messages)
-        })
+        if !answer.is_compatible {
+            return Ok(Verdict::Incompatible(answer.messages));
+        }
+        // The verdict stands even if this client may not read the level.
+        let config = config(registry, subject).await.unwrap_or_default();
+        Ok(compatible(latest, &config))
     }
 
     /// The API cannot test a schema whose references are not registered yet, so this applies the subject's level itself.
@@ -202,11 +250,10 @@ impl SchemaFiles {
         &self,
         registry: &dyn Registry,
         file: &SchemaFile,
+        subject: &str,
         versions: &[i32],
     ) -> Result<Verdict, Cause> {
-        let subject = &file.subject;
-        let target = format!("/config/{}?defaultToGlobal=true", escaped(subject));
-        let config: Value = registry.get(&target).await?;
+        let config = config(registry, subject).await?;
         let setting = |key| config[key].as_str().unwrap_or_default();
         let level: Level = setting("compatibilityLevel").parse()?;
         let is_lenient = setting("compatibilityPolicy").eq_ignore_ascii_case("LENIENT");
@@ -224,27 +271,49 @@ impl SchemaFiles {
                 return Ok(Verdict::Incompatible(reasons));
             }
         }
-        Ok(Verdict::Compatible)
+        Ok(compatible(
+            versions.last().copied().unwrap_or_default(),
+            &config,
+        ))
+    }
+
+    /// The schema as a request has it, or `None` if one of its references has none of the `versions` yet.
+    pub(crate) fn body(&self, file: &SchemaFile, versions: &[Option<i32>]) -> Option<Value> {
+        let mut references = Vec::new();
+        for (name, index) in &file.references {
+            let (subject, version) = (&self.files[*index].subject, versions[*index]?);
+            references.push(json!({"name": name, "subject": subject, "version": version}));
+        }
+        Some(
+            json!({"schemaType": file.format.name(), "schema": file.text, "references": references}),
+        )
     }
 }
 
-/// The schema as a request has it, or `None` if one of its references has no version yet.
-fn body(file: &SchemaFile, earlier: &[Outcome<'_>]) -> Option<String> {
-    let mut references = Vec::new();
-    for (name, index) in &file.references {
-        let target = &earlier[*index];
-        let (Verdict::Known { version, .. }
-        | Verdict::Deleted { version }
-        | Verdict::Registered { version, .. }) = target.verdict
-        else {
-            return None;
-        };
-        references.push(json!({"name": name, "subject": target.file.subject, "version": version}));
+async fn config(registry: &dyn Registry, subject: &str) -> Result<Value, Cause> {
+    let target = format!("/config/{}?defaultToGlobal=true", escaped(subject));
+    Ok(registry.get(&target).await?)
+}
+
+fn compatible(latest: i32, config: &Value) -> Verdict {
+    match config["compatibilityLevel"].as_str() {
+        Some("NONE") => Verdict::Unchecked,
+        level => Verdict::Compatible {
+            latest,
+            level: level.map(str::to_owned),
+        },
     }
-    Some(
-        json!({"schemaType": file.format.name(), "schema": file.text, "references": references})
-            .to_string(),
-    )
+}
+
+/// Refuses the new versions of subjects whose mode allows none.
+async fn refuse_closed(registry: &dyn Registry, outcomes: &mut [Outcome<'_>]) {
+    for outcome in outcomes {
+        if outcome.verdict.is_new()
+            && let Some(mode) = closed_mode(registry, Some(&outcome.subject)).await
+        {
+            outcome.verdict = Verdict::Refused(format!("the subject is in the mode {mode}"));
+        }
+    }
 }
 
 async fn register(

@@ -9,9 +9,10 @@ use highwater_host::text::decode_mostly_utf8;
 use highwater_schema_formats::{Format, Names};
 
 use crate::error::{Cause, Result, at};
+use crate::json_file::Export;
 
 /// The most that a registry takes in one request.
-const MAX_FILE_BYTES: u64 = 8 << 20;
+pub(crate) const MAX_FILE_BYTES: u64 = 8 << 20;
 
 pub(crate) fn format_of(path: &Path) -> Option<Format> {
     match &*path.extension()?.to_str()?.to_ascii_lowercase() {
@@ -22,8 +23,17 @@ pub(crate) fn format_of(path: &Path) -> Option<Format> {
     }
 }
 
-/// A file's text, in whichever encoding and with whichever line ends it was saved, and the names in it.
-pub(crate) fn read(path: &Path, format: Format) -> Result<(String, Names)> {
+/// The schema in a file.
+pub(crate) struct Source {
+    pub(crate) format: Format,
+    pub(crate) text: String,
+    pub(crate) names: Names,
+    /// What a registry has saved with the text.
+    pub(crate) export: Option<Export>,
+}
+
+/// Reads a file in whichever encoding and with whichever line ends it was saved. `format` is that of its extension.
+pub(crate) fn read(path: &Path, mut format: Format) -> Result<Source> {
     let mut bytes = Vec::new();
     let mut file = fs::open(path).map_err(at(path))?.take(MAX_FILE_BYTES + 1);
     if file.read_to_end(&mut bytes).map_err(at(path))? as u64 > MAX_FILE_BYTES {
@@ -34,12 +44,24 @@ pub(crate) fn read(path: &Path, format: Format) -> Result<(String, Names)> {
     let text = text
         .trim_start_matches('\u{feff}')
         .trim_end_matches('\u{1a}');
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    if format == Format::Json && Names::of(Format::Avro, &text).is_ok_and(|it| it.own.is_some()) {
+    let mut text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let mut export = Export::parse(&text).map_err(at(path))?;
+    if let Some(export) = &mut export {
+        let name = export.schema_type.as_deref().unwrap_or("AVRO");
+        format = name.parse::<Format>().map_err(at(path))?;
+        text = std::mem::take(&mut export.schema);
+    } else if format == Format::Json
+        && Names::of(Format::Avro, &text).is_ok_and(|it| it.own.is_some())
+    {
         return Err(Cause::AvroAsJson.at(path));
     }
     let names = Names::of(format, &text).map_err(at(path))?;
-    Ok((text, names))
+    Ok(Source {
+        format,
+        text,
+        names,
+        export,
+    })
 }
 
 /// The schemas in and below `folder`, in order, and the errors of folders that cannot be listed. Hidden entries belong

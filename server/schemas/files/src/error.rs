@@ -23,7 +23,7 @@ pub(crate) enum Cause {
     Encoding(usize, String),
     #[error("a schema's file must end in .avsc, .proto or .json")]
     UnknownExtension,
-    #[error("the folder has no .avsc, .proto or .json file")]
+    #[error("the folder has no .avsc, .proto or .json file with a schema")]
     NoSchemas,
     #[error("the file is larger than {0} bytes")]
     TooLarge(u64),
@@ -31,6 +31,20 @@ pub(crate) enum Cause {
     Invalid(#[from] highwater_schema_formats::Error),
     #[error("this is an Avro schema, and a .json file is read as JSON Schema: rename it to .avsc")]
     AvroAsJson,
+    #[error(
+        "this looks like data, not like a schema. If it is a JSON Schema, give it a \"$schema\" or a \"type\""
+    )]
+    Data,
+    #[error(
+        "this is a list of a registry's schemas: save each in a file of its own, as `schemas get --json` prints it"
+    )]
+    ListOfExports,
+    #[error("this is a malformed export of a registry: {0}")]
+    MalformedExport(serde_json::Error),
+    #[error(
+        "it refers to version {1} of {0}: save that beside it, as `schemas get {0} {1} --json` prints it"
+    )]
+    MissingExport(String, i32),
     #[error("it refers to '{name}', which was not found in {places}")]
     NotFound { name: String, places: String },
     #[error("it refers to '{0}', which may be in a file that cannot be read: {1}")]
@@ -45,8 +59,16 @@ pub(crate) enum Cause {
     SameSubject(String, PathBuf),
     #[error("a subject can be named only for a single file")]
     SubjectOfMany,
+    #[error("it is bound to a topic, so it cannot get another subject")]
+    BoundTwice,
     #[error("it is incompatible, so nothing was registered: {}", .0.join("; "))]
     Incompatible(Vec<String>),
+    #[error("it would be refused, so nothing was registered: {0}")]
+    Refused(String),
+    #[error("it refers to a deleted version of {0}")]
+    DeletedReference(String),
+    #[error("{0}. The files before it are registered; repeating the registration adds the rest")]
+    Interrupted(Box<Cause>),
     #[error(transparent)]
     Rule(#[from] highwater_subjects::Error),
     #[error(transparent)]

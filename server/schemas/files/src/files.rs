@@ -3,17 +3,23 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-use highwater_schema_formats::{Format, Names, Origin, Schema};
+use highwater_schema_formats::{Format, Import, Names, Origin, Schema};
 
-use crate::disk::{self, below, folder_of, real};
+use crate::disk::{self, Source, below, folder_of, real};
 use crate::error::{Cause, Result, at};
+use crate::json_file::Meaning;
+use crate::outcome::some_of;
 use crate::search::Search;
 
 const MAX_DEPTH: usize = 200;
 
 /// Valid schemas with different subjects, each after those that it refers to.
 #[derive(Debug, Default)]
-pub struct SchemaFiles(pub(crate) Vec<SchemaFile>);
+pub struct SchemaFiles {
+    pub(crate) files: Vec<SchemaFile>,
+    /// What was skipped, or is probably not meant as it was read.
+    pub warnings: Vec<String>,
+}
 
 #[derive(Debug)]
 pub struct SchemaFile {
@@ -21,6 +27,11 @@ pub struct SchemaFile {
     pub subject: String,
     pub(crate) format: Format,
     pub(crate) text: String,
+    pub(crate) names: Names,
+    /// Whether the user has said which subject the file is for, if only by its name.
+    pub(crate) is_bound: bool,
+    /// Whether the text comes from a registry, which may have looser rules than a compiler.
+    pub(crate) is_export: bool,
     /// The name of each reference, and the index of its target.
     pub(crate) references: Vec<(String, usize)>,
 }
@@ -28,7 +39,10 @@ pub struct SchemaFile {
 /// A file that the user has named, by itself or by its folder.
 struct Given<'a> {
     path: PathBuf,
+    /// That of the extension.
     format: Format,
+    /// From `TOPIC=FILE` or `--subject`.
+    subject: Option<String>,
     /// The folder to which subjects that are paths are relative.
     root: &'a Path,
     /// Whether the user has said that import paths begin in `root`.
@@ -60,24 +74,33 @@ impl SchemaFiles {
     /// Reads files and folders. References are also looked for in the folders `include`.
     ///
     /// A file `TOPIC-key.*` or `TOPIC-value.*` gets that subject, and any other the name by which schemas refer to it:
-    /// its full name for Avro, and otherwise its path. `subject` overrides this for a single file.
+    /// its full name for Avro, and otherwise its path. `subject` overrides this for a single file, and so
+    /// does a path of the form `TOPIC=FILE`.
     ///
     /// # Errors
     /// For the first file that is missing or invalid, or whose subject is taken.
     pub fn read(paths: &[PathBuf], include: &[PathBuf], subject: Option<&str>) -> Result<Self> {
         let (mut roots, mut given) = (include.to_vec(), Vec::new());
+        let mut read = Self::default();
         for folder in include {
             highwater_host::fs::read_dir(folder)
                 .map(drop)
                 .map_err(at(folder))?;
         }
-        for path in paths {
-            let (folder, files) = files_of(path)?;
+        for entry in paths {
+            let (bound, path) = binding(entry);
+            let (folder, files) = files_of(path, &mut read.warnings)?;
+            if bound.is_some() && subject.is_some() {
+                return Err(Cause::BoundTwice.at(path));
+            } else if bound.is_some() && folder == path {
+                return Err(Cause::SubjectOfMany.at(path));
+            }
             let including = include.iter().find(|it| real(folder).starts_with(real(it)));
             let root = including.map_or(folder, PathBuf::as_path);
             given.extend(files.into_iter().map(|(path, format)| Given {
                 path,
                 format,
+                subject: bound.clone().or(subject.map(str::to_owned)),
                 root,
                 is_included: including.is_some(),
             }));
@@ -89,27 +112,42 @@ impl SchemaFiles {
             return Err(Cause::SubjectOfMany.at(&second.path));
         }
         let mut reader = Reader {
-            files: Self::default(),
+            read,
             search: Search::new(roots),
             by_subject: HashMap::new(),
             open: Vec::new(),
         };
-        // All references first, so that a file that is both imported and given has only the subject of its import.
+        // All references first, so that a file that is also imported or bound gets no subject by its type or path.
         for file in &given {
-            reader.references(file, &disk::read(&file.path, file.format)?.1)?;
+            reader.references(file, &disk::read(&file.path, file.format)?)?;
         }
-        let imported =
-            HashSet::<PathBuf>::from_iter(reader.files.0.iter().map(|it| real(&it.path)));
+        let imported = reader.read.files.iter().map(|it| &it.path);
+        let bound = given.iter().filter(|it| it.subject.is_some());
+        let covered = imported.chain(bound.map(|it| &it.path));
+        let covered = HashSet::<_>::from_iter(covered.map(|it| real(it)));
         for file in &given {
-            if topic_subject(&file.path).is_some() || !imported.contains(&real(&file.path)) {
-                reader.add(file, subject)?;
+            let is_bound = file.subject.is_some() || topic_subject(&file.path).is_some();
+            if is_bound || !covered.contains(&real(&file.path)) {
+                let index = reader.add(file, file.subject.as_deref())?;
+                reader.read.files[index].is_bound |= is_bound;
             }
         }
-        Ok(reader.files)
+        Ok(reader.read)
     }
 
     /// Parses a schema with the files that it refers to.
     pub(crate) fn parse(&self, file: &SchemaFile) -> Result<Schema, Cause> {
+        let imports = self.imports(file)?;
+        Ok(Schema::parse(
+            file.format,
+            &file.text,
+            &imports,
+            Origin::New,
+        )?)
+    }
+
+    /// The direct and indirect references of a file, each after its own.
+    pub(crate) fn imports<'a>(&'a self, file: &'a SchemaFile) -> Result<Vec<Import<'a>>, Cause> {
         let (mut targets, mut waiting) = (HashMap::new(), Vec::from_iter(&file.references));
         let mut reached = BTreeSet::new();
         while let Some((name, index)) = waiting.pop() {
@@ -118,24 +156,15 @@ impl SchemaFiles {
                 .entry(name.trim_start_matches("./"))
                 .or_insert(*index);
             if first != *index {
-                let [one, other] = [first, *index].map(|it| self.0[it].path.clone());
+                let [one, other] = [first, *index].map(|it| self.files[it].path.clone());
                 return Err(Cause::Ambiguous(name.clone(), one, other));
             }
             if reached.insert((*index, name.as_str())) {
-                waiting.extend(&self.0[*index].references);
+                waiting.extend(&self.files[*index].references);
             }
         }
-        let imports = Vec::from_iter(
-            reached
-                .into_iter()
-                .map(|(index, name)| (name, &*self.0[index].text)),
-        );
-        Ok(Schema::parse(
-            file.format,
-            &file.text,
-            &imports,
-            Origin::New,
-        )?)
+        let import = |(index, name): (usize, &'a str)| (name, &*self.files[index].text);
+        Ok(reached.into_iter().map(import).collect())
     }
 }
 
@@ -155,22 +184,82 @@ fn topic_subject(path: &Path) -> Option<&str> {
     Some(stem.strip_suffix(".schema").unwrap_or(stem)).filter(|it| is_of_topic(it))
 }
 
-/// The folder of an argument, and the files that it stands for.
-fn files_of(path: &Path) -> Result<(&Path, Vec<(PathBuf, Format)>)> {
-    if !path.metadata().map_err(at(path))?.is_dir() {
-        let format = disk::format_of(path).ok_or_else(|| Cause::UnknownExtension.at(path))?;
-        return Ok((folder_of(path), vec![(path.to_owned(), format)]));
+/// Splits `TOPIC=FILE` into the subject of the topic's values, and the file. `TOPIC-key=FILE` is for its keys. A file
+/// whose name has an equals sign is just that file.
+fn binding(entry: &Path) -> (Option<String>, &Path) {
+    match entry.to_str().and_then(|it| it.split_once('=')) {
+        Some((topic, path)) if !topic.is_empty() && !topic.contains('/') && !entry.exists() => {
+            let suffix = if is_of_topic(topic.trim()) {
+                ""
+            } else {
+                "-value"
+            };
+            (
+                Some(topic.trim().to_owned() + suffix),
+                Path::new(path.trim()),
+            )
+        }
+        _ => (None, entry),
     }
-    let mut files = disk::list(path).into_iter().collect::<Result<Vec<_>>>()?;
-    files.retain(|(file, _)| !Names::is_built_in(&below(path, file)));
+}
+
+/// The folder of an argument, and the files that it stands for. Examples and `package.json` often lie beside schemas.
+fn files_of<'a>(
+    path: &'a Path,
+    warnings: &mut Vec<String>,
+) -> Result<(&'a Path, Vec<(PathBuf, Format)>)> {
+    let is_folder = path.metadata().map_err(at(path))?.is_dir();
+    let found = if is_folder {
+        let mut found = disk::list(path).into_iter().collect::<Result<Vec<_>>>()?;
+        found.retain(|(file, _)| !Names::is_built_in(&below(path, file)));
+        found
+    } else {
+        let format = disk::format_of(path).ok_or_else(|| Cause::UnknownExtension.at(path))?;
+        vec![(path.to_owned(), format)]
+    };
+    let (mut files, mut skipped) = (Vec::new(), Vec::new());
+    for (file, format) in found {
+        match meaning(&file, format)? {
+            Meaning::Data if is_folder && topic_subject(&file).is_none() => {
+                skipped.push(file.display().to_string());
+                continue;
+            }
+            Meaning::Data => return Err(Cause::Data.at(&file)),
+            Meaning::Unconstrained => warnings.push(format!(
+                "{} is read as a JSON Schema that accepts every value.",
+                file.display()
+            )),
+            Meaning::Schema => {}
+        }
+        files.push((file, format));
+    }
     if files.is_empty() {
         return Err(Cause::NoSchemas.at(path));
     }
-    Ok((path, files))
+    if !skipped.is_empty() {
+        warnings.push(format!(
+            "Skipped as data, for lack of a \"$schema\" or \"type\" of JSON Schema: {}.",
+            some_of(skipped)
+        ));
+    }
+    Ok((if is_folder { path } else { folder_of(path) }, files))
 }
 
+fn meaning(path: &Path, format: Format) -> Result<Meaning> {
+    if format != Format::Json {
+        return Ok(Meaning::Schema);
+    }
+    let source = disk::read(path, format)?;
+    Ok(match source.export {
+        Some(_) => Meaning::Schema,
+        None => Meaning::of(&source.text),
+    })
+}
+
+type Target<'a> = (&'a str, PathBuf, Option<&'a str>);
+
 struct Reader {
-    files: SchemaFiles,
+    read: SchemaFiles,
     search: Search,
     by_subject: HashMap<String, usize>,
     /// The chain of files whose references are being read.
@@ -180,49 +269,92 @@ struct Reader {
 impl Reader {
     /// Adds a file after its references, unless it is there, and returns its index.
     fn add(&mut self, given: &Given<'_>, subject: Option<&str>) -> Result<usize> {
-        let (path, format) = (&given.path, given.format);
-        let (text, names) = disk::read(path, format)?;
-        let type_name = names.own.as_deref().filter(|_| format == Format::Avro);
-        let subject = subject.or(topic_subject(path)).or(type_name);
-        let subject = subject.map_or_else(|| given.import_path(&names), str::to_owned);
+        let (path, source) = (&given.path, disk::read(&given.path, given.format)?);
+        let (format, export) = (source.format, source.export.as_ref());
+        let type_name = source
+            .names
+            .own
+            .as_deref()
+            .filter(|_| format == Format::Avro);
+        let exported = export.and_then(|it| it.subject.as_deref());
+        let subject = subject.or(topic_subject(path)).or(exported).or(type_name);
+        let subject = subject.map_or_else(|| given.import_path(&source.names), str::to_owned);
         let known = self.by_subject.get(&subject);
-        if let Some(index) = known.filter(|it| real(&self.files.0[**it].path) == real(path)) {
+        if let Some(index) = known.filter(|it| real(&self.read.files[**it].path) == real(path)) {
             return Ok(*index);
         }
-        let references = self.references(given, &names)?;
-        let index = self.files.0.len();
+        let references = self.references(given, &source)?;
+        let index = self.read.files.len();
         if let Some(other) = self.by_subject.insert(subject.clone(), index) {
-            return Err(Cause::SameSubject(subject, self.files.0[other].path.clone()).at(path));
+            return Err(Cause::SameSubject(subject, self.read.files[other].path.clone()).at(path));
+        }
+        if export.is_some_and(|it| it.metadata.is_some() || it.rule_set.is_some()) {
+            self.read.warnings.push(format!(
+                "{}: the metadata and the rule set of an export are left out.",
+                path.display()
+            ));
         }
         let file = SchemaFile {
             path: path.clone(),
+            is_bound: is_of_topic(&subject) || exported.is_some(),
+            is_export: export.is_some(),
             subject,
             format,
-            text,
+            text: source.text,
+            names: source.names,
             references,
         };
-        self.files.parse(&file).map_err(at(path))?;
-        self.files.0.push(file);
+        self.read.parse(&file).map_err(at(path))?;
+        self.read.files.push(file);
         Ok(index)
     }
 
-    fn references(&mut self, from: &Given<'_>, names: &Names) -> Result<Vec<(String, usize)>> {
+    fn references(&mut self, from: &Given<'_>, source: &Source) -> Result<Vec<(String, usize)>> {
         self.enter(&from.path).map_err(at(&from.path))?;
         let mut references = Vec::<(String, usize)>::new();
-        for name in &names.needed {
-            let path = self
-                .search
-                .find(from.format, name, &from.path)
-                .map_err(at(&from.path))?;
-            let subject = (from.format == Format::Protobuf).then_some(name.as_str());
-            let index = self.add(&Given { path, ..*from }, subject)?;
+        let targets = self.targets(&from.path, source).map_err(at(&from.path))?;
+        for (name, path, subject) in targets {
+            let target = Given {
+                format: disk::format_of(&path).unwrap_or(source.format),
+                path,
+                subject: None,
+                ..*from
+            };
+            let index = self.add(&target, subject)?;
             // One Avro reference brings all types of its file.
-            if from.format != Format::Avro || references.iter().all(|(_, it)| *it != index) {
-                references.push((name.clone(), index));
+            if source.format != Format::Avro || references.iter().all(|(_, it)| *it != index) {
+                references.push((name.to_owned(), index));
             }
         }
         self.open.pop();
         Ok(references)
+    }
+
+    /// The name of each reference, its file, and the subject that it demands.
+    fn targets<'a>(&mut self, from: &Path, source: &'a Source) -> Result<Vec<Target<'a>>, Cause> {
+        let (format, mut targets) = (source.format, Vec::new());
+        let Some(export) = &source.export else {
+            for name in &source.names.needed {
+                let subject = (format == Format::Protobuf).then_some(name.as_str());
+                targets.push((
+                    name.as_str(),
+                    self.search.find(format, name, from)?,
+                    subject,
+                ));
+            }
+            return Ok(targets);
+        };
+        for reference in export.references.iter().flatten() {
+            let (name, subject) = (&*reference.name, &*reference.subject);
+            let path = match self.search.find_export(reference, from) {
+                Some(path) => path,
+                None if Names::is_built_in(name) => continue,
+                None => (self.search.find(format, name, from))
+                    .map_err(|_| Cause::MissingExport(subject.to_owned(), reference.version))?,
+            };
+            targets.push((name, path, Some(subject)));
+        }
+        Ok(targets)
     }
 
     fn enter(&mut self, path: &Path) -> Result<(), Cause> {

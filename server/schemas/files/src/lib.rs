@@ -1,6 +1,6 @@
 //! Schemas in `.avsc`, `.proto` and `.json` files, for `highwater schemas` and `initial.schemas`.
 //!
-//! [`SchemaFiles::read`] follows the references on disk, and validates every schema without a registry. Checking and
+//! [`SchemaFiles::read`] follows the references on disk, and parses every schema without a registry. Checking and
 //! registering then use only Confluent's API, through [`Registry`].
 //!
 //! # Example
@@ -13,12 +13,17 @@ mod check;
 mod disk;
 mod error;
 mod files;
+mod holders;
+mod json_file;
+mod outcome;
 mod registry;
+mod rehearsal;
 mod search;
 #[cfg(test)]
 mod tests;
 
-pub use check::{Options, Outcome, Verdict};
+pub use check::Options;
 pub use error::Error;
 pub use files::{SchemaFile, SchemaFiles};
+pub use outcome::{Checked, Outcome, Verdict};
 pub use registry::{CallError, Registry, Stored, escaped};

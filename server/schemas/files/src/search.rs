@@ -4,9 +4,10 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use highwater_schema_formats::{Format, Names};
+use highwater_subjects::Reference;
 use percent_encoding::percent_decode_str;
 
-use crate::disk::{self, folder_of, or_current, real};
+use crate::disk::{self, Source, folder_of, or_current, real};
 use crate::error::{Cause, Result};
 
 pub(crate) struct Search {
@@ -16,7 +17,7 @@ pub(crate) struct Search {
     catalogues: HashMap<(PathBuf, Format), Catalogue>,
 }
 
-type Catalogue = Vec<Result<(PathBuf, Names)>>;
+type Catalogue = Vec<Result<(PathBuf, Source)>>;
 
 impl Search {
     pub(crate) fn new(roots: Vec<PathBuf>) -> Self {
@@ -24,6 +25,26 @@ impl Search {
             roots,
             catalogues: HashMap::new(),
         }
+    }
+
+    /// The export of the version that `reference` names, in or below the folder of `from` or a root.
+    pub(crate) fn find_export(&mut self, reference: &Reference, from: &Path) -> Option<PathBuf> {
+        let is_wanted = |source: &Source| {
+            source.export.as_ref().is_some_and(|it| {
+                it.subject.as_ref() == Some(&reference.subject)
+                    && it.version.is_none_or(|it| it == reference.version)
+            })
+        };
+        let roots = self.roots.iter().map(PathBuf::as_path);
+        [folder_of(from)]
+            .into_iter()
+            .chain(roots)
+            .find_map(|folder| {
+                let entry = self.catalogues.entry((folder.to_owned(), Format::Json));
+                let files = entry.or_insert_with(|| catalogue(folder, Format::Json));
+                let found = files.iter().flatten().find(|(_, it)| is_wanted(it));
+                found.map(|(path, _)| path.clone())
+            })
     }
 
     /// The file that `name` stands for in the file `from`.
@@ -47,8 +68,9 @@ impl Search {
         }
         folders.retain(|it| *it != own);
         folders.insert(0, own);
-        if format == Format::Json && !name.starts_with('/') {
-            let relative = percent_decode_str(name).decode_utf8_lossy();
+        let path = name.trim_start_matches("file://");
+        if format == Format::Json && !path.starts_with('/') {
+            let relative = percent_decode_str(path).decode_utf8_lossy();
             let mut paths = folders
                 .iter()
                 .map(|it| it.join(relative.trim_start_matches("./")));
@@ -70,10 +92,9 @@ impl Search {
             for folder in folders {
                 let entry = self.catalogues.entry((folder.clone(), format));
                 let files = &*entry.or_insert_with(|| catalogue(folder, format));
-                let fitting = files
-                    .iter()
-                    .flatten()
-                    .filter(|(_, names)| closeness.holds(format, name, names));
+                let fitting = files.iter().flatten().filter(|(_, it)| {
+                    it.format == format && closeness.holds(format, name, &it.names)
+                });
                 let mut paths = Vec::from_iter(fitting.map(|(path, _)| path));
                 // A build's output below the folder may have copies.
                 let depth = paths.iter().map(|it| it.iter().count()).min();
@@ -130,11 +151,11 @@ impl Closeness {
 fn catalogue(folder: &Path, format: Format) -> Catalogue {
     let mut files = disk::list(folder);
     files.retain(|file| !matches!(file, Ok((_, other)) if *other != format));
-    let with_names =
-        |(path, _): (PathBuf, _)| disk::read(&path, format).map(|(_, names)| (path, names));
+    let with_source =
+        |(path, _): (PathBuf, _)| disk::read(&path, format).map(|source| (path, source));
     files
         .into_iter()
-        .map(|file| file.and_then(with_names))
+        .map(|file| file.and_then(with_source))
         .collect()
 }
 

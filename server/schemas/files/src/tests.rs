@@ -1,3 +1,5 @@
+mod verdicts;
+
 use std::pin::{Pin, pin};
 use std::sync::Mutex;
 use std::task::{self, Poll, Waker};
@@ -146,11 +148,15 @@ fn a_change_in_an_unregistered_reference_is_checked_at_the_level_of_its_referrer
         Vec::from_iter(
             now(wider.check(&registry, Options::default()))
                 .unwrap()
+                .outcomes
                 .into_iter()
                 .map(|it| it.verdict),
         )
     };
-    assert_eq!(verdicts(), [Verdict::Compatible, Verdict::Compatible]);
+    assert!(matches!(
+        verdicts()[..],
+        [Verdict::Compatible { .. }, Verdict::Compatible { .. }]
+    ));
 
     now(registry.call(
         "PUT",
@@ -167,7 +173,7 @@ fn a_change_in_an_unregistered_reference_is_checked_at_the_level_of_its_referrer
     );
     assert!(matches!(
         verdicts()[..],
-        [Verdict::Compatible, Verdict::Incompatible(_)]
+        [Verdict::Compatible { .. }, Verdict::Incompatible(_)]
     ));
 }
 
@@ -232,13 +238,16 @@ fn a_mistake_is_named_with_its_file() {
 fn a_proto_file_has_the_same_subject_alone_as_with_its_tree() {
     let files = [("shop/v1/m.proto", "package shop.v1; message M {}")];
     for given in ["", "shop", "shop/v1", "shop/v1/m.proto"] {
-        assert_eq!(read(given, &files).unwrap().0[0].subject, "shop/v1/m.proto");
+        assert_eq!(
+            read(given, &files).unwrap().files[0].subject,
+            "shop/v1/m.proto"
+        );
     }
     let flat = read(
         "myshop",
         &[("myshop/m.proto", "package shop; message M {}")],
     );
-    assert_eq!(flat.unwrap().0[0].subject, "m.proto");
+    assert_eq!(flat.unwrap().files[0].subject, "m.proto");
 }
 
 #[test]
@@ -256,5 +265,5 @@ fn a_normalized_file_is_found_as_generated_code_spells_it() {
     let body = serde_json::json!({"schemaType": "PROTOBUF", "schema": text(".p.M")});
     now(registry.call("POST", "/subjects/t-value?normalize=true", body.to_string())).unwrap();
     let checked = now(files.check(&registry, options)).unwrap();
-    assert!(matches!(checked[0].verdict, Verdict::Known { .. }));
+    assert!(matches!(checked.outcomes[0].verdict, Verdict::Known { .. }));
 }

@@ -3,6 +3,7 @@
 mod address;
 mod http;
 
+use std::collections::HashSet;
 use std::io::{self, IsTerminal as _, Write};
 use std::path::PathBuf;
 
@@ -24,8 +25,9 @@ use crate::table::Table;
 
 #[derive(Debug, Args)]
 struct Files {
-    /// Files that end in .avsc, .proto or .json, or folders of them
-    #[arg(required = true, value_name = "PATH")]
+    /// Files that end in .avsc, .proto or .json, or folders of them. TOPIC=FILE is the schema of a topic's values, and
+    /// TOPIC-key=FILE that of its keys
+    #[arg(required = true, value_name = "[TOPIC=]PATH")]
     paths: Vec<PathBuf>,
 
     /// Subject for a single file [default: TOPIC-value or TOPIC-key if the file is named so, otherwise its Avro name or
@@ -50,11 +52,9 @@ impl Files {
     }
 
     fn read(&self) -> Result<SchemaFiles> {
-        Ok(SchemaFiles::read(
-            &self.paths,
-            &self.include,
-            self.subject.as_deref(),
-        )?)
+        let files = SchemaFiles::read(&self.paths, &self.include, self.subject.as_deref())?;
+        files.warnings.iter().for_each(|it| warn(it));
+        Ok(files)
     }
 
     /// Prints an outcome, with a warning if the user has probably meant another subject.
@@ -115,20 +115,24 @@ pub(crate) struct Check {
 impl ShortCommand for Check {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let files = self.files.read()?;
-        let outcomes = files
-            .check(&*self.registry.connect().await?, self.files.options())
-            .await?;
+        let registry = self.registry.connect().await?;
+        let checked = files.check(&*registry, self.files.options()).await?;
+        let outcomes = &checked.outcomes;
         let printed = outcomes
             .iter()
             .try_for_each(|it| self.files.report(it, out));
-        let failed = outcomes
-            .iter()
-            .filter(|it| matches!(it.verdict, Verdict::Incompatible(_)))
-            .count();
+        checked.warnings.iter().for_each(|it| warn(it));
+        let count = |is_counted: fn(&Verdict) -> bool| {
+            let counted = outcomes.iter().filter(|it| is_counted(&it.verdict));
+            HashSet::<_>::from_iter(counted.map(|it| &it.file.subject)).len()
+        };
+        let all = count(|_| true);
+        let failed = count(|it| matches!(it, Verdict::Incompatible(_)));
+        ensure!(failed == 0, "Incompatible schemas: {failed} of {all}.");
+        let refused = count(|it| matches!(it, Verdict::Refused(_)));
         ensure!(
-            failed == 0,
-            "Incompatible schemas: {failed} of {}.",
-            outcomes.len()
+            refused == 0,
+            "Schemas that cannot be registered: {refused} of {all}."
         );
         Ok(printed?)
     }

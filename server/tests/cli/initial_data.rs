@@ -262,3 +262,87 @@ fn an_empty_receipt_does_not_mean_that_the_file_has_changed() {
     broker.until_logged("into the topic t earlier");
     broker.stop();
 }
+
+/// Writes the schema `pay.avsc` with these fields.
+fn write_schema(dir: &Path, fields: &str) {
+    let schema = format!("{{'type': 'record', 'name': 'Pay', 'fields': [{fields}]}}");
+    std::fs::write(dir.join("pay.avsc"), schema.replace('\'', "\"")).unwrap();
+}
+
+#[test]
+fn a_saved_file_outlives_its_schema_and_the_default_retention() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = "--schema-registry=0 --schemas t=pay.avsc --records t.jsonl";
+    let cents = "{'name': 'cents', 'type': 'int'}";
+    write_schema(
+        dir.path(),
+        &format!("{cents}, {{'name': 'gone', 'type': 'int'}}"),
+    );
+    let file = dir.path().join("t.jsonl");
+    std::fs::write(
+        &file,
+        r#"{"timestamp": 1000, "value": {"cents": 5, "gone": 1}}"#,
+    )
+    .unwrap();
+    let broker = Running::start(start(dir.path(), options));
+    let server = broker.address("PLAINTEXT://");
+    let described = tool(&server, "topics --describe --topic t").unwrap();
+    assert!(described.contains("retention.ms=-1"), "{described}");
+    std::fs::write(
+        &file,
+        printed(&format!("consume t -e --json -b {server}")).unwrap(),
+    )
+    .unwrap();
+    broker.stop();
+
+    let anew = |options: &str| {
+        std::fs::remove_dir_all(dir.path().join("data")).unwrap();
+        start(dir.path(), options)
+    };
+    write_schema(
+        dir.path(),
+        &format!("{cents}, {{'name': 'new', 'type': 'int', 'default': 7}}"),
+    );
+    let broker = Running::start(anew(options));
+    assert_eq!(
+        values(&broker.address("PLAINTEXT://"), "t"),
+        [r#"{"cents":5,"new":7}"#]
+    );
+    broker.until_logged("encoded by the latest version of t-value");
+    broker.until_logged("left out, such as `gone`");
+    broker.stop();
+
+    write_schema(dir.path(), "{'name': 'cents', 'type': 'string'}");
+    for (options, cause) in [
+        (options, "the number 5 does not fit the type string"),
+        (&options.replace("t=", ""), "Pass --schemas t-value=FILE"),
+    ] {
+        let said = stderr(&anew(options).run_to_end());
+        assert!(said.contains(cause), "{said}");
+    }
+}
+
+#[test]
+fn records_that_lack_their_topics_schema_get_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    write_schema(dir.path(), "{'name': 'cents', 'type': 'int'}");
+    for (name, text) in [
+        ("foreign-value.proto", "syntax = 'proto3'; message M {}"),
+        (
+            "foreign.jsonl",
+            r#"{"value": {"cents": 5}, "value_subject": "own-value"}"#,
+        ),
+        ("own.jsonl", r#"{"value": {"cents": 5}, "timestamp": 1000}"#),
+        ("text.jsonl", r#"{"value": "hello"}"#),
+        ("unbound.jsonl", r#"{"value": {"cents": 5}}"#),
+    ] {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    let options =
+        "--schema-registry=0 --schemas . --schemas own=pay.avsc --records . --topic own:2";
+    let broker = Running::start(start(dir.path(), options));
+    broker.until_logged("pass --schemas unbound=FILE");
+    broker.until_logged("no version of the subject foreign-value");
+    broker.until_logged("--topic NAME:retention.ms=-1");
+    assert_eq!(broker.log().matches("Line 1: ").count(), 3);
+}

@@ -46,12 +46,9 @@ impl Registered {
             SchemaName::Subject(name, version) => Encoder::new(subjects, name, *version, message),
             SchemaName::Id(id) => Encoder::of_id(subjects, *id, message),
             SchemaName::Guid(guid, id) => {
-                let id = subjects.id_of(*guid, *id).with_context(|| {
-                    format!(
-                        "this cluster has no schema with the guid {guid}. Register the schema that the record was \
-                         saved with, or choose a subject with --schema or --key-schema of `highwater produce`"
-                    )
-                })?;
+                let id = subjects
+                    .id_of(*guid, *id)
+                    .with_context(|| format!("this cluster has no schema with the guid {guid}"))?;
                 Encoder::of_id(subjects, id, message)
             }
         };
@@ -68,6 +65,20 @@ impl Schemas for Registered {
 
     fn is_of_subject(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool {
         self.subjects.is_named_by(subject, data, header)
+    }
+
+    fn is_missing(&self, name: &SchemaName) -> bool {
+        match name {
+            SchemaName::Subject(name, _) => !self.has_subject(name),
+            SchemaName::Id(id) => !self.subjects.has_id(*id),
+            SchemaName::Guid(guid, id) => self.subjects.id_of(*guid, *id).is_none(),
+        }
+    }
+
+    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Option<String>)>> {
+        let encoder = self.encoder(choice)?;
+        let adapted = encoder.adapt(json);
+        Ok(adapted.map(|it| (it.json, it.dropped)))
     }
 
     fn check(&mut self, choice: &Choice) -> Result<()> {

@@ -211,6 +211,12 @@ impl Encoder {
         ))
     }
 
+    /// The JSON of an earlier version, changed to suit this schema. `None` if that does not help.
+    pub fn adapt(&self, json: &str) -> Option<highwater_schema_formats::Adapted> {
+        let adapted = self.parsed.schema.adapt(json, self.message.as_deref());
+        adapted.ok().flatten()
+    }
+
     /// Replaces the id or guid of a framed key or value with that of this schema.
     pub fn reframe(&self, data: &mut [u8], header: Option<&mut [u8]>) {
         match (header, data) {
@@ -230,6 +236,10 @@ impl Subjects {
     pub fn id_of(&self, guid: uuid::Uuid, preferred: Option<i32>) -> Option<i32> {
         let ids = self.linked(Link::Guid(guid)).map(|it| it.id);
         ids.min_by_key(|id| Some(*id) != preferred)
+    }
+
+    pub fn has_id(&self, id: i32) -> bool {
+        self.owner(id).is_some()
     }
 
     /// Whether a key or value names a version of `subject`.

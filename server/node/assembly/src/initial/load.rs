@@ -27,14 +27,16 @@ const PARTITIONS_AT_ONCE: usize = 16;
 pub(super) struct Loader<'a> {
     broker: &'a Broker,
     client: OwnClient,
+    has_initial_schemas: bool,
     pub(super) schemas: Option<Box<dyn Fn() -> Box<dyn Schemas> + Send + Sync>>,
 }
 
 impl<'a> Loader<'a> {
-    pub(super) fn new(broker: &'a Arc<Broker>) -> Self {
+    pub(super) fn new(broker: &'a Arc<Broker>, has_initial_schemas: bool) -> Self {
         Self {
             broker,
             client: OwnClient::new(broker, "initial-records"),
+            has_initial_schemas,
             schemas: None,
         }
     }
@@ -202,7 +204,11 @@ impl<'a> Loader<'a> {
             .initial_topics()
             .iter()
             .find(|it| it.name == file.topic);
-        let wanted = [InitialTopic::required(&file.topic, partitions, listed)];
+        let mut wanted = InitialTopic::required(&file.topic, partitions, listed);
+        // A file is loaded only once, and its timestamps may be older than any default retention.
+        let retention = wanted.settings.entry("retention.ms".to_owned());
+        retention.or_insert_with(|| "-1".to_owned());
+        let wanted = [wanted];
         let mut patience = Patience::begin(self.broker);
         loop {
             match create_topics(self.broker, &wanted).await {
@@ -238,6 +244,8 @@ impl<'a> Loader<'a> {
             partitions,
             self.schemas.as_ref().map(|make| make()),
         );
+        let has_schemas = self.has_initial_schemas;
+        target.loader = json_lines::Loader::Startup { has_schemas };
         target.configure(
             built_in.chain(defaults).chain(own.iter().copied()),
             clock::now_ms(),

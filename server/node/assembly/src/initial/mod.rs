@@ -69,7 +69,7 @@ impl InitialData {
         if self.is_empty() {
             return Ok(());
         }
-        let mut loader = Loader::new(broker);
+        let mut loader = Loader::new(broker, self.schemas.is_some());
         // First of all, since clients can already write.
         let mut due = Vec::new();
         for file in &self.records {

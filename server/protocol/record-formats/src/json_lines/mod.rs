@@ -5,6 +5,7 @@
 //! - Reading a written line gives the same bytes, apart from the id that its schema has in another cluster.
 //! - What a line shows is what is loaded. JSON does not always determine the bytes, as with the order of Protobuf's
 //!   fields, so such a line also has the original bytes. They are used only while they still decode to the line's JSON.
+//! - A line outlives its schema. If the cluster lacks that, the topic's latest schema encodes the line's JSON.
 
 mod line;
 mod reader;
@@ -17,7 +18,7 @@ mod writer;
 use bytes::Bytes;
 pub use reader::{Reader, read};
 pub use schemas::{Choice, Encoded, SchemaName, Schemas};
-pub use target::Target;
+pub use target::{Loader, Target};
 pub use writer::{Decoded, write};
 
 /// A record to be written.

@@ -78,7 +78,7 @@ impl Reader {
     }
 
     fn fill(&mut self, entry: &mut Entry, part: Part, field: Field<'_>) -> Result<()> {
-        let Some(choice) = self.choice(part, &field)? else {
+        let Some(mut choice) = self.choice(part, &field)? else {
             *entry.part_mut(part) = field.plain()?;
             self.target.check_plain(entry, part);
             return Ok(());
@@ -94,12 +94,17 @@ impl Reader {
                 part.name()
             ),
         };
+        let is_replaced = self.target.replace_missing(entry.line, part, &mut choice)?;
         if let Some(original) = schema.original
             && self.restore(entry, part, &choice, json, original)?
         {
-            return Ok(());
+            self.target.check_encoded(entry, part, &choice);
+            Ok(())
+        } else if is_replaced {
+            self.target.encode_earlier(entry, part, &choice, json)
+        } else {
+            self.target.encode(entry, part, &choice, json)
         }
-        self.target.encode(entry, part, &choice, json)
     }
 
     fn choice(&self, part: Part, field: &Field<'_>) -> Result<Option<Choice>> {

@@ -32,6 +32,12 @@ pub trait Schemas: Send {
     /// Whether `data` or its header names a version of `subject`.
     fn is_of_subject(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool;
 
+    fn is_missing(&self, name: &SchemaName) -> bool;
+
+    /// The JSON of an earlier version as it suits the chosen schema, and the first field that is left out. `None` if
+    /// that does not help.
+    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Option<String>)>>;
+
     /// Fails if there is no such schema.
     fn check(&mut self, choice: &Choice) -> Result<()>;
 

@@ -3,10 +3,21 @@
 use anyhow::{Context as _, Result, anyhow, ensure};
 use highwater_host::clock::now_ms;
 
-use super::{Choice, Entry, Part, Schemas};
+use super::{Choice, Entry, Part, SchemaName, Schemas};
+
+/// What reads the file. The advice in messages names only its options.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Loader {
+    Produce,
+    /// A starting broker, which may have been given schemas too.
+    Startup {
+        has_schemas: bool,
+    },
+}
 
 pub struct Target {
     topic: String,
+    pub loader: Loader,
     /// The topic's number of partitions.
     pub partitions: u32,
     pub ignores_partitions: bool,
@@ -35,6 +46,10 @@ pub(super) enum Warning {
     Timestamp,
     Topics,
     NoSchema(Part),
+    ForeignSchema(Part),
+    CurrentSchema(Part),
+    /// With whether a field was left out.
+    Adapted(Part, bool),
     LogicalType(Part),
 }
 
@@ -47,6 +62,7 @@ impl Target {
         Target {
             subjects: Part::BOTH.map(subject),
             topic: topic.to_owned(),
+            loader: Loader::Produce,
             partitions,
             ignores_partitions: false,
             ignores_timestamps: false,
@@ -104,9 +120,82 @@ impl Target {
     }
 
     pub(super) fn schemas(&mut self) -> Result<&mut Box<dyn Schemas>> {
-        self.schemas.as_mut().context(
+        let message = self.advice(
             "the record needs a schema, but none is registered, or the topic _schemas may not be read",
-        )
+            "the record needs a schema, but the schema registry is off. Pass --schemas TOPIC=FILE",
+        );
+        self.schemas.as_mut().context(message)
+    }
+
+    fn advice<T>(&self, for_produce: T, for_startup: T) -> T {
+        match self.loader {
+            Loader::Produce => for_produce,
+            Loader::Startup { .. } => for_startup,
+        }
+    }
+
+    /// If the cluster lacks the schema that a line was saved with, changes `choice` to the topic's subject, and
+    /// returns `true`.
+    pub(super) fn replace_missing(
+        &mut self,
+        line: u64,
+        part: Part,
+        choice: &mut Choice,
+    ) -> Result<bool> {
+        if matches!(choice.name, SchemaName::Subject(..))
+            || !self.schemas()?.is_missing(&choice.name)
+        {
+            return Ok(false);
+        }
+        let (name, topic) = (part.name(), &self.topic);
+        let subject = self.subjects[part as usize].clone().with_context(|| {
+            let option = ["--key-schema", "--schema"][part as usize];
+            let advice = self.advice(
+                format!("Register one of them, or choose a subject with {option}"),
+                format!("Pass --schemas {topic}-{name}=FILE"),
+            );
+            format!(
+                "this cluster has no schema like the one that the {name} was saved with, and no subject \
+                 {topic}-{name}. {advice}"
+            )
+        })?;
+        self.warn(Warning::CurrentSchema(part), line, |_| {
+            format!(
+                "the {name} was saved with a schema that this cluster lacks, so such records are encoded by the \
+                 latest version of {subject}."
+            )
+        });
+        choice.name = SchemaName::Subject(subject, None);
+        Ok(true)
+    }
+
+    /// As [`encode`](Self::encode), for JSON that was saved with an earlier version of the chosen schema.
+    pub(super) fn encode_earlier(
+        &mut self,
+        entry: &mut Entry,
+        part: Part,
+        choice: &Choice,
+        json: &str,
+    ) -> Result<()> {
+        let Err(error) = self.encode(entry, part, choice, json) else {
+            return Ok(());
+        };
+        let (json, dropped) = self.schemas()?.adapt(choice, json)?.ok_or(error)?;
+        self.encode(entry, part, choice, &json)?;
+        self.warn(
+            Warning::Adapted(part, dropped.is_some()),
+            entry.line,
+            |_| match dropped {
+                Some(field) => {
+                    format!("fields that the schema no longer has are left out, such as `{field}`.")
+                }
+                None => {
+                    "the aliases of the schema's fields and the defaults of its enums are applied."
+                        .to_owned()
+                }
+            },
+        );
+        Ok(())
     }
 
     /// Sets the key or the value of `entry` to the encoding of `json`.
@@ -130,24 +219,63 @@ impl Target {
             });
         }
         *entry.part_mut(part) = Some(encoded.data.into());
+        self.check_encoded(entry, part, choice);
         Ok(())
     }
 
-    /// Warns if the topic has a subject for this part, which was not encoded, and the bytes do not name that subject.
-    pub fn check_plain(&mut self, entry: &Entry, part: Part) {
+    /// Whether the topic has a subject for this part, and the bytes do not name a version of it.
+    fn is_foreign(&self, entry: &Entry, part: Part) -> bool {
         let data = [&entry.key, &entry.value][part as usize];
         let (Some(subject), Some(schemas), Some(data)) =
             (&self.subjects[part as usize], &self.schemas, data)
         else {
-            return;
+            return false;
         };
         let header = entry.headers.iter().rfind(|(key, _)| key == part.header());
-        if !schemas.is_of_subject(subject, data, header.and_then(|(_, it)| it.as_deref())) {
-            let (name, option) = (part.name(), ["--key-schema", "--schema"][part as usize]);
+        !schemas.is_of_subject(subject, data, header.and_then(|(_, it)| it.as_deref()))
+    }
+
+    /// Warns if the topic has a subject for this part, which was encoded by a schema that the subject lacks.
+    pub(super) fn check_encoded(&mut self, entry: &Entry, part: Part, choice: &Choice) {
+        let own = self.subjects[part as usize].as_ref();
+        let is_own = matches!(&choice.name, SchemaName::Subject(it, _) if Some(it) == own);
+        let kind = Warning::ForeignSchema(part);
+        if !is_own && !self.warned.contains(&kind) && self.is_foreign(entry, part) {
+            let name = part.name();
+            self.warn(kind, entry.line, |topic| {
+                format!(
+                    "the {name} is written with a schema that is no version of the subject {topic}-{name}, so \
+                     consumers that expect one can fail on it."
+                )
+            });
+        }
+    }
+
+    /// Warns if this part, which was not encoded, probably should have been.
+    pub fn check_plain(&mut self, entry: &Entry, part: Part) {
+        let name = part.name();
+        let is_json = matches!(entry.value.as_deref(), Some([b'{' | b'[', ..]));
+        if self.is_foreign(entry, part) {
+            let (loader, option) = (self.loader, ["--key-schema", "--schema"][part as usize]);
             self.warn(Warning::NoSchema(part), entry.line, |topic| {
+                let advice = match loader {
+                    Loader::Produce => format!("use `produce {option} {topic}-{name}`"),
+                    Loader::Startup { .. } => format!("add \"{name}_subject\": \"{topic}-{name}\" to the line"),
+                };
                 format!(
                     "the {name} is written without a schema of the subject {topic}-{name}, so consumers that expect \
-                     one will fail on it. To encode JSON, use `produce {option} {topic}-{name}`."
+                     one will fail on it. To encode JSON, {advice}."
+                )
+            });
+        } else if part == Part::Value
+            && is_json
+            && self.loader == (Loader::Startup { has_schemas: true })
+            && self.subjects[part as usize].is_none()
+        {
+            self.warn(Warning::NoSchema(part), entry.line, |topic| {
+                format!(
+                    "the value is written without a schema, because none of the given schemas has the subject \
+                     {topic}-value. To encode it, pass --schemas {topic}=FILE."
                 )
             });
         }
@@ -166,9 +294,12 @@ impl Target {
         let is_ahead = time > self.configured_at && time - now_ms() > self.max_ahead_ms;
         ensure!(
             time >= self.accepted_since && !is_ahead,
-            "the timestamp {time} is beyond message.timestamp.{}.max.ms of {topic}. Raise that, or use \
-             `produce --ignore timestamp`",
-            if is_ahead { "after" } else { "before" }
+            "the timestamp {time} is beyond message.timestamp.{}.max.ms of {topic}. Raise that, or {}",
+            if is_ahead { "after" } else { "before" },
+            self.advice(
+                "use `produce --ignore timestamp`",
+                "remove `timestamp` from the lines"
+            )
         );
         Ok(())
     }
@@ -178,10 +309,14 @@ impl Target {
         let saved = saved.filter(|_| !self.ignores_partitions)?;
         let count = self.partitions.max(1);
         if saved >= count {
+            let advice = self.advice(
+                "use `produce --ignore partition`",
+                "remove `partition` from the lines",
+            );
             self.warn(Warning::Partition, line, |topic| {
                 format!(
                     "{topic} has no partition {saved}, so such records go to their partition modulo {count}. To \
-                     place all records by their keys, use `produce --ignore partition`."
+                     place all records by their keys, {advice}."
                 )
             });
         }
@@ -195,10 +330,14 @@ impl Target {
                 format!("timestamps are replaced, because {topic} has message.timestamp.type=LogAppendTime.")
             });
         } else if saved >= 0 && saved < self.retained_since {
+            let advice = self.advice(
+                "Raise retention.ms, or use `produce --ignore timestamp`",
+                "Give the topic retention.ms=-1, as in --topic NAME:retention.ms=-1",
+            );
             self.warn(Warning::Timestamp, line, |topic| {
                 format!(
                     "the timestamp {saved} is older than retention.ms of {topic}, so such records can be deleted \
-                     within minutes. Raise retention.ms, or use `produce --ignore timestamp`."
+                     within minutes. {advice}."
                 )
             });
         }

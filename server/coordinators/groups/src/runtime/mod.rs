@@ -24,6 +24,7 @@ use crate::state::{
 
 mod actions;
 mod consumer;
+mod control;
 pub(crate) mod machine;
 mod report;
 mod share;
@@ -124,13 +125,6 @@ impl GroupCoordinator {
             let _ = shard.run(|groups, _| ((), groups.on_topics_deleted(topics)));
             let _ = shard.run(|groups, now| ((), groups.forget_deleted_share_topics(now)));
         }
-    }
-
-    /// Lets the sessions of a group's members time out now. Returns how many members that has removed.
-    #[doc(hidden)]
-    pub fn expire_sessions(&self, group_id: &str) -> Result<usize, ResponseError> {
-        let shard = self.shard(group_id)?;
-        shard.run(|groups, now| groups.expire_sessions(&group_id.into(), now))
     }
 
     /// Answers all parked requests and refuses all later ones.

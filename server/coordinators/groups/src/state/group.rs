@@ -89,6 +89,8 @@ pub struct Group {
     pub(super) subscribed_topics: Option<Vec<u64>>,
     /// A member was added since the delay of the first rebalance began.
     pub(super) new_member_added: bool,
+    /// A test has asked to [recall](super::control) the partitions in the next assignment.
+    pub(super) is_recalling: bool,
     pub(super) join_timer: Option<JoinTimer>,
     pub(super) sync_deadline_ms: Option<i64>,
     pub(super) offsets: TopicOffsets,
@@ -115,6 +117,7 @@ impl Group {
             awaiting_join: 0,
             subscribed_topics: None,
             new_member_added: false,
+            is_recalling: false,
             join_timer: None,
             sync_deadline_ms: None,
             offsets: TopicOffsets::new(),

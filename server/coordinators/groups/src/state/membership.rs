@@ -173,22 +173,28 @@ impl Group {
             let key = self.heartbeat_key(&MemberId::from(member_id));
             step.timers.schedule(deadline_ms, key);
         } else if !member.has_satisfied_heartbeat() {
+            self.time_out(step, &[member_id.into()]);
+        }
+    }
+
+    /// Removes members whose sessions have ended, all of them before the group takes its next step.
+    pub(super) fn time_out(&mut self, step: &mut Step<'_>, member_ids: &[MemberId]) {
+        for member_id in member_ids {
             tracing::info!(
                 group = &*self.id,
-                member = member_id,
+                member = &**member_id,
                 "member's session timed out"
             );
             self.record_cause(step, member_id, RebalanceCause::SessionTimeout);
             if let Some(member) = self.remove(step.timers, member_id) {
                 answer_removed(step.effects, member);
             }
-            match self.state {
-                GroupState::Stable | GroupState::CompletingRebalance => {
-                    self.prepare_rebalance(step, "a member's session timed out");
-                }
-                GroupState::PreparingRebalance => self.complete_join_after_removal(step),
-                GroupState::Empty => {}
+        }
+        match self.state {
+            GroupState::Stable | GroupState::CompletingRebalance if !member_ids.is_empty() => {
+                self.prepare_rebalance(step, "a member's session timed out");
             }
+            _ => self.complete_join_after_removal(step),
         }
     }
 }

@@ -14,6 +14,7 @@ mod admin;
 mod change;
 mod cluster;
 mod consumer;
+mod control;
 mod effects;
 mod expiry;
 mod group;
@@ -46,6 +47,8 @@ pub use consumer::{
     ConsumerGroupDescription, ConsumerGroupState, ConsumerHeartbeat, ConsumerMemberDescription,
     DescribedPartitions, HeartbeatReply, Refusal, RegexMatches, RegexSearch, VisibleTopics,
 };
+#[doc(hidden)]
+pub use control::{GroupView, MemberView};
 pub use effects::{Action, AfterAppend, Append, Effects};
 pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};
 pub use join::JoinRequest;

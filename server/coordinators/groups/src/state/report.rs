@@ -17,7 +17,7 @@ use crate::ids::GroupType;
 /// How many clients, topics, producers and assignors of a group are named.
 const MAX_NAMED: usize = 16;
 /// The classic protocol of Kafka Streams, whose threads without partitions may hold standby tasks.
-const STREAMS_ASSIGNOR: &str = "stream";
+pub(super) const STREAMS_ASSIGNOR: &str = "stream";
 
 /// The first of `topics` that exists.
 fn existing<'a>(

@@ -150,30 +150,6 @@ impl GroupShard {
         effects
     }
 
-    /// Lets the session of every member of a group time out now, and returns how many members that removes. A classic
-    /// member that waits in JoinGroup or SyncGroup stays, as it does at a real timeout.
-    pub(crate) fn expire_sessions(&mut self, group_id: &GroupId, now: Now) -> (usize, Effects) {
-        let mut effects = Effects::default();
-        let classic = self.with_group(group_id, now, &mut effects, |group, step| {
-            let before = Vec::from_iter(group.members.keys().cloned());
-            for id in &before {
-                let key = group.heartbeat_key(id);
-                if let Some(member) = group.members.get_mut(id)
-                    && !member.has_satisfied_heartbeat()
-                {
-                    member.heartbeat_deadline_ms = now.monotonic_ms;
-                    if let Some(at_ms) = member.timer_at_ms {
-                        step.timers.cancel(at_ms, key);
-                    }
-                    group.on_heartbeat_timer(step, id);
-                }
-            }
-            before.len() - group.members.len()
-        });
-        let consumers = self.expire_consumers(group_id, now, &mut effects);
-        (classic.unwrap_or(0) + consumers, effects)
-    }
-
     /// Handles the result of an append: the base offset of the committed batch, or the error it failed with.
     pub fn on_appended(
         &mut self,

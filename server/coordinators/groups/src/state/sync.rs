@@ -135,6 +135,9 @@ impl Group {
         for member_id in self.members.keys() {
             assignments.entry(member_id.clone()).or_default();
         }
+        if std::mem::take(&mut self.is_recalling) {
+            self.withhold(&mut assignments, &step.cluster.load().image);
+        }
         let record =
             self.metadata_record(|member| assignments.get(&member.id).cloned().unwrap_or_default());
         let then = AfterAppend::Assign {

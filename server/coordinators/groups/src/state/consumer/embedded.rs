@@ -17,11 +17,11 @@ use crate::records::fields::{put_string, read_array, read_nullable_string, read_
 const LAST_VERSION: i16 = 3;
 
 /// The subscription that a classic consumer sends in JoinGroup.
-pub(super) struct ClassicSubscription {
+pub(in crate::state) struct ClassicSubscription {
     pub(super) topics: TopicNames,
     /// The partitions that the consumer owns, in topics that exist. With an eager assignor, it revokes all before
     /// joining.
-    pub(super) owned: Partitions,
+    pub(in crate::state) owned: Partitions,
     /// The generation in which the consumer got `owned`, or -1 if it sent none.
     pub(super) generation: i32,
     pub(super) rack_id: Option<Arc<str>>,
@@ -69,7 +69,10 @@ pub(in crate::state) fn subscribed_topics(metadata: &[u8]) -> Result<TopicNames,
 }
 
 impl ClassicSubscription {
-    pub(super) fn read(metadata: &[u8], image: &ClusterImage) -> Result<Self, RecordError> {
+    pub(in crate::state) fn read(
+        metadata: &[u8],
+        image: &ClusterImage,
+    ) -> Result<Self, RecordError> {
         let reader = &mut Reader::new(metadata);
         let version = read_version(reader)?;
         let mut subscription = ClassicSubscription {
@@ -114,7 +117,7 @@ impl ClassicAssignment {
 }
 
 /// Encodes an assignment in the version of the member's subscription, without topics that no longer exist.
-pub(super) fn encode_assignment<'a>(
+pub(in crate::state) fn encode_assignment<'a>(
     partitions: impl Iterator<Item = &'a TopicIdPartition>,
     subscription: &[u8],
     image: &ClusterImage,

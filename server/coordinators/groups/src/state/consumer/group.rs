@@ -1,7 +1,7 @@
 //! A consumer group including its uncommitted changes, with indexes so that a heartbeat need not scan all members.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use highwater_config::settings::{ConsumerGroupConfig, ServerAssignor};
@@ -29,6 +29,8 @@ pub(in crate::state) struct ConsumerGroup {
     pub(super) searches: RegexSearches,
     /// The member count at which the downgrade to a classic group last failed to fit into a batch.
     pub(super) too_large_to_downgrade: Option<usize>,
+    /// The members whose partitions a test has asked to [recall](crate::state::control) at their next heartbeat.
+    pub(in crate::state) recalled: BTreeSet<MemberId>,
     /// Used only by a share group.
     pub(in crate::state) rounds: Rounds,
     /// Used only by a Streams group.

@@ -35,7 +35,9 @@ mod timeouts;
 
 pub(super) use describe::named;
 pub use describe::{ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions};
-pub(super) use embedded::{ClassicAssignment, subscribed_topics};
+pub(super) use embedded::{
+    ClassicAssignment, ClassicSubscription, encode_assignment, subscribed_topics,
+};
 pub(super) use group::{ConsumerGroup, preferred_assignor};
 pub(super) use heartbeat::merged;
 pub(super) use metadata_hash::TopicHashes;

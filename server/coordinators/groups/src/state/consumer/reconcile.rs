@@ -39,9 +39,10 @@ impl Change<'_> {
         is_new_subscription: bool,
         owned: Option<&Partitions>,
     ) -> Result<Progress, Refusal> {
+        let is_recalled = self.group.recalled.remove(member_id);
         let (group, image) = (&self.group, &self.cluster.image);
         let stored = &group.stored;
-        if !is_new_subscription && stored.is_reconciled(member_id) {
+        if !is_new_subscription && !is_recalled && stored.is_reconciled(member_id) {
             return Ok(Progress::default());
         }
         let (member, current) = (stored.members.get(member_id), stored.current(member_id));
@@ -56,7 +57,10 @@ impl Change<'_> {
             },
             has_owner: &|partition| group.index.owners.contains_key(partition),
         };
-        let next = reconciliation.next(is_new_subscription)?;
+        let next = match is_recalled.then(|| reconciliation.revoking_all()) {
+            Some(Some(revoking)) => Some(revoking),
+            _ => reconciliation.next(is_new_subscription)?,
+        };
         let Some(next) = next.filter(|next| next != current) else {
             return Ok(Progress::default());
         };
@@ -90,6 +94,21 @@ impl Reconciliation<'_> {
             Some(self.towards_target())
         } else {
             is_new_subscription.then(|| self.without_unsubscribed_topics())
+        })
+    }
+
+    /// The assignment that makes the member revoke all its partitions, or `None` if it owns none.
+    fn revoking_all(&self) -> Option<CurrentAssignment> {
+        let current = self.current;
+        let mut pending_revocation = current.assigned.clone();
+        pending_revocation.extend(&current.pending_revocation);
+        let owns_any = !current.assigned.is_empty() && !self.has_released(&pending_revocation);
+        owns_any.then(|| CurrentAssignment {
+            epoch: current.epoch,
+            previous_epoch: current.epoch,
+            state: MemberState::UnrevokedPartitions,
+            assigned: AssignedPartitions::new(),
+            pending_revocation,
         })
     }
 

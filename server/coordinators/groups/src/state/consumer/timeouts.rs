@@ -108,26 +108,20 @@ impl Change<'_> {
 }
 
 impl GroupShard {
-    /// Expires the session of every member of a consumer, a share or a Streams group now. Returns the number of
-    /// members.
+    /// Expires the sessions of these members of a consumer, a share or a Streams group now.
     pub(in crate::state) fn expire_consumers(
         &mut self,
         group_id: &GroupId,
+        members: Vec<MemberId>,
         now: Now,
         effects: &mut Effects,
-    ) -> usize {
-        let Some((_, group)) = self.appended(group_id) else {
-            return 0;
-        };
-        let members = Vec::from_iter(group.stored.members.keys().cloned());
+    ) {
         for member in &members {
             let key = (group_id.clone(), member.clone());
             self.sessions
                 .expire(&key, now.monotonic_ms, &mut self.timers);
         }
-        let count = members.len();
         self.on_member_timers([(group_id.clone(), members)].into(), now, effects);
-        count
     }
 
     /// Removes the members that missed a deadline. Each group gets its own append, so a refusal undoes only that

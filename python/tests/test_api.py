@@ -12,7 +12,7 @@ import pytest
 from openapi_spec_validator import validate
 
 import highwater
-from clients import PATIENCE_S
+from clients import PATIENCE_S, Clients
 from highwater import CallError, Cluster
 
 
@@ -82,7 +82,10 @@ def test_each_method_sends_all_its_arguments_to_its_operation(cluster, openapi, 
         assert ([verb.lower()], f"/{call}", body or {}) == (list(item), path, arguments)
 
 
-@pytest.mark.parametrize("name", ["Broker", "PartitionState", "RequestFault", "Request", "Record"])
+@pytest.mark.parametrize(
+    "name",
+    [name for name in highwater.__all__ if dataclasses.is_dataclass(getattr(highwater, name)) and name != "State"],
+)
 def test_the_results_have_the_fields_of_the_schemas(openapi, name):
     fields = [field.name for field in dataclasses.fields(getattr(highwater, name))]
     assert fields == list(openapi["components"]["schemas"][name]["properties"])
@@ -109,6 +112,12 @@ def test_a_wrong_call_gets_400_with_its_field(cluster):
         ("fail_requests", {**produce, "partition": 0}, "partition"),
         ("delay_requests", {"api": "Fetch", "ms": 3_600_001}, "ms"),
         ("disconnect_requests", {"api": "Fetch", "when": "during"}, "when"),
+        ("hold_requests", {"api": "Fetch", "skip": -1}, "skip"),
+        ("release_requests", {"error": "NO_SUCH_ERROR"}, "error"),
+        ("rebalance_group", {"group": "absent"}, "group"),
+        ("evict_member", {"group": "absent"}, "group"),
+        ("wait_for_stable_group", {"group": ""}, "group"),
+        ("wait_for_stable_group", {"group": "g", "members": -1}, "members"),
         ("produce", {"topic": "absent"}, "topic"),
         ("produce", {"topic": "t", "partition": 1}, "partition"),
         ("produce", {"topic": "t", "value": {"a": 1}}, "value"),
@@ -131,6 +140,32 @@ def test_a_wrong_call_gets_400_with_its_field(cluster):
         answers.append((raised.value.call, arguments, raised.value.status, raised.value.field))
     assert answers == [(call, arguments, 400, field) for call, arguments, field in wrong_calls]
     assert cluster.state() == before
+
+
+@pytest.mark.parametrize(
+    ("api", "error", "meant"),
+    [
+        ("Produce", "NOT_ENOUGH_REPLICA", "NOT_ENOUGH_REPLICAS"),
+        ("Produce", "not_coordinator", "NOT_COORDINATOR"),
+        ("Produce", "NOT_LEADER_FOR_PARTITION", "NOT_LEADER_OR_FOLLOWER"),
+        ("Produce", "MSG_SIZE_TOO_LARGE", "MESSAGE_TOO_LARGE"),
+        ("Produce", "ProducerFencedException", "PRODUCER_FENCED"),
+        ("OFFSET_COMMIT", "NOT_COORDINATOR", "OffsetCommit"),
+    ],
+)
+def test_an_unknown_name_is_answered_with_the_nearest(cluster, api, error, meant):
+    with pytest.raises(CallError, match=f"did you mean {meant}\\?"):
+        cluster.fail_requests(api, error)
+
+
+def test_requests_can_be_read_from_an_id_on(highwater_broker):
+    Clients(highwater_broker).admin().list_topics(timeout=PATIENCE_S)
+
+    def ids(query):
+        return [it["id"] for it in json.loads(ask(highwater_broker, "GET", f"requests{query}")[1])["requests"]]
+
+    assert (ids("")[:2], ids("?from=2")[0], ids("?from=1000000")) == ([1, 2], 2, [])
+    assert ask(highwater_broker, "GET", "requests?form=2")[0] == 400
 
 
 @pytest.mark.parametrize(("body", "field"), [('{"broker": 1, "brocker": 1}', "brocker"), ("{", "body"), ("[]", "body")])

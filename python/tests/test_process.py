@@ -53,6 +53,20 @@ def replace_binary(tmp_path, monkeypatch, script):
     monkeypatch.setenv("HIGHWATER_BIN", str(binary))
 
 
+def test_the_first_port_can_be_chosen_and_used_again_at_once():
+    with socket.socket() as reserved:
+        # On Linux a server with this option may share the port, which no other test then gets.
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        port = reserved.getsockname()[1]
+        for _ in range(2):
+            with Cluster(port=port) as cluster:
+                assert cluster.bootstrap_servers == f"127.0.0.1:{port}"
+                assert_serves(cluster)
+                with pytest.raises(StartError, match=f"port {port} of broker-1 cannot be used"):
+                    Cluster(port=port)
+
+
 def test_a_cluster_serves_until_its_block_ends(temporary):
     with Cluster(brokers=2) as cluster:
         metadata = Clients(cluster).admin().list_topics(timeout=PATIENCE_S)

@@ -1,10 +1,12 @@
 """Faults of requests, and the list of the last requests."""
 
+import time
+
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, OFFSET_INVALID, KafkaError, KafkaException, TopicPartition
 
 from clients import GLANCE_S, HOUR_MS, PATIENCE_S, begin_send, commit, committed, receive, send, try_send, until
-from highwater import RequestFault
+from highwater import CallError, RequestFault, RequestPartition
 from wire import produce_to_partitions
 
 pytestmark = pytest.mark.highwater(topics=["t:2", "other"])
@@ -208,3 +210,147 @@ def test_a_test_can_wait_until_its_fault_has_met_a_request(cluster, clients):
     assert outcomes(cluster, "Produce") == [("delay", None)]
     cluster.clear_request_faults()
     assert until(lambda: codes, producer) == [KafkaError.NO_ERROR]
+
+
+@pytest.mark.highwater(brokers=3, topics=["t:1:3"], strict=True)
+@pytest.mark.parametrize(
+    ("call", "arguments"), [("disconnect_requests", ()), ("fail_requests", ("NOT_ENOUGH_REPLICAS_AFTER_APPEND",))]
+)
+def test_a_request_that_the_old_leader_refuses_does_not_use_up_a_fault_after_it(cluster, clients, call, arguments):
+    producer = clients.producer(enable_idempotence=False)
+    send(producer, "first")
+    cluster.move_leader("t", 0)
+    getattr(cluster, call)("Produce", *arguments, when="after")
+    send(producer, "pay")
+    assert [record.value for record in cluster.records("t")] == [b"first", b"pay", b"pay"]
+
+
+@pytest.mark.highwater(topics=["t:1:1:max.message.bytes=100"], strict=True)
+def test_a_fault_after_requests_that_were_all_refused_is_reported(cluster, clients):
+    cluster.delay_requests("Produce", 1, when="after")
+    assert try_send(clients.producer(), "x" * 200) == KafkaError.MSG_SIZE_TOO_LARGE
+    assert outcomes(cluster, "Produce") == [(None, "MESSAGE_TOO_LARGE")]
+    with pytest.raises(CallError, match="the broker refused 1 of the matching requests"):
+        cluster.check_request_faults()
+
+
+def test_a_fault_after_a_request_goes_by_the_partitions_that_it_is_about(cluster):
+    cluster.fail_requests("Produce", "REQUEST_TIMED_OUT", when="after", topic="t", partition=7, optional=True)
+    values = {0: b"written", 7: b"refused"}
+    assert produce_to_partitions(cluster.bootstrap_servers, "t", values) == {0: 0, 7: KafkaError.UNKNOWN_TOPIC_OR_PART}
+    cluster.fail_requests("Produce", "REQUEST_TIMED_OUT", when="after")
+    assert produce_to_partitions(cluster.bootstrap_servers, "t", values)[0] == KafkaError.REQUEST_TIMED_OUT
+
+
+def test_metadata_that_fails_afterwards_keeps_its_brokers(cluster, clients):
+    cluster.fail_requests("Metadata", "TOPIC_AUTHORIZATION_FAILED", when="after", topic="t", count=1_000_000)
+    metadata = clients.admin().list_topics("t", PATIENCE_S)
+    assert (list(metadata.brokers), metadata.topics["t"].error.code()) == ([1], DENIED)
+
+
+def test_a_fault_after_a_produce_without_a_response_closes_the_connection(cluster, clients):
+    cluster.disconnect_requests("Produce", when="after")
+    send(clients.producer(acks=0), "unacknowledged")
+    cluster.wait_for_request_faults()
+    assert outcomes(cluster, "Produce") == [("disconnect", None)]
+    assert clients.read() == ["unacknowledged"]
+
+
+@pytest.mark.parametrize("when", ["before", "after"])
+def test_skip_selects_the_third_request(cluster, clients, when):
+    cluster.fail_requests("Produce", "INVALID_RECORD", skip=2, when=when)
+    producer = clients.producer()
+    assert [try_send(producer, "record") for _ in range(4)] == [0, 0, KafkaError.INVALID_RECORD, 0]
+
+
+@pytest.mark.parametrize(
+    ("when", "end", "arguments", "code", "values"),
+    [
+        ("before", "release_requests", {}, 0, ["held"]),
+        ("after", "release_requests", {}, 0, ["held"]),
+        ("before", "release_requests", {"error": "INVALID_RECORD"}, KafkaError.INVALID_RECORD, []),
+        ("after", "release_requests", {"error": "INVALID_RECORD"}, KafkaError.INVALID_RECORD, ["held"]),
+        ("before", "drop_requests", {}, 0, ["held"]),
+        ("after", "drop_requests", {}, 0, ["held", "held"]),
+    ],
+)
+def test_a_held_request_waits_until_it_is_released_or_dropped(cluster, clients, when, end, arguments, code, values):
+    producer = clients.producer(enable_idempotence=False)
+    cluster.hold_requests("Produce", when=when)
+    delivery = begin_send(producer, "held")
+    cluster.wait_for_request_faults()
+    assert producer.flush(GLANCE_S) == 1
+    assert clients.read() == ["held"] * (when == "after")
+    assert [(it.fault, it.answered) for it in cluster.requests() if it.api == "Produce"] == [("hold", False)]
+
+    assert getattr(cluster, end)(**arguments) == 1
+    assert until(lambda: delivery, producer) == [code]
+    assert clients.read() == values
+
+
+def test_dropping_discards_the_requests_behind_the_held_one_and_ends_only_the_holds_that_have_begun(cluster, clients):
+    producer = clients.producer(batch_num_messages=1, retries=0)
+    send(producer, "first")
+    cluster.hold_requests("Produce", count=1_000_000)
+    cluster.hold_requests("OffsetCommit", optional=True)
+    for value in ("held", "behind it"):
+        begin_send(producer, value)
+    until(lambda: ("hold", None) in outcomes(cluster, "Produce"))
+    assert producer.flush(GLANCE_S) == 2
+    producer.purge()
+
+    assert cluster.drop_requests() == 1
+    assert cluster.state().request_faults == [RequestFault(api="OffsetCommit", kind="hold", remaining=1)]
+    send(clients.producer(), "last")
+    assert clients.read() == ["first", "last"]
+
+
+def test_clearing_the_faults_releases_a_held_request(cluster, clients):
+    cluster.hold_requests("Produce")
+    with pytest.raises(CallError, match="no request is being held"):
+        cluster.drop_requests()
+    producer = clients.producer()
+    delivery = begin_send(producer, "held")
+    cluster.wait_for_request_faults()
+    cluster.clear_request_faults()
+    assert until(lambda: delivery, producer) == [KafkaError.NO_ERROR]
+
+
+def test_requests_have_their_time_group_partitions_and_offsets(cluster, clients):
+    began = int(time.time() * 1000)
+    cluster.produce("t", "zero")
+    cluster.fail_requests("Produce", "NOT_ENOUGH_REPLICAS")
+    cluster.disconnect_requests("Produce", when="after")
+    send(clients.producer(enable_idempotence=False), "doubled")
+    consumer = clients.consumer()
+    consumer.assign([TopicPartition("t", 0, 1)])
+    receive(consumer)
+    commit(consumer, 2)
+    committed(consumer)
+    requests = cluster.requests()
+
+    def of(api):
+        return [(it.group, it.answered, it.partitions) for it in requests if it.api == api]
+
+    assert of("Produce") == [
+        (None, True, [RequestPartition("t", 0, None, 1, "NOT_ENOUGH_REPLICAS")]),
+        (None, False, [RequestPartition("t", 0, 1, 1, None)]),
+        (None, True, [RequestPartition("t", 0, 2, 1, None)]),
+    ]
+    assert of("Fetch")[0] == (None, True, [RequestPartition("t", 0, 1, 2, None)])
+    assert of("OffsetCommit") == of("OffsetFetch") == [("g", True, [RequestPartition("t", 0, 2, None, None)])]
+    assert of("FindCoordinator")[0] == ("g", True, [])
+    assert all(began <= it.time <= time.time() * 1000 for it in requests)
+
+
+def test_requests_tell_a_commit_from_an_abort(cluster, clients):
+    producer = clients.producer(transactional_id="x")
+    producer.init_transactions(PATIENCE_S)
+    for end in (producer.commit_transaction, producer.abort_transaction):
+        producer.begin_transaction()
+        send(producer, "record")
+        end(PATIENCE_S)
+    requests = [it for it in cluster.requests() if it.error is None]
+    assert [it.commit for it in requests if it.api == "EndTxn"] == [True, False]
+    of_producer = [it for it in requests if it.api in ("FindCoordinator", "Produce", "EndTxn")]
+    assert {(it.group, it.transactional_id) for it in of_producer} == {(None, "x")}

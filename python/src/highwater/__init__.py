@@ -8,20 +8,41 @@ with highwater.Cluster(brokers=3, topics=["orders:3"]) as cluster:
 from ._binary import find_binary
 from ._cluster import Cluster
 from ._errors import CallError, HighwaterError, HighwaterWarning, StartError
-from ._types import Broker, PartitionState, Peer, Position, Record, Request, RequestFault, Settings, State, When
+from ._types import (
+    AssignedPartition,
+    Broker,
+    Group,
+    GroupOffset,
+    Member,
+    PartitionState,
+    Peer,
+    Position,
+    Record,
+    Request,
+    RequestFault,
+    RequestPartition,
+    Settings,
+    State,
+    When,
+)
 
 __all__ = [
+    "AssignedPartition",
     "Broker",
     "CallError",
     "Cluster",
+    "Group",
+    "GroupOffset",
     "HighwaterError",
     "HighwaterWarning",
+    "Member",
     "PartitionState",
     "Peer",
     "Position",
     "Record",
     "Request",
     "RequestFault",
+    "RequestPartition",
     "Settings",
     "StartError",
     "State",

@@ -8,13 +8,18 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
 
 from ._types import (
+    AssignedPartition,
     Broker,
+    Group,
+    GroupOffset,
+    Member,
     PartitionState,
     Peer,
     Position,
     Record,
     Request,
     RequestFault,
+    RequestPartition,
     Settings,
     State,
     When,
@@ -23,13 +28,36 @@ from ._types import (
     from_payload,
 )
 
-_Result = TypeVar("_Result", Broker, PartitionState, Request, RequestFault)
+_Result = TypeVar(
+    "_Result",
+    AssignedPartition,
+    Broker,
+    Group,
+    GroupOffset,
+    Member,
+    PartitionState,
+    Request,
+    RequestFault,
+    RequestPartition,
+)
+
+# The fields that are lists of further results.
+_NESTED: dict[tuple[type, str], Any] = {
+    (Group, "members"): Member,
+    (Group, "offsets"): GroupOffset,
+    (Member, "partitions"): AssignedPartition,
+    (Request, "partitions"): RequestPartition,
+}
 
 
 def _parse(kind: type[_Result], objects: list[dict[str, Any]]) -> list[_Result]:
-    """Leaves out unknown fields, which a newer binary from HIGHWATER_BIN may send."""
-    names = [field.name for field in dataclasses.fields(kind)]
-    return [kind(**{name: fields[name] for name in names}) for fields in objects]
+    """Ignores unknown fields and defaults newer ones, since the binary from HIGHWATER_BIN may be of another release."""
+    names = {field.name for field in dataclasses.fields(kind)}
+
+    def parse_field(name: str, value: Any) -> Any:
+        return _parse(_NESTED[kind, name], value) if (kind, name) in _NESTED else value
+
+    return [kind(**{name: parse_field(name, fields[name]) for name in names & fields.keys()}) for fields in objects]
 
 
 class Calls(ABC):
@@ -87,7 +115,7 @@ class Calls(ABC):
         """Ends every cut and delay of a link. Returns when the brokers are back in every ISR that they can join."""
         self._post("heal_links")
 
-    # Partitions and groups
+    # Partitions and coordinators
 
     def create_topic(
         self,
@@ -131,6 +159,37 @@ class Calls(ABC):
         """Lets a held follower fetch again. Returns when it is back in the ISR, unless another fault keeps it out."""
         self._post("release_follower", topic=topic, partition=partition, broker=broker)
 
+    # Groups
+
+    def groups(self) -> list[Group]:
+        """All groups with their members and committed offsets, sorted by id."""
+        return _parse(Group, self._request("GET", "groups", None)["groups"])
+
+    def wait_for_stable_group(self, group: str, *, members: int | None = None) -> Group:
+        """Returns the group once no rebalance is under way, and it has exactly `members` members, or at least one.
+
+        A consumer takes part in a rebalance only while it is polled, so poll in another thread or process.
+        """
+        return _parse(Group, [self._post("wait_for_stable_group", group=group, members=members)])[0]
+
+    def rebalance_group(self, group: str) -> None:
+        """Begins an orderly rebalance, and returns without waiting for the members.
+
+        Each consumer revokes all its partitions, also a cooperative one, and then gets a new assignment.
+        """
+        self._post("rebalance_group", group=group)
+
+    def evict_member(self, group: str, *, member_id: str | None = None, client_id: str | None = None) -> str:
+        """Removes one member as if its session had timed out, and returns its member id.
+
+        Raises CallError unless exactly one member matches `member_id` and `client_id`, as far as they are given.
+        """
+        return str(self._post("evict_member", group=group, member_id=member_id, client_id=client_id)["member_id"])
+
+    def expire_sessions(self, group: str) -> int:
+        """Removes every member of a group as if its session had timed out. Returns how many there were."""
+        return int(self._post("expire_sessions", group=group)["members"])
+
     # Requests
 
     def fail_requests(
@@ -146,6 +205,7 @@ class Calls(ABC):
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
+        skip: int = 0,
         optional: bool = False,
     ) -> None:
         """Answers the next `count` matching requests of clients with an error.
@@ -153,7 +213,8 @@ class Calls(ABC):
         Args:
             api: Kafka's name of the API, such as Produce or OffsetCommit. Metadata matches only if it names topics.
             error: Kafka's name of the error, such as NOT_LEADER_OR_FOLLOWER, or its code.
-            when: With "before" the requests are not carried out. With "after" they are, and fail all the same.
+            when: With "before" the requests are not carried out. With "after" they are, and fail all the same;
+                a request that the broker itself refuses then does not match.
             topic: Only requests that name this topic. The rest of such a request is served as usual.
             partition: Only requests that name this partition of the topic.
             group: Only requests that name this group.
@@ -161,6 +222,7 @@ class Calls(ABC):
             client_id: Only requests with this client id.
             broker: Only requests to this broker.
             count: How many requests are affected.
+            skip: How many matching requests pass first. 2 selects the third.
             optional: Do not report the fault if no request triggers it.
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
@@ -170,6 +232,7 @@ class Calls(ABC):
             group=group,
             transactional_id=transactional_id,
             count=count,
+            skip=skip,
             optional=optional,
             error=error,
             when=when,
@@ -188,6 +251,7 @@ class Calls(ABC):
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
+        skip: int = 0,
         optional: bool = False,
     ) -> None:
         """Delays the next `count` matching requests by `ms`, and with them the later requests of their connections.
@@ -201,6 +265,7 @@ class Calls(ABC):
             group=group,
             transactional_id=transactional_id,
             count=count,
+            skip=skip,
             optional=optional,
             ms=ms,
             when=when,
@@ -218,6 +283,7 @@ class Calls(ABC):
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
+        skip: int = 0,
         optional: bool = False,
     ) -> None:
         """Closes the connection of the next `count` matching requests, without a response.
@@ -231,16 +297,60 @@ class Calls(ABC):
             group=group,
             transactional_id=transactional_id,
             count=count,
+            skip=skip,
             optional=optional,
             when=when,
         )
+
+    def hold_requests(
+        self,
+        api: str,
+        *,
+        when: When = "before",
+        topic: str | None = None,
+        partition: int | None = None,
+        group: str | None = None,
+        transactional_id: str | None = None,
+        client_id: str | None = None,
+        broker: int | None = None,
+        count: int = 1,
+        skip: int = 0,
+        optional: bool = False,
+    ) -> None:
+        """Holds the next `count` matching requests, and the later ones of their connections, without a time limit.
+
+        Requests match as in `fail_requests`. With `when="after"` they take effect, and their responses are held.
+        `release_requests` and `drop_requests` end the hold.
+        """
+        match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
+        self._post(
+            "hold_requests",
+            **match,
+            group=group,
+            transactional_id=transactional_id,
+            count=count,
+            skip=skip,
+            optional=optional,
+            when=when,
+        )
+
+    def release_requests(self, *, error: str | int | None = None) -> int:
+        """Lets the held requests go on, or fails them with `error`. Returns how many there were.
+
+        Also removes the holds that have caught a request. Raises CallError if no request is held.
+        """
+        return int(self._post("release_requests", error=error)["requests"])
+
+    def drop_requests(self) -> int:
+        """As `release_requests`, but closes the connections. What has not taken effect yet never does."""
+        return int(self._post("drop_requests")["requests"])
 
     def wait_for_request_faults(self) -> None:
         """Returns when every request fault has affected the number of requests given by its `count`."""
         self._post("wait_for_request_faults")
 
     def clear_request_faults(self) -> None:
-        """Removes the remaining request faults, and releases the requests that are being delayed."""
+        """Removes the remaining request faults, and releases the requests that are being delayed or held."""
         self._post("clear_request_faults")
 
     def check_request_faults(self) -> None:
@@ -317,10 +427,6 @@ class Calls(ABC):
     def apply_retention(self, topic: str, *, partition: int | None = None) -> None:
         """Rolls, and deletes what retention.ms and retention.bytes allow. The cleanup.policy must include delete."""
         self._post("apply_retention", topic=topic, partition=partition)
-
-    def expire_sessions(self, group: str) -> int:
-        """Removes every member of a group as if its session had timed out. Returns how many there were."""
-        return int(self._post("expire_sessions", group=group)["members"])
 
     def expire_transaction(self, transactional_id: str) -> None:
         """Aborts the open transaction as if it had timed out. Returns when its markers are written."""

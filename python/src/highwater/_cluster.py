@@ -74,6 +74,7 @@ class Cluster(Calls):
         sasl: Require SASL authentication, with this mapping from user names to passwords.
         console: Each broker serves the web console, on free ports or on consecutive ports from the given one.
         schema_registry: Each broker serves the schema registry, on ports that are chosen as for `console`.
+        port: The brokers listen for clients on consecutive ports from this one, instead of on free ports.
         kafka_timing: Failovers and rebalances take as long as in Apache Kafka, and `kill_broker` does not wait for
             the failover. HIGHWATER_KAFKA_TIMING=true enables that for every cluster.
         schemas: A folder or file of schemas to register, or several. This turns the schema registry on.
@@ -111,13 +112,14 @@ class Cluster(Calls):
         kafka_timing: bool = False,
         schemas: _Path | Iterable[_Path] = (),
         records: _Path | Iterable[_Path] | Mapping[str, _Path] = (),
+        port: int | None = None,
     ) -> None:
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
         flags = {"--strict": strict, "--tls": tls, "--kafka-timing": kafka_timing}
         arguments += [flag for flag, is_on in flags.items() if is_on]
-        for flag, port in (("--console", console), ("--schema-registry", schema_registry)):
-            if port:
-                arguments.append(flag if port is True else f"{flag}={port}")
+        for flag, first in (("--console", console), ("--schema-registry", schema_registry), ("--port", port)):
+            if first:
+                arguments.append(flag if first is True else f"{flag}={first}")
         if any(":" in user for user in sasl or {}):
             raise ValueError("sasl: a user name must not contain a colon")
         arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
@@ -197,7 +199,7 @@ class Cluster(Calls):
     def _request(self, method: str, call: str, body: dict[str, object] | None, is_strict: bool = False) -> Any:
         if not self._stop.alive:
             raise HighwaterError(f"{call}: the cluster is closed")
-        self._has_faults |= call in ("fail_requests", "delay_requests", "disconnect_requests")
+        self._has_faults |= call in ("fail_requests", "delay_requests", "disconnect_requests", "hold_requests")
         url = urlsplit(self.control_url)
         content = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="surrogatepass")
         try:

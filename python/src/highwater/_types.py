@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal, NamedTuple, Union
 
 Peer = Union[Literal["clients", "brokers", "controller"], int]
@@ -79,7 +79,7 @@ class RequestFault:
     """A fault that will affect `remaining` more requests."""
 
     api: str
-    kind: Literal["fail", "delay", "disconnect"]
+    kind: Literal["fail", "delay", "disconnect", "hold"]
     remaining: int
 
 
@@ -100,6 +100,69 @@ class State:
 
 
 @dataclass(frozen=True)
+class AssignedPartition:
+    """A partition that is assigned to a member."""
+
+    topic: str
+    partition: int
+
+
+@dataclass(frozen=True)
+class Member:
+    """A member of a group. `instance_id` is the group.instance.id of a static member."""
+
+    member_id: str
+    client_id: str
+    instance_id: str | None
+    partitions: list[AssignedPartition]
+
+
+@dataclass(frozen=True)
+class GroupOffset:
+    """A group's committed offset in a partition."""
+
+    topic: str
+    partition: int
+    offset: int
+
+
+@dataclass(frozen=True)
+class Group:
+    """A group as its coordinator knows it.
+
+    Attributes:
+        epoch: The group epoch, or the generation of a classic group. Increases with each rebalance.
+        stable: Whether every member has been sent its assignment, and no further round of a rebalance is due.
+        offsets: The committed offsets, without those of open transactions.
+    """
+
+    group: str
+    type: Literal["classic", "consumer", "share", "streams"]
+    epoch: int
+    stable: bool
+    members: list[Member]
+    offsets: list[GroupOffset]
+
+
+@dataclass(frozen=True)
+class RequestPartition:
+    """A partition in a request.
+
+    Attributes:
+        offset: The offset that the request fetches or commits, at which Produce has written its first record, or that
+            OffsetFetch or ListOffsets has found.
+        records: In Produce, the number of records. In Fetch, how many offsets the response covers.
+        error: Kafka's name of the partition's error in the response.
+    """
+
+    topic: str
+    partition: int
+    offset: int | None
+    records: int | None
+    error: str | None
+
+
+@dataclass(frozen=True)
 class Request:
     """A request of a client.
 
@@ -107,6 +170,11 @@ class Request:
         topics: The first 16 topics that it names.
         error: Kafka's name of the first error in its response. None without an error, and while there is no response.
         fault: The request fault that it met.
+        id: Its number in the log, from 1.
+        time: When the broker began to handle it, in milliseconds since 1970.
+        commit: In EndTxn, True for a commit and False for an abort.
+        answered: Whether the response has been passed to the connection.
+        partitions: The first 64 partitions that it names.
     """
 
     broker: int
@@ -115,4 +183,11 @@ class Request:
     client_id: str | None
     topics: list[str]
     error: str | None
-    fault: Literal["fail", "delay", "disconnect"] | None
+    fault: Literal["fail", "delay", "disconnect", "hold"] | None
+    id: int = 0
+    time: int = 0
+    group: str | None = None
+    transactional_id: str | None = None
+    commit: bool | None = None
+    answered: bool = False
+    partitions: list[RequestPartition] = field(default_factory=list)

@@ -33,6 +33,10 @@ pub(super) struct TestClusterArguments {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=i64::from(MAX_BROKERS)))]
     brokers: i32,
 
+    /// Listen for clients on consecutive ports starting at this one, one for each broker [default: free ports]
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+
     #[command(flatten)]
     topics: Topics,
 
@@ -152,6 +156,7 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     let secured = arguments.secure(&mut plan)?;
     let mut options = Options::new(arguments.strict)?;
     options.has_kafka_timing |= arguments.kafka_timing;
+    options.first_client_port = arguments.port.unwrap_or_default();
     options.first_console_port = arguments.console.map(Option::unwrap_or_default);
     let cluster = Arc::new(Cluster::with_options(plan, options)?);
     let served = tokio::select! {

@@ -175,6 +175,52 @@ fn requests_meet_their_faults_in_order_and_are_logged() {
 }
 
 #[test]
+fn a_held_request_is_dropped_and_its_retry_released() {
+    let cluster = cluster("t");
+    let hold = || cluster.hold_requests(Requests::of("Produce"), When::Before);
+    hold().unwrap();
+    std::thread::scope(|scope| {
+        let written = scope.spawn(|| write(&cluster, "t"));
+        cluster.wait_for_request_faults().unwrap();
+        hold().unwrap();
+        assert_eq!(cluster.drop_requests(), Ok(1));
+        cluster.wait_for_request_faults().unwrap();
+        assert_eq!(cluster.release_requests(None), Ok(1));
+        assert_eq!(written.join().unwrap(), 0);
+    });
+    let produces = cluster
+        .requests()
+        .into_iter()
+        .filter(|it| it.api == "Produce");
+    assert_eq!(
+        Vec::from_iter(produces.map(|it| (it.is_answered, it.partitions[0].offset))),
+        [(false, None), (true, Some(0))]
+    );
+}
+
+#[test]
+fn a_group_is_rebalanced_and_its_member_evicted() {
+    let cluster = cluster("t");
+    let mut program = Program::of(CLIENT, &cluster.bootstrap_servers());
+    let producer = program.producer("payments");
+    program.commit(&producer, &["t"], "paid");
+    let member = program.member("t", "g", COMMITTED);
+    program.reads(&member, &["paid"]);
+    let group = cluster.wait_for_stable_group("g", Some(1)).unwrap();
+    assert_eq!(group.members[0].partitions[0].topic, "t");
+
+    // The member no longer polls, so the rebalance cannot end.
+    cluster.rebalance_group("g").unwrap();
+    assert!(!cluster.groups().unwrap()[0].is_stable);
+    let member_id = &group.members[0].member_id;
+    cluster.evict_member("g", member_id).unwrap();
+    assert!(matches!(
+        cluster.evict_member("g", member_id),
+        Err(CallError::Conflict(_))
+    ));
+}
+
+#[test]
 fn a_transaction_expires_at_its_new_coordinator() {
     let cluster = cluster("t");
     let mut program = Program::of(CLIENT, &cluster.bootstrap_servers());

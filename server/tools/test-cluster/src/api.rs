@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 
 use crate::calls::{NewRecord, Upkeep};
 use crate::error::{CallError, Result};
-use crate::requests::Fault;
+use crate::requests::{Fate, Fault};
 use crate::{Cluster, Coordinated, Peer, Requests, When};
 
 /// The path prefix of all calls.
@@ -74,7 +74,7 @@ impl ControlApi {
             .and_then(|path| path.strip_prefix('/'))
             .unwrap_or_default()
             .to_owned();
-        let is_query = ["state", "requests", "openapi.json"].contains(&&*name);
+        let is_query = ["state", "groups", "requests", "openapi.json"].contains(&&*name);
         if !is_query && !DESCRIPTION.contains(&format!("\"operationId\": \"{name}\"")) {
             let reason = format!("there is no such call; {PREFIX}/openapi.json lists all calls");
             return refusal(StatusCode::NOT_FOUND, &reason, None);
@@ -94,7 +94,12 @@ impl ControlApi {
                     .between_resets(async { self.cluster.state().map(|state| json!(state)) })
                     .await
             }
-            "requests" => Ok(json!({ "requests": self.cluster.faults.logged() })),
+            "groups" => {
+                let groups = async { Ok(json!({ "groups": self.cluster.groups()? })) };
+                self.cluster.between_resets(groups).await
+            }
+            "requests" => first_id(request.uri().query())
+                .map(|id| json!({ "requests": self.cluster.faults.logged(id) })),
             _ => self.read_and_call(name, request.into_body()).await,
         };
         let error = match outcome {
@@ -201,14 +206,13 @@ impl Fields {
             client_id: self.take("client_id")?,
             broker: self.take("broker")?,
             count: self.take::<Option<_>>("count")?.unwrap_or(1),
+            skip: self.take::<Option<_>>("skip")?.unwrap_or(0),
             is_optional: self.take::<Option<_>>("optional")?.unwrap_or(false),
         };
         let fault = match name {
-            "fail_requests" => match self.take("error")? {
-                Value::String(name) => Fault::fail(&name, self.when()?)?,
-                other => Fault::fail(&other.to_string(), self.when()?)?,
-            },
+            "fail_requests" => Fault::fail(&error_text(self.take("error")?), self.when()?)?,
             "delay_requests" => Fault::Delay(Duration::from_millis(self.take("ms")?), self.when()?),
+            "hold_requests" => Fault::Hold(self.when()?),
             _ => Fault::Disconnect(self.when()?),
         };
         self.end().map(|()| (requests, fault))
@@ -221,6 +225,23 @@ impl Fields {
             Some(_) => Err(CallError::invalid("when", "must be 'before' or 'after'")),
         }
     }
+}
+
+/// An error's name, or its code as text.
+fn error_text(error: Value) -> String {
+    match error {
+        Value::String(name) => name,
+        code => code.to_string(),
+    }
+}
+
+/// The id in the query `from=ID`, or 0 without a query.
+fn first_id(query: Option<&str>) -> Result<u64> {
+    let Some(query) = query.filter(|query| !query.is_empty()) else {
+        return Ok(0);
+    };
+    let id = query.strip_prefix("from=").and_then(|id| id.parse().ok());
+    id.ok_or_else(|| CallError::invalid("from", "the query must be from=ID, with a request's id"))
 }
 
 fn coordinated<'a>(
@@ -284,9 +305,20 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
                 (_, id) => cluster.release_follower(&topic, partition, id).await?,
             }
         }
-        "fail_requests" | "delay_requests" | "disconnect_requests" => {
+        "fail_requests" | "delay_requests" | "disconnect_requests" | "hold_requests" => {
             let (requests, fault) = fields.request_fault(name)?;
             return cluster.add_request_fault(requests, fault).map(done);
+        }
+        "release_requests" => {
+            let error = fields.last::<Option<Value>>("error")?.map(error_text);
+            let (count, warning) = cluster.release_requests(error.as_deref())?;
+            let mut answer = done(warning);
+            answer["requests"] = count.into();
+            return Ok(answer);
+        }
+        "drop_requests" => {
+            fields.end()?;
+            return Ok(json!({ "requests": cluster.end_holds(Fate::Drop)? }));
         }
         "check_request_faults" => {
             return fields
@@ -345,6 +377,23 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
                 .expire_sessions(&fields.last::<String>("group")?)
                 .await?;
             return Ok(json!({ "members": members }));
+        }
+        "evict_member" => {
+            let group: String = fields.take("group")?;
+            let (member_id, client_id): (Option<String>, Option<String>) =
+                (fields.take("member_id")?, fields.last("client_id")?);
+            let evicted = cluster.evict_member(&group, member_id.as_deref(), client_id.as_deref());
+            return Ok(json!({ "member_id": evicted.await? }));
+        }
+        "rebalance_group" => {
+            cluster
+                .rebalance_group(&fields.last::<String>("group")?)
+                .await?
+        }
+        "wait_for_stable_group" => {
+            let group: String = fields.take("group")?;
+            let stable = cluster.wait_for_stable_group(&group, fields.last("members")?);
+            return Ok(json!(stable.await?));
         }
         "expire_transaction" => {
             cluster

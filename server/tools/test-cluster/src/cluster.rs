@@ -103,7 +103,14 @@ impl Cluster {
         let reserve = |callers, first: u16, owners: Vec<i32>| {
             let mut ports = Vec::new();
             for (index, node) in (0..).zip(owners) {
-                let number = if first == 0 { 0 } else { first + index };
+                let number = match first {
+                    0 => 0,
+                    _ => first.checked_add(index).with_context(|| {
+                        format!(
+                            "the consecutive ports that start at {first} do not all lie below 65536"
+                        )
+                    })?,
+                };
                 let port = Port::reserve((callers, node), number);
                 ports.push(Arc::new(port.with_context(|| {
                     format!("port {number} of {} cannot be used", node_name(node))
@@ -111,8 +118,19 @@ impl Cluster {
             }
             anyhow::Ok(ports)
         };
-        let listeners = brokers.clone().chain(brokers.clone()).chain([CONTROLLER]);
-        let mut ports = reserve(CLIENTS, plan.first_port.unwrap_or(0), listeners.collect())?;
+        let of_nodes = Vec::from_iter(brokers.clone().chain([CONTROLLER]));
+        let mut ports = match plan.first_port {
+            Some(first) => reserve(CLIENTS, first, brokers.clone().chain(of_nodes).collect())?,
+            None => {
+                let mut ports = reserve(
+                    CLIENTS,
+                    options.first_client_port,
+                    brokers.clone().collect(),
+                )?;
+                ports.extend(reserve(CLIENTS, 0, of_nodes)?);
+                ports
+            }
+        };
         if let Some(first) = options.first_console_port {
             ports.extend(reserve(BROWSERS, first, brokers.clone().collect())?);
         }

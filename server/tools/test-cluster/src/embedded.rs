@@ -11,8 +11,10 @@ use tokio::runtime::{Builder, Runtime};
 use crate::calls::Upkeep;
 use crate::folder::TemporaryFolder;
 use crate::plan::{Options, Plan, Settings};
-use crate::requests::Fault;
-use crate::{CallError, Cluster, ClusterState, Coordinated, LoggedRequest, Peer, Requests, When};
+use crate::requests::{Fate, Fault};
+use crate::{
+    CallError, Cluster, ClusterState, Coordinated, GroupInfo, LoggedRequest, Peer, Requests, When,
+};
 
 /// One to five brokers and a controller on free ports, with their data in a temporary folder. Dropping the cluster
 /// kills the nodes and removes the folder.
@@ -43,12 +45,13 @@ pub struct EmbeddedCluster {
     _folder: TemporaryFolder,
 }
 
-/// What [`EmbeddedCluster::start_with_options`] takes. By default both options are off.
+/// What [`EmbeddedCluster::start_with_options`] takes. By default all options are off.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct ClusterOptions {
     is_strict: bool,
     has_kafka_timing: bool,
+    port: u16,
 }
 
 impl ClusterOptions {
@@ -64,6 +67,13 @@ impl ClusterOptions {
     #[must_use]
     pub fn kafka_timing(mut self) -> Self {
         self.has_kafka_timing = true;
+        self
+    }
+
+    /// Makes the brokers listen for clients on consecutive ports starting at `port`, instead of on free ports.
+    #[must_use]
+    pub fn port(mut self, port: u16) -> Self {
+        self.port = port;
         self
     }
 }
@@ -103,7 +113,7 @@ impl EmbeddedCluster {
         Self::start_with_options(brokers, settings, ClusterOptions::default().strict())
     }
 
-    /// Like [`start_with`](Self::start_with), in strict mode, with Kafka's timing, or both.
+    /// Like [`start_with`](Self::start_with), in strict mode, with Kafka's timing, or on fixed ports.
     ///
     /// # Errors
     /// The errors of [`start_with`](Self::start_with), and in strict mode when a setting is unknown.
@@ -115,9 +125,11 @@ impl EmbeddedCluster {
         let ClusterOptions {
             is_strict,
             has_kafka_timing,
+            port,
         } = options;
         let mut options = Options::new(is_strict)?;
         options.has_kafka_timing |= has_kafka_timing;
+        options.first_client_port = port;
         let folder = TemporaryFolder::make(&std::env::temp_dir())
             .context("cannot create a temporary folder")?;
         let plan = Plan {
@@ -302,12 +314,31 @@ impl EmbeddedCluster {
             .map(drop)
     }
 
+    /// Holds the matching requests, or with [`When::After`] their responses, until they are
+    /// [released](Self::release_requests) or [dropped](Self::drop_requests). Later requests on the same connections wait too.
+    pub fn hold_requests(&self, requests: Requests, when: When) -> Result<(), CallError> {
+        self.cluster
+            .add_request_fault(requests, Fault::Hold(when))
+            .map(drop)
+    }
+
+    /// Lets the held requests go on, or fails them with `error` as [`fail_requests`](Self::fail_requests) does. Removes the
+    /// holds that have caught a request, and returns the number of held requests.
+    pub fn release_requests(&self, error: Option<&str>) -> Result<usize, CallError> {
+        self.cluster.release_requests(error).map(|(count, _)| count)
+    }
+
+    /// Like [`release_requests`](Self::release_requests), but closes the connections of the held requests instead.
+    pub fn drop_requests(&self) -> Result<usize, CallError> {
+        self.cluster.end_holds(Fate::Drop)
+    }
+
     /// Waits until every request fault has affected its full `count` of requests.
     pub fn wait_for_request_faults(&self) -> Result<(), CallError> {
         self.call(self.cluster.wait_for_request_faults())
     }
 
-    /// Removes the pending request faults, and releases the requests that are being delayed.
+    /// Removes the pending request faults, and releases the requests that are being delayed or held.
     pub fn clear_request_faults(&self) {
         self.cluster.faults.clear_rules();
     }
@@ -333,6 +364,32 @@ impl EmbeddedCluster {
     /// Removes the members of a group as if their sessions had timed out, and returns how many.
     pub fn expire_sessions(&self, group: &str) -> Result<usize, CallError> {
         self.call(self.cluster.expire_sessions(group))
+    }
+
+    /// Removes one member of a group as if its session had timed out. [`groups`](Self::groups) lists the member ids.
+    pub fn evict_member(&self, group: &str, member_id: &str) -> Result<(), CallError> {
+        self.call(self.cluster.evict_member(group, Some(member_id), None))
+            .map(drop)
+    }
+
+    /// Begins an orderly rebalance, in which each consumer revokes all its partitions and then gets a new assignment.
+    /// Does not wait for the consumers.
+    pub fn rebalance_group(&self, group: &str) -> Result<(), CallError> {
+        self.call(self.cluster.rebalance_group(group))
+    }
+
+    /// Waits until a group is stable and has exactly `members` members, or at least one if that is `None`.
+    pub fn wait_for_stable_group(
+        &self,
+        group: &str,
+        members: Option<usize>,
+    ) -> Result<GroupInfo, CallError> {
+        self.call(self.cluster.wait_for_stable_group(group, members))
+    }
+
+    /// All groups with their members and committed offsets, sorted by id.
+    pub fn groups(&self) -> Result<Vec<GroupInfo>, CallError> {
+        self.cluster.groups()
     }
 
     /// Aborts the open transaction of a transactional id, as if the transaction had timed out.
@@ -362,7 +419,7 @@ impl EmbeddedCluster {
 
     /// The last 10,000 client requests, oldest first.
     pub fn requests(&self) -> Vec<LoggedRequest> {
-        self.cluster.faults.logged()
+        self.cluster.faults.logged(0)
     }
 
     /// Clears the log of [requests](Self::requests).

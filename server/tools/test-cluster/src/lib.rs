@@ -35,5 +35,8 @@ pub use calls::{Coordinated, Peer};
 pub use cluster::Cluster;
 pub use embedded::{ClusterOptions, EmbeddedCluster};
 pub use error::CallError;
-pub use requests::{FaultKind, LoggedRequest, Requests, When};
-pub use state::{BrokerInfo, BrokerState, ClusterState, PartitionInfo, RequestFaultInfo};
+pub use requests::{FaultKind, LoggedPartition, LoggedRequest, Requests, When};
+pub use state::{
+    AssignedPartition, BrokerInfo, BrokerState, ClusterState, GroupInfo, GroupOffset, MemberInfo,
+    PartitionInfo, RequestFaultInfo,
+};

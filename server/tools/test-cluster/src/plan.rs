@@ -79,7 +79,7 @@ pub struct Plan {
     pub settings: Settings,
 }
 
-/// Options for strict mode, the timing and the brokers' consoles.
+/// Options for strict mode, the timing, and the ports of clients and consoles.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct Options {
@@ -89,6 +89,8 @@ pub struct Options {
     pub has_kafka_timing: bool,
     /// If set, each broker serves a console, on consecutive ports starting at this one. 0 chooses free ports.
     pub first_console_port: Option<u16>,
+    /// The first of the brokers' consecutive ports for clients, unless [`Plan::first_port`] is set. 0 chooses free ports.
+    pub first_client_port: u16,
 }
 
 impl Options {
@@ -102,6 +104,7 @@ impl Options {
             is_strict: is_on(STRICT_VARIABLE)? || is_strict,
             has_kafka_timing: is_on(KAFKA_TIMING_VARIABLE)?,
             first_console_port: None,
+            first_client_port: 0,
         })
     }
 

@@ -73,3 +73,52 @@ pub struct RequestFaultInfo {
     /// How many more requests the fault will affect.
     pub remaining: u32,
 }
+
+/// A group as its coordinator knows it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct GroupInfo {
+    /// The group id.
+    pub group: String,
+    /// The group's type: `classic`, `consumer`, `share` or `streams`.
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    /// The group epoch, or the generation of a classic group. Increases with each rebalance.
+    pub epoch: i32,
+    /// Whether every member has been sent its assignment, and no further round of a rebalance is due.
+    #[serde(rename = "stable")]
+    pub is_stable: bool,
+    /// The members, sorted by member id.
+    pub members: Vec<MemberInfo>,
+    /// The committed offsets, without those of open transactions.
+    pub offsets: Vec<GroupOffset>,
+}
+
+/// A member of a group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct MemberInfo {
+    pub member_id: String,
+    pub client_id: String,
+    /// The `group.instance.id` of a static member.
+    pub instance_id: Option<String>,
+    /// Empty in a group of the type `streams`, whose members are assigned tasks.
+    pub partitions: Vec<AssignedPartition>,
+}
+
+/// A partition that is assigned to a member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct AssignedPartition {
+    pub topic: String,
+    pub partition: i32,
+}
+
+/// A group's committed offset in a partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct GroupOffset {
+    pub topic: String,
+    pub partition: i32,
+    pub offset: i64,
+}

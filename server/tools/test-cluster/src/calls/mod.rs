@@ -2,6 +2,7 @@
 //! effect.
 
 mod brokers;
+mod groups;
 mod partitions;
 mod records;
 mod upkeep;

@@ -33,8 +33,8 @@ use crate::payload::Payload;
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 64;
 const FETCH_BYTES: i32 = 1 << 20;
-/// How often a group's committed offsets are polled.
-const GROUP_INTERVAL: Duration = Duration::from_millis(10);
+/// How often a group is polled.
+pub(super) const GROUP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The outcome of looking at one record. A break has the conflict that ends the reading.
 type Visited = std::result::Result<ControlFlow<String>, BatchError>;

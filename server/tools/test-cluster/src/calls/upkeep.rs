@@ -1,5 +1,5 @@
 //! Calls that trigger at once what brokers normally do on a timer: rolling segments, compaction, retention, and
-//! expiring group sessions and transactions.
+//! expiring transactions.
 
 use highwater_broker::broker::Broker;
 use highwater_host::clock::now_ms;
@@ -95,26 +95,6 @@ impl Cluster {
             }
         }
         Ok(())
-    }
-
-    pub(crate) async fn expire_sessions(&self, group: &str) -> Result<usize> {
-        let node = self.loaded_coordinator(Coordinated::Group(group)).await?;
-        let groups = &node.broker.groups;
-        let is_known = groups
-            .list()
-            .is_ok_and(|all| all.iter().any(|it| *it.group_id == *group));
-        let id = group.to_owned();
-        let expired = node.run(|broker| async move { broker.groups.expire_sessions(&id) });
-        match in_time("the coordinator has not answered", expired)
-            .await??
-            .map_err(CallError::conflict)?
-        {
-            0 if !is_known => Err(CallError::invalid(
-                "group",
-                format!("there is no group '{group}'"),
-            )),
-            members => Ok(members),
-        }
     }
 
     pub(crate) async fn expire_transaction(&self, id: &str) -> Result {

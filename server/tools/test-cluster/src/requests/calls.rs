@@ -5,8 +5,8 @@ use highwater_network::ListenerKind;
 use highwater_wire::kafka_names::error_name;
 use highwater_wire::schema::{Api, Role};
 
-use super::faults::{MAX_FAULTS, Rule, list};
-use super::{Fault, Requests, check_delay};
+use super::rules::MAX_FAULTS;
+use super::{Fate, Fault, Requests, check_delay, code_of_error, list, suggestion};
 use crate::cluster::{Cluster, until};
 use crate::error::{CallError, Result};
 
@@ -14,12 +14,40 @@ impl Cluster {
     pub(crate) async fn wait_for_request_faults(&self) -> Result {
         let waited = until(
             "request faults are still waiting for matching requests",
-            || self.faults.rules.lock().is_empty(),
+            || self.faults.rules.lock().pending.is_empty(),
         )
         .await;
-        match (waited, list(self.faults.rules.lock().iter())) {
+        match (waited, list(self.faults.rules.lock().pending.iter())) {
             (Err(late), Some(left)) => Err(CallError::TimedOut(format!("{late}: {left}"))),
             _ => Ok(()),
+        }
+    }
+
+    /// Lets the held requests go on, or fails them with `error`. Returns how many there were, and a warning if the error
+    /// code is unknown.
+    pub(crate) fn release_requests(&self, error: Option<&str>) -> Result<(usize, Option<String>)> {
+        let (fate, warning) = match error.map(code_of_error).transpose()? {
+            Some(code) => (Fate::Fail(code), self.check_error_code(code)?),
+            None => (Fate::Release, None),
+        };
+        Ok((self.end_holds(fate)?, warning))
+    }
+
+    fn check_error_code(&self, code: i16) -> Result<Option<String>> {
+        if error_name(code).is_some() {
+            return Ok(None);
+        }
+        let reason = format!("the code {code} is not an error code that Kafka brokers return");
+        self.options.on_mistake(CallError::invalid("error", reason))
+    }
+
+    /// Ends the holds that have caught a request, and returns the number of held requests.
+    pub(crate) fn end_holds(&self, fate: Fate) -> Result<usize> {
+        match self.faults.end_holds(fate) {
+            0 => Err(CallError::conflict(
+                "no request is being held; call hold_requests and wait_for_request_faults first",
+            )),
+            count => Ok(count),
         }
     }
 
@@ -29,7 +57,7 @@ impl Cluster {
     /// # Errors
     /// In strict mode, when there is such a fault. Otherwise the result is a warning.
     pub fn check_request_faults(&self) -> Result<Option<String>> {
-        let Some(unused) = self.faults.take_unused() else {
+        let Some(unused) = list(self.faults.rules.lock().take_unused()) else {
             return Ok(None);
         };
         let text = format!(
@@ -50,9 +78,13 @@ impl Cluster {
             .find(|api| api.name == requests.api)
             .and_then(|api| Some((api.name, Api::of(api.key)?)));
         let Some((api, schema)) = found else {
+            let names = apis(ListenerKind::Broker).map(|api| api.name.to_owned());
+            let hint = suggestion(&requests.api, names);
             let reason = format!(
-                "'{}' is not an API that the broker supports; use a name such as Produce or OffsetCommit",
-                requests.api
+                "'{}' is not an API that the broker supports; {}",
+                requests.api,
+                hint.as_deref()
+                    .unwrap_or("use a name such as Produce or OffsetCommit")
             );
             return Err(CallError::invalid("api", reason));
         };
@@ -111,27 +143,16 @@ impl Cluster {
             check_delay(delay)?;
         }
         let warning = match fault {
-            Fault::Fail(code, _) if error_name(code).is_none() => {
-                let reason =
-                    format!("the code {code} is not an error code that Kafka brokers return");
-                self.options
-                    .on_mistake(CallError::invalid("error", reason))?
-            }
+            Fault::Fail(code, _) => self.check_error_code(code)?,
             _ => None,
         };
         let mut rules = self.faults.rules.lock();
-        if rules.len() == MAX_FAULTS {
+        if rules.pending.len() == MAX_FAULTS {
             return Err(CallError::conflict(format!(
                 "the limit of {MAX_FAULTS} pending request faults has been reached"
             )));
         }
-        let must_fire = !requests.is_optional;
-        rules.push(Rule {
-            api,
-            requests,
-            fault,
-            must_fire,
-        });
+        rules.add(api, requests, fault);
         Ok(warning)
     }
 }

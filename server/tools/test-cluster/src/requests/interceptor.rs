@@ -1,7 +1,7 @@
 //! A request handler in front of the broker's own, which logs requests and applies faults to them. It runs after TLS
 //! decryption and SASL authentication, so it works with both.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,11 +12,15 @@ use highwater_wire::schema::Role;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::refusal::{Target, merge};
-use super::request::{Exchange, Failure, Request, shortened};
-use super::{Fault, Faults, LoggedRequest, Requests, When};
+use super::log::Entry;
+use super::message::Struct;
+use super::refusal::{Target, is_refusal, merge, overwrite};
+use super::request::{Failure, Request};
+use super::rules::{Arrival, Rule};
+use super::{Fate, Fault, Faults};
 use crate::plan::{FOR_BROKERS, FOR_CLIENTS, NODE_PRINCIPAL};
 
 /// Closes a connection as the broker does when that is the only way to tell a client of a failure.
@@ -30,11 +34,44 @@ pub(crate) struct Interceptor {
     hides_disconnects: bool,
 }
 
-/// A fault that has matched a request.
-enum Met {
-    Failure(Failure, When),
-    Delay(Duration, When),
-    Disconnect(When),
+/// A fault that a request has met.
+struct Met {
+    rule: Rule,
+    step: Step,
+}
+
+/// What the fault does next.
+enum Step {
+    Decided(Fate),
+    Pause(Pause),
+}
+
+enum Pause {
+    Delay {
+        delay: Duration,
+        cleared: watch::Receiver<()>,
+        _counted: Arc<()>,
+    },
+    Hold(watch::Receiver<Option<Fate>>),
+}
+
+impl Pause {
+    async fn until_over(self) -> Fate {
+        match self {
+            Self::Delay {
+                delay,
+                mut cleared,
+                _counted,
+            } => {
+                let _cleared_or_over = timeout(delay, cleared.changed()).await;
+                Fate::Release
+            }
+            Self::Hold(mut fate) => {
+                let decided = fate.wait_for(Option::is_some).await;
+                decided.ok().and_then(|fate| *fate).unwrap_or(Fate::Drop)
+            }
+        }
+    }
 }
 
 impl Interceptor {
@@ -58,110 +95,165 @@ impl Interceptor {
     ) -> Dispatched {
         request.leave_header_in(ctx);
         let (image, exchange) = (self.broker.image(), request.exchange);
-        let mut cleared = self.faults.cleared.subscribe();
-        let met = self.take_fault(ctx, &request, &image);
-        let error = self.faults.log(LoggedRequest {
-            broker: self.id(),
-            api: exchange.name,
-            version: ctx.api_version,
-            client_id: ctx.client_id.as_ref().map(|id| shortened(id.as_bytes())),
-            topics: request.topics(&image),
-            error: None,
-            fault: met.as_ref().map(|(fault, _)| fault.kind()),
-        });
-        let broker = Arc::clone(&self.broker);
-        let dispatched = match met.map(|(_, met)| met) {
-            None => broker.handle(ctx, frame),
-            Some(Met::Failure(failure, When::Before)) => self.carry_out(ctx, &request, failure),
-            Some(Met::Failure(failure, When::After)) => {
-                let dispatched = broker.handle(ctx, request.with_body(&failure.part));
-                let (this, mut ctx) = (Arc::clone(self), ctx.clone());
-                running(async move {
-                    drop(completed(dispatched).await);
-                    completed(this.carry_out(&mut ctx, &request, failure)).await
-                })
-            }
-            Some(Met::Disconnect(When::Before)) => DISCONNECT.into(),
-            Some(Met::Disconnect(When::After)) => {
-                let dispatched = broker.handle(ctx, frame);
-                running(async move {
-                    drop(completed(dispatched).await);
-                    DISCONNECT
-                })
-            }
-            Some(Met::Delay(delay, When::Before)) => {
-                let (mut ctx, counted) = (ctx.clone(), Arc::clone(&self.faults.delayed));
-                running(async move {
-                    let _counted = counted;
-                    match broker
-                        .until_stopping(timeout(delay, cleared.changed()))
-                        .await
-                    {
-                        Some(_) => completed(broker.handle(&mut ctx, frame)).await,
-                        None => DISCONNECT,
-                    }
-                })
-            }
-            Some(Met::Delay(delay, When::After)) => {
-                let (dispatched, counted) =
-                    (broker.handle(ctx, frame), Arc::clone(&self.faults.delayed));
-                running(async move {
-                    let _counted = counted;
-                    let reply = completed(dispatched).await;
-                    broker
-                        .until_stopping(timeout(delay, cleared.changed()))
-                        .await;
-                    reply
-                })
-            }
+        let entry = Entry::new(self.id(), ctx, &request, &image);
+        let mut rules = self.faults.rules.lock();
+        let arrival = rules.on_arrival(|rule| self.matches(rule, ctx, &request, &image));
+        let (met, undecided) = match arrival {
+            Arrival::Unaffected => (None, None),
+            Arrival::Meets(rule) => (Some(self.meet(*rule, &entry)), None),
+            Arrival::Undecided(ids) => (None, Some(ids)),
+        };
+        self.faults.log.lock().push(entry.clone());
+        drop(rules);
+        let dispatched = if let Some(met) = met {
+            self.before_effect(ctx, frame, request, met)
+        } else if let Some(undecided) = undecided {
+            let (this, entry) = (Arc::clone(self), entry.clone());
+            let dispatched = self.broker.handle(ctx, frame);
+            running(async move {
+                let reply = completed(dispatched).await;
+                this.after_effect(&request, reply, &undecided, &entry).await
+            })
+        } else {
+            self.broker.handle(ctx, frame)
         };
         map_response(dispatched, move |response| {
-            note_error(exchange, response, &error)
+            if let Some(decoded) = exchange.decode(&response) {
+                entry.note_answer(&decoded, &image);
+            }
+            response
         })
     }
 
-    /// Finds the first fault that matches `request`, and decrements the fault's remaining count.
-    fn take_fault(
+    /// Applies a fault to a request that the broker has not seen.
+    fn before_effect(
+        self: &Arc<Self>,
+        ctx: &mut RequestContext,
+        frame: Bytes,
+        request: Request,
+        Met { rule, step }: Met,
+    ) -> Dispatched {
+        let this = Arc::clone(self);
+        let apply = move |ctx: &mut RequestContext, fate: Fate| match fate {
+            Fate::Release => this.broker.handle(ctx, frame),
+            Fate::Fail(code) => {
+                let target = Target::of(&rule.requests, &this.broker.image());
+                match request.fail(target.as_ref(), code) {
+                    Some(failure) => this.carry_out(ctx, &request, failure),
+                    None => DISCONNECT.into(),
+                }
+            }
+            Fate::Drop => DISCONNECT.into(),
+        };
+        match step {
+            Step::Decided(fate) => apply(ctx, fate),
+            Step::Pause(pause) => {
+                let (broker, mut ctx) = (Arc::clone(&self.broker), ctx.clone());
+                running(async move {
+                    let fate = broker.until_stopping(pause.until_over()).await;
+                    completed(apply(&mut ctx, fate.unwrap_or(Fate::Drop))).await
+                })
+            }
+        }
+    }
+
+    /// Applies the fault that an executed request meets, if any, to the broker's `reply`.
+    async fn after_effect(
         &self,
+        request: &Request,
+        reply: Reply,
+        undecided: &[u64],
+        entry: &Entry,
+    ) -> Reply {
+        let (image, exchange) = (self.broker.image(), request.exchange);
+        let response = match &reply {
+            Reply::Ready(response) => exchange.decode(response),
+            _ => None,
+        };
+        if let Some(response) = &response {
+            entry.note_effect(response, &image);
+        }
+        let took_effect = |rule: &Rule| match &response {
+            Some(response) => has_accepted(response, Target::of(&rule.requests, &image)),
+            None => matches!(reply, Reply::Nothing),
+        };
+        let met = {
+            let mut rules = self.faults.rules.lock();
+            let rule = rules.on_response(undecided, took_effect);
+            rule.map(|rule| self.meet(rule, entry))
+        };
+        let Some(Met { rule, step }) = met else {
+            return reply;
+        };
+        let fate = match step {
+            Step::Decided(fate) => fate,
+            Step::Pause(pause) => {
+                // A broker that shuts down sends the responses that are only late.
+                let at_shutdown = match pause {
+                    Pause::Delay { .. } => Fate::Release,
+                    Pause::Hold(_) => Fate::Drop,
+                };
+                let fate = self.broker.until_stopping(pause.until_over()).await;
+                fate.unwrap_or(at_shutdown)
+            }
+        };
+        let target = Target::of(&rule.requests, &image);
+        let failed = |code| {
+            let Failure { refused, rest } = request.fail(target.as_ref(), code)?;
+            let response = response?;
+            Some(match rest {
+                Some(_) => overwrite(response, target.as_ref(), refused),
+                None => refused,
+            })
+        };
+        match fate {
+            Fate::Release => reply,
+            Fate::Fail(code) => failed(code).map_or(DISCONNECT, |it| exchange.encode(&it).into()),
+            Fate::Drop => DISCONNECT,
+        }
+    }
+
+    fn matches(
+        &self,
+        rule: &Rule,
         ctx: &RequestContext,
         request: &Request,
         image: &ClusterImage,
-    ) -> Option<(Fault, Met)> {
-        let meet = |wanted: &Requests, fault: Fault| {
-            let names =
-                |role, id: &Option<String>| id.as_ref().is_none_or(|id| request.names(role, id));
-            let is_of_client = |id: &String| ctx.client_id.as_deref() == Some(id);
-            if wanted.api != request.exchange.name
-                || wanted.broker.is_some_and(|id| id != self.id())
-                || !wanted.client_id.as_ref().is_none_or(is_of_client)
-                || !names(Role::GroupId, &wanted.group)
-                || !names(Role::TransactionalId, &wanted.transactional_id)
-            {
-                return None;
-            }
-            let target = wanted.topic.as_deref().map(|name| Target {
-                name,
-                id: image.topic(name).map(|topic| topic.id.0.into_bytes()),
-                partition: wanted.partition,
-            });
-            match fault {
-                Fault::Fail(code, when) => {
-                    Some(Met::Failure(request.fail(target.as_ref(), code)?, when))
-                }
-                _ if target.is_some_and(|target| target.part_of(&request.body).is_none()) => None,
-                Fault::Delay(delay, when) => Some(Met::Delay(delay, when)),
-                Fault::Disconnect(when) => Some(Met::Disconnect(when)),
+    ) -> bool {
+        let wanted = &rule.requests;
+        let names =
+            |role, id: &Option<String>| id.as_ref().is_none_or(|id| request.names(role, id));
+        let is_of_client = |id: &String| ctx.client_id.as_deref() == Some(id);
+        let is_about_target = || {
+            let target = Target::of(wanted, image);
+            match rule.fault {
+                Fault::Fail(code, _) => request.fail(target.as_ref(), code).is_some(),
+                _ => target.is_none_or(|target| target.part_of(&request.body).is_some()),
             }
         };
-        let mut rules = self.faults.rules.lock();
-        let met = rules.iter_mut().find_map(|rule| {
-            let met = meet(&rule.requests, rule.fault)?;
-            rule.requests.count -= 1;
-            rule.must_fire = false;
-            Some((rule.fault, met))
-        });
-        rules.retain(|rule| rule.requests.count > 0);
-        met
+        wanted.api == request.exchange.name
+            && wanted.broker.is_none_or(|id| id == self.id())
+            && wanted.client_id.as_ref().is_none_or(is_of_client)
+            && names(Role::GroupId, &wanted.group)
+            && names(Role::TransactionalId, &wanted.transactional_id)
+            && is_about_target()
+    }
+
+    /// Prepares and logs the fault of a rule that has fired. The rules must still be locked: as soon as a test sees that
+    /// the rule has fired, it may read the log or end the pause.
+    fn meet(&self, rule: Rule, entry: &Entry) -> Met {
+        entry.note_fault(rule.fault.kind());
+        let step = match rule.fault {
+            Fault::Fail(code, _) => Step::Decided(Fate::Fail(code)),
+            Fault::Disconnect(_) => Step::Decided(Fate::Drop),
+            Fault::Delay(delay, _) => Step::Pause(Pause::Delay {
+                delay,
+                cleared: self.faults.cleared.subscribe(),
+                _counted: Arc::clone(&self.faults.delayed),
+            }),
+            Fault::Hold(_) => Step::Pause(Pause::Hold(self.faults.fate.lock().subscribe())),
+        };
+        Met { rule, step }
     }
 
     fn carry_out(
@@ -170,7 +262,7 @@ impl Interceptor {
         request: &Request,
         failure: Failure,
     ) -> Dispatched {
-        let (Failure { refused, rest, .. }, exchange) = (failure, request.exchange);
+        let (Failure { refused, rest }, exchange) = (failure, request.exchange);
         let rest = rest.map(|rest| self.broker.handle(ctx, request.with_body(&rest)));
         if !request.has_response() {
             return running(async move {
@@ -272,11 +364,10 @@ impl RequestHandler for Interceptor {
     }
 }
 
-fn note_error(exchange: Exchange, response: ResponseBody, error: &OnceLock<i16>) -> ResponseBody {
-    if let Some(code) = exchange.decode(&response).and_then(|it| it.first_error()) {
-        error.get_or_init(|| code);
-    }
-    response
+/// Whether the broker has accepted any of the request, or any of its part about `target`.
+fn has_accepted(response: &Struct, target: Option<Target<'_>>) -> bool {
+    let part = target.and_then(|target| target.part_of(response));
+    !is_refusal(part.as_ref().unwrap_or(response))
 }
 
 /// Runs `reply` as an asynchronous handler, so that the connection starts no other request until the reply is ready.

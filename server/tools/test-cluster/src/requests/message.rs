@@ -1,7 +1,7 @@
 //! A generic tree representation of requests and responses, so that the same code can inspect and answer requests of
 //! every API.
 
-use bytes::{BufMut as _, Bytes};
+use bytes::{Buf as _, BufMut as _, Bytes};
 use highwater_wire::primitives::{
     Prefix, ReadError, Reader, write_bytes, write_length, write_null, write_tagged_fields,
 };
@@ -66,11 +66,7 @@ impl Struct {
     /// Calls `visit` with each value whose field has this role, in wire order.
     pub(super) fn for_each(&self, role: Role, visit: &mut dyn FnMut(&Field, &Bytes)) {
         for (field, value) in &self.fields {
-            let values = match value {
-                Value::Array(values) => values,
-                value => std::slice::from_ref(value),
-            };
-            for value in values {
+            for value in value.elements() {
                 match value {
                     Value::Struct(inner) => inner.for_each(role, visit),
                     Value::Plain(bytes) if field.role == role => visit(field, bytes),
@@ -96,6 +92,24 @@ impl Value {
         Self::Plain(Bytes::copy_from_slice(
             &i128::from(number).to_be_bytes()[16 - width..],
         ))
+    }
+
+    /// The value of an integer or a bool.
+    pub(super) fn as_number(&self) -> Option<i64> {
+        match self {
+            Self::Plain(bytes) if (1..=8).contains(&bytes.len()) => {
+                Some((&bytes[..]).get_int(bytes.len()))
+            }
+            _ => None,
+        }
+    }
+
+    /// The elements of an array, or else the value itself.
+    pub(super) fn elements(&self) -> &[Value] {
+        match self {
+            Self::Array(values) => values,
+            value => std::slice::from_ref(value),
+        }
     }
 
     pub(super) fn is(&self, bytes: &[u8]) -> bool {

@@ -1,4 +1,4 @@
-//! Request faults, which fail, delay or disconnect individual requests, and the log of recent requests.
+//! Request faults, which fail, delay, hold or disconnect individual requests, and the log of recent requests.
 //!
 //! Faults are injected by a separate handler in front of the broker's (`interceptor`). A broker that is started
 //! normally has no such handler, and so has no call that could break it. Unlike a proxy, the handler sees requests
@@ -10,17 +10,20 @@
 mod calls;
 mod faults;
 mod interceptor;
+mod log;
 mod message;
 mod refusal;
 mod request;
+mod rules;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
-pub(crate) use faults::Faults;
+pub(crate) use faults::{Fate, Faults, list};
 use highwater_wire::kafka_names::error_name;
 pub(crate) use interceptor::Interceptor;
+pub use log::{LoggedPartition, LoggedRequest};
 use serde::Serialize;
 
 use crate::error::{CallError, Result};
@@ -40,6 +43,7 @@ pub struct Requests {
     pub(crate) client_id: Option<String>,
     pub(crate) broker: Option<i32>,
     pub(crate) count: u32,
+    pub(crate) skip: u32,
     pub(crate) is_optional: bool,
 }
 
@@ -55,6 +59,7 @@ impl Requests {
             client_id: None,
             broker: None,
             count: 1,
+            skip: 0,
             is_optional: false,
         }
     }
@@ -101,6 +106,12 @@ impl Requests {
         self
     }
 
+    /// Lets `skip` matching requests pass first, so that `skip(2)` selects the third.
+    pub fn skip(mut self, skip: u32) -> Self {
+        self.skip = skip;
+        self
+    }
+
     /// Allows the fault to stay unused. Otherwise, a fault that never matches a request is reported as a mistake in the
     /// test.
     pub fn optional(mut self) -> Self {
@@ -115,7 +126,8 @@ impl Requests {
 pub enum When {
     /// Before the request takes effect.
     Before,
-    /// After the request has taken effect, but before the response is sent.
+    /// After the request has taken effect, but before the response is sent. A request that the broker refuses does not
+    /// count as a match.
     After,
 }
 
@@ -130,6 +142,8 @@ pub enum FaultKind {
     Delay,
     /// Closes the connection.
     Disconnect,
+    /// Holds back the request or its response until the test releases or drops it.
+    Hold,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -137,20 +151,14 @@ pub(crate) enum Fault {
     Fail(i16, When),
     Delay(Duration, When),
     Disconnect(When),
+    Hold(When),
 }
 
 impl Fault {
     /// A fault that responds with `error`: a Kafka error name, such as `NOT_LEADER_OR_FOLLOWER`, or a numeric error
     /// code.
     pub(crate) fn fail(error: &str, when: When) -> Result<Self> {
-        let named =
-            || (-1..=i16::from(u8::MAX)).find(|code| error_name(*code).as_deref() == Some(error));
-        let code = error.parse().ok().filter(|code| *code != 0).or_else(named);
-        let reason = format!(
-            "'{error}' is not a Kafka error; use a name such as NOT_LEADER_OR_FOLLOWER or a numeric code"
-        );
-        code.map(|code| Self::Fail(code, when))
-            .ok_or_else(|| CallError::invalid("error", reason))
+        code_of_error(error).map(|code| Self::Fail(code, when))
     }
 
     fn kind(self) -> FaultKind {
@@ -158,27 +166,51 @@ impl Fault {
             Self::Fail(..) => FaultKind::Fail,
             Self::Delay(..) => FaultKind::Delay,
             Self::Disconnect(_) => FaultKind::Disconnect,
+            Self::Hold(_) => FaultKind::Hold,
+        }
+    }
+
+    fn when(self) -> When {
+        match self {
+            Self::Fail(_, when)
+            | Self::Delay(_, when)
+            | Self::Disconnect(when)
+            | Self::Hold(when) => when,
         }
     }
 }
 
-/// A client request in the request log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct LoggedRequest {
-    /// The broker that received the request.
-    pub broker: i32,
-    /// The Kafka API name, such as `Produce`.
-    pub api: &'static str,
-    pub version: i16,
-    /// The client id, truncated to 255 bytes.
-    pub client_id: Option<String>,
-    /// The first 16 topics in the request.
-    pub topics: Vec<String>,
-    /// The Kafka name of the first error in the response. `None` if there was no error, or there is no response yet.
-    pub error: Option<String>,
-    /// The fault that was applied to the request, if any.
-    pub fault: Option<FaultKind>,
+/// The code of a Kafka error that is given by its name or as a number.
+fn code_of_error(error: &str) -> Result<i16> {
+    let named = || (-1..=i16::from(u8::MAX)).filter_map(|code| Some((code, error_name(code)?)));
+    let code = error.parse().ok().filter(|code| *code != 0);
+    let code = code.or_else(|| Some(named().find(|(_, name)| name == error)?.0));
+    code.ok_or_else(|| {
+        let hint = suggestion(error, named().map(|(_, name)| name));
+        let hint = hint.unwrap_or_else(|| {
+            "use a name such as NOT_LEADER_OR_FOLLOWER or a numeric code".to_owned()
+        });
+        CallError::invalid("error", format!("'{error}' is not a Kafka error; {hint}"))
+    })
+}
+
+fn name_of_error(code: i16) -> String {
+    error_name(code).unwrap_or_else(|| code.to_string())
+}
+
+/// Suggests the one of `names` that has the most pairs of letters in common with `typed`. That finds more than typing
+/// errors: clients have their own names for Kafka's errors, such as `MSG_SIZE_TOO_LARGE` and `NotCoordinatorException`.
+fn suggestion(typed: &str, names: impl Iterator<Item = String>) -> Option<String> {
+    const MAX_LETTERS: usize = 100;
+    let letters = |name: &str| {
+        let letters = name.chars().filter(char::is_ascii_alphabetic);
+        let letters = String::from_iter(letters.take(MAX_LETTERS)).to_ascii_uppercase();
+        letters.trim_end_matches("EXCEPTION").to_owned()
+    };
+    let typed = letters(typed);
+    let scored = names.map(|name| (strsim::sorensen_dice(&typed, &letters(&name)), name));
+    let (score, nearest) = scored.max_by(|a, b| a.0.total_cmp(&b.0))?;
+    (score > 0.0).then(|| format!("did you mean {nearest}?"))
 }
 
 pub(crate) fn check_delay(delay: Duration) -> Result {

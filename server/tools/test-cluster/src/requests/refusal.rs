@@ -4,8 +4,10 @@
 //! the same key and either an error code or a nested list. This code needs to know nothing else about an API.
 
 use bytes::Bytes;
+use highwater_replication::cluster::ClusterImage;
 use highwater_wire::schema::{Encoding, Field, Kind, Role};
 
+use super::Requests;
 use super::message::{Struct, Value};
 
 const MESSAGE: &str = "The test cluster was asked to fail this request.";
@@ -19,7 +21,16 @@ pub(super) struct Target<'a> {
     pub(super) partition: Option<i32>,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    /// The topic or partition to which a fault is restricted, if any.
+    pub(super) fn of(wanted: &'a Requests, image: &ClusterImage) -> Option<Self> {
+        wanted.topic.as_deref().map(|name| Target {
+            name,
+            id: image.topic(name).map(|topic| topic.id.0.into_bytes()),
+            partition: wanted.partition,
+        })
+    }
+
     /// The request with only the entries that are about the target; `None` if there are none.
     pub(super) fn part_of(&self, request: &Struct) -> Option<Struct> {
         self.filter(request, true, false)
@@ -38,9 +49,9 @@ impl Target<'_> {
     }
 
     /// Whether an entry with these keys is about the target. `None` if that depends on the lists within it.
-    fn judge<'a>(
+    fn judge<'k>(
         &self,
-        keys: impl Iterator<Item = (&'a Field, &'a Value)> + Clone,
+        keys: impl Iterator<Item = (&'k Field, &'k Value)> + Clone,
         is_in_topic: &mut bool,
     ) -> Option<bool> {
         let of_role = |role| keys.clone().filter(move |(field, _)| field.role == role);
@@ -102,6 +113,22 @@ pub(super) fn has_errors_by_topic(response: &[Field]) -> bool {
     response
         .iter()
         .any(|field| field.is_array && field.has(Role::Topic) && field.has(Role::ErrorCode))
+}
+
+/// Whether the broker has refused all of a request: the response, or every entry in it, has an error.
+pub(super) fn is_refusal(response: &Struct) -> bool {
+    let fields = || response.fields.iter();
+    let has_own_error =
+        fields().any(|(field, value)| field.role == Role::ErrorCode && !value.is(&[0, 0]));
+    let lists = fields().filter(|(field, _)| is_list(field));
+    let mut entries = lists
+        .flat_map(|(_, list)| list.elements())
+        .filter_map(|entry| match entry {
+            Value::Struct(entry) => Some(entry),
+            _ => None,
+        })
+        .peekable();
+    has_own_error || (entries.peek().is_some() && entries.all(is_refusal))
 }
 
 /// The error to answer with.
@@ -257,6 +284,20 @@ pub(super) fn merge(response: &mut Struct, mut refused: Struct) {
             None => entries.push(Value::Struct(entry)),
         }
     }
+}
+
+/// Puts the entries of `refused` in the place of the response's entries for `target`, or of all its entries.
+pub(super) fn overwrite(
+    mut response: Struct,
+    target: Option<&Target<'_>>,
+    refused: Struct,
+) -> Struct {
+    match target.and_then(|target| target.rest_of(&response)) {
+        Some(rest) => response = rest,
+        None => list_of(&mut response).into_iter().for_each(Vec::clear),
+    }
+    merge(&mut response, refused);
+    response
 }
 
 fn list_of(entry: &mut Struct) -> Option<&mut Vec<Value>> {

@@ -7,7 +7,7 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 use highwater_wire::primitives::Reader;
 use highwater_wire::request_shape::take_client_id;
-use highwater_wire::schema::{Encoding, Kind, Role};
+use highwater_wire::schema::{Encoding, Field, Kind, Role};
 use highwater_wire::{Api, ResponseBody, ResponseWriter};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
@@ -37,9 +37,7 @@ pub(super) struct Request {
 
 /// A request split into the part that a fault fails and the part that is served normally.
 pub(super) struct Failure {
-    /// The part of the request that fails, or all of it.
-    pub(super) part: Struct,
-    /// The response that refuses `part`.
+    /// The response that refuses the part of the request that fails, or all of it.
     pub(super) refused: Struct,
     /// The part of the request that the broker still has to process.
     pub(super) rest: Option<Struct>,
@@ -153,11 +151,7 @@ impl Request {
             // A fetch with an error is answered at once.
             rest.set("MaxWaitMs", Value::number(0, 4));
         }
-        Some(Failure {
-            part,
-            refused,
-            rest,
-        })
+        Some(Failure { refused, rest })
     }
 
     /// Whether the request names this group or transactional id.
@@ -170,6 +164,26 @@ impl Request {
         is_named
     }
 
+    /// The first group or transactional id in the request, shortened for the log.
+    pub(super) fn first_id(&self, role: Role) -> Option<String> {
+        // FindCoordinator has the key type 0 for a group, which is all that its version 0 knows, and 1 for a transaction.
+        let key_type = self.body.get("KeyType").and_then(Value::as_number);
+        let is_key = matches!(
+            (role, key_type),
+            (Role::GroupId, None | Some(0)) | (Role::TransactionalId, Some(1))
+        );
+        let mut first = None;
+        for role in [role]
+            .into_iter()
+            .chain(is_key.then_some(Role::CoordinatorKey))
+        {
+            self.body.for_each(role, &mut |_, bytes| {
+                first.get_or_insert_with(|| shortened(bytes));
+            });
+        }
+        first
+    }
+
     pub(super) fn has_response(&self) -> bool {
         self.exchange.api.key() != ApiKey::Produce as i16
             || !self.body.get("Acks").is_some_and(|acks| acks.is(&[0, 0]))
@@ -178,17 +192,20 @@ impl Request {
     pub(super) fn topics(&self, image: &ClusterImage) -> Vec<String> {
         let mut topics = Vec::new();
         self.body.for_each(Role::Topic, &mut |field, bytes| {
-            let name = match (field.kind, uuid::Uuid::from_slice(bytes)) {
-                (Kind::Uuid, Ok(id)) => image
-                    .topic_by_id(TopicId(id))
-                    .map(|topic| topic.name.to_string()),
-                _ => Some(shortened(bytes)),
-            };
             if topics.len() < MAX_LOGGED_TOPICS {
-                topics.extend(name.filter(|name| !name.is_empty() && !topics.contains(name)));
+                topics
+                    .extend(topic_name(field, bytes, image).filter(|name| !topics.contains(name)));
             }
         });
         topics
+    }
+}
+
+/// The topic that a field names by its name or id; `None` for an empty name and an unknown id.
+pub(super) fn topic_name(field: &Field, bytes: &[u8], image: &ClusterImage) -> Option<String> {
+    match (field.kind, uuid::Uuid::from_slice(bytes)) {
+        (Kind::Uuid, Ok(id)) => Some(image.topic_by_id(TopicId(id))?.name.to_string()),
+        _ => (!bytes.is_empty()).then(|| shortened(bytes)),
     }
 }
 

@@ -354,3 +354,22 @@ def test_requests_tell_a_commit_from_an_abort(cluster, clients):
     assert [it.commit for it in requests if it.api == "EndTxn"] == [True, False]
     of_producer = [it for it in requests if it.api in ("FindCoordinator", "Produce", "EndTxn")]
     assert {(it.group, it.transactional_id) for it in of_producer} == {(None, "x")}
+
+
+def test_a_record_is_not_taken_for_the_retry_of_an_aborted_one(cluster, clients):
+    """librdkafka reuses the sequence numbers of a batch that was waiting for its retry when the transaction aborted."""
+    producer = clients.producer(transactional_id="x", retry_backoff_ms=300_000, retry_backoff_max_ms=300_000)
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    cluster.fail_requests("Produce", "REQUEST_TIMED_OUT", when="after")
+    begin_send(producer, "aborted")
+    cluster.wait_for_request_faults()
+    # Responses come in order, so the producer has handled the error when this one is delivered.
+    delivery = begin_send(producer, "aborted", topic="other")
+    until(lambda: delivery, producer)
+    producer.abort_transaction(PATIENCE_S)
+
+    producer.begin_transaction()
+    producer.produce("t", "paid", partition=0)
+    with pytest.raises(KafkaException, match="(?i)out.of.order"):
+        producer.commit_transaction(PATIENCE_S)

@@ -173,6 +173,10 @@ impl ProducerStateEntry {
     }
 
     /// The remembered batch with the same epoch and sequence range as `header`, if there is one.
+    ///
+    /// A transactional batch can only repeat one of the open transaction. librdkafka reuses the sequences of a batch that
+    /// was written but still waited for its retry when the transaction aborted. Acknowledging the new records as
+    /// duplicates of the aborted ones would lose them.
     pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
         if header.producer_epoch != self.producer_epoch {
             return None;
@@ -184,6 +188,11 @@ impl ProducerStateEntry {
             .find(|batch| {
                 batch.last_sequence == last_sequence
                     && batch.first_sequence() == header.base_sequence
+            })
+            .filter(|batch| {
+                let first_offset = self.current_txn_first_offset;
+                !header.is_transactional()
+                    || first_offset.is_some_and(|first| first <= batch.last_offset)
             })
             .copied()
     }

@@ -22,6 +22,7 @@
 //! | sequences 0 to 4 again | a duplicate: answered with offset 100, and not appended |
 //! | sequences 8 to 9 | refused as out of order |
 //! | a commit marker, at offset 105 | the last stable offset stays at 100 until the high watermark reaches 106 |
+//! | sequences 0 to 4 again, after that marker | refused as out of order |
 
 mod compaction;
 mod entry;

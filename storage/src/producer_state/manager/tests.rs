@@ -236,6 +236,24 @@ fn a_marker_without_data_completes_nothing_but_keeps_the_epoch() {
 }
 
 #[test]
+fn only_batches_of_the_open_transaction_have_duplicates() {
+    let mut producers = manager();
+    let is_duplicate = |producers: &ProducerStateManager, sequence| {
+        let check = producers.check_client(&transactional(1, 0, sequence, 9));
+        matches!(check, Ok(SequenceCheck::Duplicate(_)))
+    };
+    producers.append(&transactional(1, 0, 0, 0));
+    assert!(is_duplicate(&producers, 0));
+    producers.append_marker(&marker(1, 0, 0, 1, false));
+    assert_out_of_order(producers.check_client(&transactional(1, 0, 0, 2)));
+
+    producers.append(&transactional(1, 0, 1, 2));
+    producers.append(&transactional(1, 0, 2, 3));
+    assert_out_of_order(producers.check_client(&transactional(1, 0, 0, 4)));
+    assert!(is_duplicate(&producers, 1) && is_duplicate(&producers, 2));
+}
+
+#[test]
 fn markers_of_old_epochs_are_refused() {
     let mut producers = manager();
     producers.append(&transactional(1, 5, 0, 0));

@@ -1,9 +1,10 @@
 """Looking at groups, rebalancing them, and removing their members."""
 
 import threading
+from contextlib import closing
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import ShareConsumer, TopicPartition
 
 from clients import PATIENCE_S, commit, until
 from highwater import AssignedPartition, CallError, GroupOffset
@@ -157,3 +158,11 @@ def test_a_group_without_members_has_its_offsets_and_cannot_rebalance(cluster, c
     cluster.kill_broker(1)
     with pytest.raises(CallError):
         cluster.groups()
+
+
+def test_a_share_group_is_stable_only_once_it_has_its_partitions(cluster):
+    with closing(ShareConsumer({**cluster.client_settings, "group.id": "g"})) as consumer:
+        consumer.subscribe(["t"])
+        [group] = until(lambda: [it for it in cluster.groups() if it.stable and it.members], consumer)
+        assert (group.type, len(group.members[0].partitions)) == ("share", 2)
+        assert cluster.evict_member("g") == group.members[0].member_id

@@ -193,18 +193,28 @@ impl ConsumerGroup {
             instance_id: member.instance_id.clone(),
             partitions: named(stored.current(id).assigned.keys(), image),
         });
-        // A Streams group whose topics are not ready has a state of its own.
-        let state = match group_type {
-            GroupType::Streams => stored.streams_state(),
-            _ => stored.state().as_str(),
+        let is_settled = match group_type {
+            // A Streams group whose topics are not ready has a state of its own.
+            GroupType::Streams => stored.streams_state() == ConsumerGroupState::Stable.as_str(),
+            _ => stored.state() == ConsumerGroupState::Stable && self.owns_all_partitions(image),
         };
         GroupView {
             id: id.clone(),
             group_type,
             epoch: stored.epoch(),
-            is_stable: self.is_empty() || state == ConsumerGroupState::Stable.as_str(),
+            is_stable: self.is_empty() || is_settled,
             members: members.collect(),
             offsets: TopicOffsets::new(),
         }
+    }
+
+    /// False while a rebalance is still to come: no heartbeat has noticed a new partition yet, or the state of a share
+    /// partition is being initialized.
+    fn owns_all_partitions(&self, image: &ClusterImage) -> bool {
+        let mut topics = self.topics().filter_map(|name| image.topic(name));
+        topics.all(|topic| {
+            let mut indexes = 0..topic.partitions.len() as i32;
+            indexes.all(|index| self.index.owners.contains_key(&(topic.id.0, index)))
+        })
     }
 }

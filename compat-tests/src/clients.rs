@@ -81,13 +81,7 @@ impl Client {
                 command
             }
             Self::FranzGo | Self::Sarama => Command::new(go(self.name(), &sources)?),
-            Self::KafkaJs => {
-                let mut command = Command::new("node");
-                command
-                    .arg(node(self.name(), &["client.js", "secure.js"])?.join("client.js"))
-                    .env("KAFKAJS_NO_PARTITIONER_WARNING", "1");
-                command
-            }
+            Self::KafkaJs => kafkajs("client.js")?,
             Self::Java => java("Client")?,
             Self::Rdkafka => Command::new(rust(&sources)?),
         })
@@ -110,6 +104,36 @@ impl Client {
             _ => bail!("{} has no program of many members", self.name()),
         }
     }
+
+    /// The command that runs its application, which copies the topic `in` to `out` at least once.
+    ///
+    /// # Errors
+    /// When it has none, or cannot be installed.
+    pub fn relay_command(self) -> Result<Command> {
+        match self {
+            Self::FranzGo => franz_go_program("relay"),
+            Self::KafkaJs => kafkajs("relay.js"),
+            Self::Java => java("Relay"),
+            _ => bail!("{} has no relay", self.name()),
+        }
+    }
+}
+
+/// The Kafka Streams application that copies the topic `in` to `out` exactly once.
+///
+/// # Errors
+/// As [`java_classes`].
+pub fn streams_relay() -> Result<Command> {
+    java("StreamsRelay")
+}
+
+fn kafkajs(script: &str) -> Result<Command> {
+    let folder = node("kafkajs", &["client.js", "relay.js", "secure.js"])?;
+    let mut command = Command::new("node");
+    command
+        .arg(folder.join(script))
+        .env("KAFKAJS_NO_PARTITIONER_WARNING", "1");
+    Ok(command)
 }
 
 fn java(main_class: &str) -> Result<Command> {
@@ -232,9 +256,11 @@ pub fn java_classes() -> Result<PathBuf> {
         "Client.java",
         "Members.java",
         "NumberSource.java",
+        "Relay.java",
         "Secure.java",
         "Share.java",
         "Streams.java",
+        "StreamsRelay.java",
         "Tools.java",
         "Transact.java",
     ]

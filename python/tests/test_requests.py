@@ -371,5 +371,5 @@ def test_a_record_is_not_taken_for_the_retry_of_an_aborted_one(cluster, clients)
 
     producer.begin_transaction()
     producer.produce("t", "paid", partition=0)
-    with pytest.raises(KafkaException, match="(?i)out.of.order"):
+    with pytest.raises(KafkaException, match=r"(?i)out.of.order"):
         producer.commit_transaction(PATIENCE_S)

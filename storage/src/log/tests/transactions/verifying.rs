@@ -26,9 +26,9 @@ fn only_the_first_batch_of_a_transaction_needs_a_guard() {
     let open = begin(&log, (1, 0), 1, 1);
     assert_eq!(open, TxnCheck::Open);
     assert_eq!(write(&log, (1, 0), 1, 0, open).unwrap(), 1);
-    end(&log, (1, 0), COMMIT, 1).unwrap();
     assert_eq!(write(&log, (1, 0), 1, 0, open).unwrap(), 1, "a duplicate");
-    for (sequence, check) in [(2, open), (2, first), (9, open)] {
+    end(&log, (1, 0), COMMIT, 1).unwrap();
+    for (sequence, check) in [(1, open), (2, open), (2, first), (9, open)] {
         let late = write(&log, (1, 0), sequence, 0, check);
         assert!(matches!(late, Err(InvalidTxnState(_))), "{late:?}");
     }

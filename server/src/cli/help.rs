@@ -10,7 +10,7 @@ use super::verbs;
 const GROUPS: [(&str, &str); 6] = [
     (
         "Run brokers",
-        "start cluster test-cluster playground health certs",
+        "start cluster test-cluster drill playground health certs",
     ),
     (
         "Kafka's tools for records",

@@ -5,6 +5,7 @@ mod called;
 mod cluster;
 mod completions;
 mod container;
+mod drill;
 mod entrypoint;
 mod exposure;
 mod health;
@@ -79,6 +80,8 @@ enum Command {
     Cluster(cluster::ClusterArguments),
     /// Start a test cluster with free ports, a temporary directory and fault injection; it exits when stdin closes
     TestCluster(test_cluster::TestClusterArguments),
+    /// Run your application under faults, and find where it loses, doubles or reorders records
+    Drill(Box<highwater_drill::DrillArguments>),
     /// Check the health of the node that runs with these settings; the exit code is 0 if it is healthy
     Health(health::HealthArguments),
     /// Generate a certificate authority (CA) and TLS certificates for the nodes and clients of a cluster
@@ -173,6 +176,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Start(arguments) => start::start(&arguments, || Ok(())),
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::TestCluster(arguments) => test_cluster::test_cluster(&arguments),
+        Command::Drill(arguments) => Ok(drill::drill(&arguments)),
         Command::Health(arguments) => health::health(&arguments),
         Command::Certs(arguments) => secure::make_certs(&arguments).map(|message| print(&message)),
         Command::RecoverMetadata(arguments) => Ok(recover_metadata::recover_metadata(&arguments)),

@@ -1,0 +1,39 @@
+//! `highwater drill`: runs the drill until it ends or a signal comes, and prints its report.
+
+use std::io::Write as _;
+use std::process::ExitCode;
+
+use highwater_drill::{DrillArguments, NOT_JUDGED};
+
+use super::signals::StopSignals;
+use super::{failed, print};
+
+pub(super) fn drill(arguments: &DrillArguments) -> ExitCode {
+    // Exit code 1 is kept for a broken promise.
+    ExitCode::from(run(arguments).unwrap_or_else(|error| {
+        failed(&error);
+        NOT_JUDGED
+    }))
+}
+
+fn run(arguments: &DrillArguments) -> anyhow::Result<u8> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let mut signals = StopSignals::listen()?;
+        let report = tokio::select! {
+            report = highwater_drill::drill(arguments) => report,
+            signal = signals.next() => return Ok(128 + signal.number),
+        };
+        if let Some(error) = report.error() {
+            writeln!(std::io::stderr().lock(), "highwater: {error}")?;
+        }
+        let is_printed = print(&report.to_string()) == ExitCode::SUCCESS;
+        Ok(if is_printed {
+            report.exit_code()
+        } else {
+            NOT_JUDGED
+        })
+    })
+}

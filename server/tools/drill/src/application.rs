@@ -1,0 +1,132 @@
+//! The application under test, and the user's other commands, with the environment of one run.
+
+use std::process::{Command, ExitStatus};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use rustix::process::Signal;
+use tempfile::TempDir;
+use tokio::time::sleep;
+
+use crate::cluster::Addresses;
+use crate::pace::Clock;
+use crate::process::{Process, Tail};
+
+/// The time between SIGTERM and SIGKILL, as in `docker stop`.
+pub(crate) const SHUTDOWN: Duration = Duration::from_secs(10);
+/// How long the last lines of a command that has exited may take to arrive.
+const LAST_WORDS: Duration = Duration::from_millis(20);
+
+pub(crate) struct Application {
+    /// `None` between an exit and the next start. Declared first, so that it ends before its folder is removed.
+    process: Option<Process>,
+    /// The temporary folder of this run, which keeps the local state of runs apart.
+    folder: TempDir,
+    words: Vec<String>,
+    addresses: Addresses,
+    is_terminating: bool,
+    pub(crate) output: Tail,
+    pub(crate) exits: Vec<ExitStatus>,
+}
+
+/// The result of `--check` or `--reset`.
+pub(crate) struct Finished {
+    pub(crate) is_success: bool,
+    pub(crate) output: Vec<String>,
+}
+
+impl Application {
+    pub(crate) fn new(words: &[String], addresses: &Addresses) -> Result<Self> {
+        let folder = TempDir::with_prefix("highwater-drill-");
+        Ok(Self {
+            process: None,
+            folder: folder.context("cannot create a temporary folder")?,
+            words: words.to_vec(),
+            addresses: addresses.clone(),
+            is_terminating: false,
+            output: Tail::default(),
+            exits: Vec::new(),
+        })
+    }
+
+    fn command(&self, program: &str, arguments: &[String]) -> Command {
+        let servers = &self.addresses.bootstrap_servers;
+        let registry = self.addresses.schema_registry_urls.first();
+        let fill = |word: &String| {
+            let word = word.replace("{bootstrap}", servers);
+            registry.map_or(word.clone(), |url| word.replace("{schema_registry}", url))
+        };
+        // Java ignores TMPDIR, and Kafka Streams keeps its state in Java's temporary folder.
+        let mut java = std::env::var_os("JAVA_TOOL_OPTIONS").unwrap_or_default();
+        java.push(format!(
+            " \"-Djava.io.tmpdir={}\"",
+            self.folder.path().display()
+        ));
+        let mut command = Command::new(program);
+        command
+            .args(arguments.iter().map(fill))
+            .env("KAFKA_BOOTSTRAP_SERVERS", servers)
+            .envs(registry.map(|url| ("SCHEMA_REGISTRY_URL", url)))
+            .env("TMPDIR", self.folder.path())
+            .env("JAVA_TOOL_OPTIONS", java)
+            // Otherwise SIGKILL discards what Python has printed.
+            .env("PYTHONUNBUFFERED", "1");
+        command
+    }
+
+    pub(crate) fn start(&mut self) -> Result<()> {
+        let (program, arguments) = self.words.split_first().context("no command is given")?;
+        let process = Process::start(self.command(program, arguments), &self.output);
+        self.process = Some(process.with_context(|| format!("cannot start {program}"))?);
+        self.is_terminating = false;
+        Ok(())
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.process.is_some()
+    }
+
+    pub(crate) fn signal(&mut self, signal: Signal) {
+        self.is_terminating = signal == Signal::TERM;
+        if let Some(process) = &self.process {
+            process.signal(signal);
+        }
+    }
+
+    /// Returns the status, once, if the application has exited. Like a container, it takes its children with it.
+    pub(crate) fn take_exit(&mut self) -> Result<Option<ExitStatus>> {
+        let Some(process) = &mut self.process else {
+            return Ok(None);
+        };
+        let status = process.status()?;
+        let status = status.filter(|_| !self.is_terminating || process.is_silent());
+        if let Some(status) = status {
+            self.process = None;
+            self.exits.push(status);
+        }
+        Ok(status)
+    }
+
+    /// Runs the shell command of `option` to its end.
+    pub(crate) async fn run(
+        &self,
+        option: &str,
+        script: &str,
+        limit: Duration,
+    ) -> Result<Finished> {
+        let (tail, mut clock) = (Tail::default(), Clock::start());
+        let command = self.command("/bin/sh", &["-c".to_owned(), script.to_owned()]);
+        let mut process = Process::start(command, &tail)?;
+        while clock.now() < limit {
+            clock.tick().await;
+            if let Some(status) = process.status()? {
+                sleep(LAST_WORDS).await;
+                return Ok(Finished {
+                    is_success: status.success(),
+                    output: tail.lines(),
+                });
+            }
+        }
+        bail!("the command of {option} has not ended; raise --timeout if it is only slow")
+    }
+}

@@ -1,0 +1,254 @@
+//! A `highwater test-cluster` process, and the calls that the drill makes to it.
+
+use std::io::{BufRead as _, BufReader, Read as _, Seek as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use highwater_cluster_client::admin::{
+    self, ClientProperties, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, requests,
+};
+use highwater_storage::record_batch::RecordBatchBuilder;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+use crate::arguments::DrillArguments;
+use crate::input::Record;
+
+const SETTINGS: [&str; 2] = [
+    // The input may have old timestamps.
+    "log.retention.ms=-1",
+    // A busy machine must not add faults of its own. A killed broker is noticed by its closed connection.
+    "broker.session.timeout.ms=120000",
+];
+/// The HTTP status of a call that the cluster's state does not allow.
+const CONFLICT: &str = "409";
+/// How often, and at which interval, a query is tried while a leader or a coordinator is moving.
+const QUERY_ATTEMPTS: u32 = 250;
+const QUERY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The line that the cluster prints when it is ready.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Addresses {
+    pub(crate) bootstrap_servers: String,
+    /// Requests to these addresses meet no faults, and are not logged.
+    admin_servers: String,
+    control_url: String,
+    #[serde(default)]
+    pub(crate) schema_registry_urls: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Partition {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) leader: Option<i32>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Group {
+    pub(crate) group: String,
+    pub(crate) stable: bool,
+    pub(crate) members: Vec<Value>,
+    pub(crate) offsets: Vec<Offset>,
+}
+
+/// A partition in a request or a group, with the offset that is given for it.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Offset {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) offset: Option<i64>,
+    /// The number of records in a Produce request.
+    pub(crate) records: Option<i64>,
+}
+
+/// Stops the process when it is dropped.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // `wait` closes stdin first, at which the cluster removes its folder and exits.
+        let _ = self.0.wait();
+    }
+}
+
+pub(crate) struct Cluster {
+    pub(crate) addresses: Addresses,
+    admin: admin::Cluster,
+    _process: Running,
+}
+
+fn highwater() -> Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    // In a group of its own, Ctrl-C does not reach it before the drill has stopped the application.
+    command.process_group(0);
+    Ok(command)
+}
+
+impl Cluster {
+    /// Starts three brokers, and fills topics from the files in `records`.
+    pub(crate) async fn start(arguments: &DrillArguments, records: &[String]) -> Result<Self> {
+        let mut command = highwater()?;
+        command.args(["test-cluster", "--brokers=3"]);
+        command.args(SETTINGS.map(|it| format!("--override={it}")));
+        command.args(arguments.topic.iter().map(|it| format!("--topic={it}")));
+        command.args(arguments.schemas.iter().map(|it| format!("--schemas={it}")));
+        command.args(records.iter().map(|it| format!("--records={it}")));
+        command.args(arguments.port.map(|it| format!("--port={it}")));
+        let registry = arguments.schema_registry.map(Option::unwrap_or_default);
+        command.args(registry.map(|port| format!("--schema-registry={port}")));
+        for variable in ["STRICT", "KAFKA_TIMING", "LOG"] {
+            command.env_remove(format!("HIGHWATER_{variable}"));
+        }
+        let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = Running(command.stderr(log.try_clone()?).spawn()?);
+        let stdout = process.0.stdout.take().context("stdout is not piped")?;
+        let line = tokio::task::spawn_blocking(|| BufReader::new(stdout).lines().next());
+        let Some(line) = line.await?.transpose()? else {
+            let mut text = String::new();
+            log.rewind()?;
+            log.read_to_string(&mut text)?;
+            let cause = text.rsplit("highwater: ").next().unwrap_or_default();
+            let cause = cause.trim().trim_start_matches("initial.records: ");
+            bail!("cannot start a test cluster: {cause}");
+        };
+        let addresses: Addresses = serde_json::from_str(&line)?;
+        let (servers, properties) = (&addresses.admin_servers, ClientProperties::default());
+        Ok(Self {
+            admin: admin::Cluster::new(servers, &properties, "highwater-drill")?,
+            addresses,
+            _process: process,
+        })
+    }
+
+    /// Makes a call of the control API, which is a GET if `body` is null. The inner error is a conflict.
+    pub(crate) async fn attempt(&self, name: &str, body: Value) -> Result<Result<Value, String>> {
+        let url = self.addresses.control_url.trim_start_matches("http://");
+        let (host, prefix) = url.split_once('/').context("the control URL has no path")?;
+        let (method, body) = match body {
+            Value::Null => ("GET", String::new()),
+            body => ("POST", body.to_string()),
+        };
+        let request = format!(
+            "{method} /{prefix}/{name} HTTP/1.0\r\nHost: {host}\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let mut response = String::new();
+        let exchange = async {
+            let mut stream = TcpStream::connect(host).await?;
+            stream.write_all(request.as_bytes()).await?;
+            stream.read_to_string(&mut response).await
+        };
+        let silent = || format!("the test cluster has not answered the call {name}");
+        exchange.await.with_context(silent)?;
+        let (head, body) = response.split_once("\r\n\r\n").with_context(silent)?;
+        let body: Value = serde_json::from_str(body).with_context(silent)?;
+        let failure = || {
+            let error = body["error"].as_str().unwrap_or_default();
+            format!("the test cluster's call {name} failed: {error}")
+        };
+        match head.split(' ').nth(1) {
+            Some("200") => Ok(Ok(body)),
+            Some(CONFLICT) => Ok(Err(failure())),
+            _ => bail!(failure()),
+        }
+    }
+
+    pub(crate) async fn call(&self, name: &str, body: Value) -> Result<()> {
+        let answer = self.attempt(name, body).await?;
+        answer.map(drop).map_err(anyhow::Error::msg)
+    }
+
+    /// Returns the list `field` of a call's answer.
+    pub(crate) async fn list<T: DeserializeOwned>(
+        &self,
+        name: &str,
+        body: Value,
+        field: &str,
+    ) -> Result<Vec<T>> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            match self.attempt(name, body.clone()).await? {
+                Ok(mut answer) => return Ok(serde_json::from_value(answer[field].take())?),
+                Err(conflict) if attempts == QUERY_ATTEMPTS => bail!(conflict),
+                Err(_) => sleep(QUERY_INTERVAL).await,
+            }
+        }
+    }
+
+    pub(crate) async fn partitions(&self) -> Result<Vec<Partition>> {
+        self.list("state", Value::Null, "partitions").await
+    }
+
+    pub(crate) async fn groups(&self) -> Result<Vec<Group>> {
+        self.list("groups", json!({}), "groups").await
+    }
+
+    /// What a `read_committed` consumer gets, by partition and offset.
+    pub(crate) async fn records(&self, topic: &str) -> Result<Vec<Record>> {
+        let body = json!({ "topic": topic });
+        self.list("records", body, "records").await
+    }
+
+    /// Appends one batch, which must get the offset `expected`.
+    pub(crate) async fn produce(
+        &self,
+        to: &TopicPartition,
+        batch: RecordBatchBuilder,
+        expected: i64,
+    ) -> Result<()> {
+        let partitions = self.partitions().await?;
+        let is_it = |it: &&Partition| (&*it.topic, it.partition) == to.parts();
+        let leader = partitions.iter().find(is_it).and_then(|it| it.leader);
+        let leader = leader.with_context(|| format!("{to} has no leader"))?;
+        let batches = [(to.partition, batch.build()?)];
+        let request = requests::produce(&to.topic, batches, -1, REQUEST_TIMEOUT_MS);
+        let written = self.admin.retry("produce", async || {
+            let response = self.admin.try_node(leader, &request).await?;
+            let mut results = (response.responses.iter()).flat_map(|it| &it.partition_responses);
+            results.try_fold(-1, |_, it| {
+                KafkaError::check(it.error_code, None).map(|()| it.base_offset)
+            })
+        });
+        let offset = written.await.with_context(|| format!("cannot fill {to}"))?;
+        ensure!(
+            offset == expected,
+            "{to} has records besides the input; the application must not write to a topic of --input"
+        );
+        Ok(())
+    }
+
+    pub(crate) async fn grow(&self, topic: &str, partitions: i32) -> Result<()> {
+        let request = requests::create_partitions(&[(topic, None)], partitions, REQUEST_TIMEOUT_MS);
+        let response = self.admin.call_controller("createPartitions", &request);
+        for result in response.await?.results {
+            KafkaError::check(result.error_code, result.error_message.as_deref())?;
+        }
+        Ok(())
+    }
+
+    /// Runs one of the binary's tools on this cluster, and returns the lines that it prints with `--json`.
+    pub(crate) async fn tool(&self, words: &[&str]) -> Result<Vec<Value>> {
+        let mut command = tokio::process::Command::from(highwater()?);
+        command.args(words).kill_on_drop(true).stdin(Stdio::null());
+        command.args(["--json", "-b", &self.addresses.admin_servers]);
+        let output = command.output().await?;
+        // The doctor exits with 1 if it has findings.
+        ensure!(
+            output.status.success() || !output.stdout.is_empty(),
+            "highwater {} failed: {}",
+            words.join(" "),
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
+        let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
+        Ok(lines.collect::<Result<_, _>>()?)
+    }
+}

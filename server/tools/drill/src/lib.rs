@@ -1,0 +1,37 @@
+//! `highwater drill`: runs an application under one fault at a time, and compares its output with that of a run without
+//! faults.
+//!
+//! A `run` has its own `cluster`, which is a `highwater test-cluster` process, and keeps the `application` running on
+//! it. Two runs without faults give the `reference`. Each further run performs the `steps` of one row of the `scenario`
+//! table, and a pure function gives its `verdict`.
+//!
+//! # Why a slow application does not fail
+//!
+//! A fault is tied to a request, and not to the clock. Time decides only how long the drill waits (`pace`), and a
+//! time-out alone is never a failure. A record counts as lost only if the application has committed the whole input, so
+//! that it will not read the record again, and has then been shut down without writing it.
+
+mod application;
+mod arguments;
+mod cluster;
+mod drill;
+mod identity;
+mod input;
+mod observer;
+mod pace;
+mod process;
+mod reference;
+mod report;
+mod requests;
+mod run;
+mod scenario;
+mod steps;
+mod story;
+mod verdict;
+
+#[doc(hidden)]
+pub use arguments::DrillArguments;
+#[doc(hidden)]
+pub use drill::drill;
+#[doc(hidden)]
+pub use report::{NOT_JUDGED, Report};

@@ -1,0 +1,225 @@
+//! How long the drill waits. A wait is measured from the application's last progress, and grows with the times that the
+//! runs without faults have shown.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::verdict::Guarantee;
+
+const TICK: Duration = Duration::from_millis(50);
+/// The most that one tick counts for.
+const LONGEST_TICK: Duration = Duration::from_millis(200);
+/// More than the 5 s at which clients auto-commit by default, and the 3 s or 5 s at which they send heartbeats.
+pub(crate) const CLIENT_INTERVAL: Duration = Duration::from_secs(6);
+/// More than the 30 s at which Kafka Streams commits by default.
+const STREAMS_INTERVAL: Duration = Duration::from_secs(35);
+const MOMENT: Duration = Duration::from_millis(300);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A clock that slows down when the drill itself is kept waiting, as on a machine that is overloaded or suspended.
+pub(crate) struct Clock {
+    now: Duration,
+    last: Instant,
+}
+
+impl Clock {
+    pub(crate) fn start() -> Self {
+        Self {
+            now: Duration::ZERO,
+            last: Instant::now(),
+        }
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.now
+    }
+
+    pub(crate) async fn tick(&mut self) {
+        sleep(TICK).await;
+        self.now += self.last.elapsed().min(LONGEST_TICK);
+        self.last = Instant::now();
+    }
+}
+
+/// The times that a run has shown.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Timing {
+    /// From the start to the first fetch.
+    pub(crate) startup: Duration,
+    /// From the start to the last progress.
+    pub(crate) duration: Duration,
+    /// The longest wait for any progress, and for more output.
+    pub(crate) gap: Duration,
+    pub(crate) output_gap: Duration,
+    /// Whether output came after the input was committed, as from an outbox.
+    pub(crate) has_late_output: bool,
+}
+
+impl Timing {
+    pub(crate) fn slowest(self, other: Self) -> Self {
+        Self {
+            startup: self.startup.max(other.startup),
+            duration: self.duration.max(other.duration),
+            gap: self.gap.max(other.gap),
+            output_gap: self.output_gap.max(other.output_gap),
+            has_late_output: self.has_late_output || other.has_late_output,
+        }
+    }
+}
+
+/// Where the application stands with the input that it has been given so far.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Standing {
+    /// The time since the last progress.
+    pub(crate) quiet: Duration,
+    pub(crate) is_fetched: bool,
+    pub(crate) is_committed: bool,
+}
+
+/// How much a run without faults has produced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Yield {
+    Nothing,
+    /// Fewer records than the input has.
+    Part,
+    Plenty,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pace {
+    pub(crate) timeout: Duration,
+    pub(crate) timing: Timing,
+    /// Whether the application commits offsets, or may still turn out to.
+    pub(crate) may_commit: bool,
+}
+
+impl Pace {
+    /// The time without progress that ends any wait. After a restart, an application may repeat all its work.
+    pub(crate) fn patience(&self) -> Duration {
+        self.timeout + 3 * self.timing.duration
+    }
+
+    /// The time after which an application that has fetched everything, and not committed it, counts as idle.
+    fn idle(&self) -> Duration {
+        let least = if self.may_commit {
+            CLIENT_INTERVAL
+        } else {
+            SECOND
+        };
+        least.max(3 * self.timing.gap)
+    }
+
+    /// How long a commit may take to run ahead of a held write.
+    pub(crate) fn commit_interval(&self) -> Duration {
+        (self.timing.gap + SECOND).clamp(CLIENT_INTERVAL, STREAMS_INTERVAL)
+    }
+
+    /// Whether the application is ready for more input. Being wrong only moves the fault.
+    pub(crate) fn has_digested(&self, now: Standing) -> bool {
+        (now.is_committed && now.quiet >= MOMENT) || (now.is_fetched && now.quiet >= self.idle())
+    }
+
+    /// Whether to stop waiting for the request that a fault needs.
+    pub(crate) fn has_missed(&self, now: Standing, awaits_commit: bool) -> bool {
+        let least = if awaits_commit && !now.is_committed {
+            STREAMS_INTERVAL.min(self.timeout / 2 + CLIENT_INTERVAL)
+        } else {
+            SECOND.max(3 * self.timing.output_gap)
+        };
+        self.has_digested(now) && now.quiet >= least
+    }
+
+    /// Whether a run without faults, which has nothing to be compared with, has all its output.
+    pub(crate) fn is_reference_over(&self, now: Standing, result: Yield) -> bool {
+        let least = match (now.is_committed, result) {
+            (true, Yield::Plenty) => SECOND,
+            (true, Yield::Part) => 3 * SECOND,
+            (true, Yield::Nothing) => 2 * CLIENT_INTERVAL,
+            (false, _) if !now.is_fetched => self.patience(),
+            (false, Yield::Plenty) => self.idle().max(CLIENT_INTERVAL),
+            (false, Yield::Part) if !self.may_commit => self.idle().max(CLIENT_INTERVAL),
+            (false, Yield::Part | Yield::Nothing) => self.patience(),
+        };
+        now.quiet >= least.max(3 * self.timing.output_gap)
+    }
+
+    /// Whether a scenario can be judged. `is_complete` says that nothing is missing.
+    pub(crate) fn is_scenario_over(
+        &self,
+        now: Standing,
+        guarantee: Guarantee,
+        is_complete: bool,
+    ) -> bool {
+        let has_finished = match guarantee {
+            Guarantee::AtLeastOnce => now.is_committed || now.is_fetched,
+            // Duplicates may still be on their way.
+            Guarantee::ExactlyOnce => self.has_digested(now) && now.quiet >= SECOND,
+        };
+        let Timing {
+            startup,
+            output_gap,
+            has_late_output,
+            ..
+        } = self.timing;
+        let least = if has_late_output { 15 } else { 3 } * SECOND;
+        let grace = least + 3 * (startup + output_gap);
+        (is_complete && has_finished)
+            || (now.is_committed && now.quiet >= grace)
+            || now.quiet >= self.patience()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Guarantee::{AtLeastOnce, ExactlyOnce};
+    use super::*;
+
+    fn pace(slowness: u32) -> Pace {
+        let time = slowness * SECOND;
+        Pace {
+            timeout: 60 * SECOND,
+            timing: Timing {
+                startup: time,
+                duration: 60 * time,
+                gap: time,
+                output_gap: time,
+                has_late_output: false,
+            },
+            may_commit: true,
+        }
+    }
+
+    fn after(seconds: u32, is_committed: bool) -> Standing {
+        Standing {
+            quiet: seconds * SECOND,
+            is_fetched: true,
+            is_committed,
+        }
+    }
+
+    #[test]
+    fn missing_records_are_awaited_longer_from_a_slow_application() {
+        for (seconds, is_committed) in [(60, false), (3, true)] {
+            let is_over = |slowness, seconds| {
+                pace(slowness).is_scenario_over(after(seconds, is_committed), AtLeastOnce, false)
+            };
+            assert!(!is_over(0, seconds - 1) && is_over(0, seconds));
+            assert!(!is_over(5, 10 * seconds));
+        }
+    }
+
+    #[test]
+    fn exactly_once_waits_for_late_duplicates() {
+        assert!(pace(0).is_scenario_over(after(0, false), AtLeastOnce, true));
+        assert!(!pace(0).is_scenario_over(after(2, false), ExactlyOnce, true));
+        assert!(pace(0).is_scenario_over(after(2, true), ExactlyOnce, true));
+    }
+
+    #[test]
+    fn a_pause_before_the_commit_does_not_cut_the_reference_short() {
+        assert!(!pace(0).is_reference_over(after(59, false), Yield::Part));
+        assert!(pace(0).is_reference_over(after(3, true), Yield::Part));
+        assert!(!pace(2).is_reference_over(after(3, true), Yield::Part));
+    }
+}

@@ -1,0 +1,213 @@
+//! What the application's requests have shown so far.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use highwater_cluster_client::admin::TopicPartition;
+use serde::Deserialize;
+
+use crate::cluster::Offset;
+
+/// A request that stays unanswered for this long is not asked for again. Its connection may be gone.
+const OPEN_MS: i64 = 45_000;
+
+/// An entry of the test cluster's request log.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(crate) struct Request {
+    pub(crate) id: u64,
+    pub(crate) time: i64,
+    pub(crate) api: String,
+    pub(crate) topics: Vec<String>,
+    pub(crate) partitions: Vec<Offset>,
+    pub(crate) group: Option<String>,
+    pub(crate) transactional_id: Option<String>,
+    pub(crate) commit: Option<bool>,
+    pub(crate) error: Option<String>,
+    pub(crate) fault: Option<FaultKind>,
+    pub(crate) answered: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FaultKind {
+    Fail,
+    Disconnect,
+    Hold,
+}
+
+impl Request {
+    pub(crate) fn is_commit(&self) -> bool {
+        self.api.ends_with("OffsetCommit")
+    }
+
+    fn is_heartbeat(&self) -> bool {
+        self.api.ends_with("Heartbeat") || self.api == "JoinGroup"
+    }
+
+    /// Whether it may change the output or the committed offsets.
+    fn is_write(&self) -> bool {
+        self.is_commit() || self.api == "Produce" || self.api == "EndTxn"
+    }
+
+    fn may_be_told(&self) -> bool {
+        self.is_write() || self.is_heartbeat() || self.api == "ListOffsets"
+    }
+}
+
+/// What an application does in any run.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Habits {
+    pub(crate) apis: BTreeSet<String>,
+    /// The number of records sent to each topic.
+    pub(crate) written: BTreeMap<String, i64>,
+    pub(crate) is_member: bool,
+}
+
+impl Habits {
+    pub(crate) fn commit_api(&self) -> Option<&'static str> {
+        let mut apis = ["TxnOffsetCommit", "OffsetCommit"].into_iter();
+        apis.find(|api| self.apis.contains(*api))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Log {
+    /// The id of the latest request.
+    pub(crate) last: u64,
+    /// The requests that a report may show.
+    pub(crate) kept: BTreeMap<u64, Request>,
+    /// The times of the kept requests that have no response yet.
+    open: BTreeMap<u64, i64>,
+    pub(crate) habits: Habits,
+    /// The latest fetch offsets since the application last started.
+    pub(crate) positions: BTreeMap<TopicPartition, i64>,
+    /// The topics whose offsets each group has asked for or committed, since the application last started.
+    pub(crate) groups: BTreeMap<String, BTreeSet<String>>,
+    /// Set from a restart until the application names a group, which may have a new name.
+    has_old_groups: bool,
+    pub(crate) transactional_ids: BTreeSet<String>,
+    pub(crate) last_heartbeat: u64,
+}
+
+impl Log {
+    /// The id from which the cluster's log has to be read next.
+    pub(crate) fn wanted(&self) -> u64 {
+        self.open.keys().next().map_or(self.last + 1, |id| *id)
+    }
+
+    pub(crate) fn on_restart(&mut self) {
+        self.positions.clear();
+        self.open.clear();
+        self.has_old_groups = true;
+    }
+
+    /// Takes new entries and newer states of known ones. Returns whether a write has been answered.
+    pub(crate) fn add(&mut self, requests: Vec<Request>) -> bool {
+        let mut has_written = false;
+        for request in requests {
+            let is_new = request.id > self.last;
+            if is_new {
+                self.last = request.id;
+                self.open.retain(|_, time| request.time - *time < OPEN_MS);
+                self.learn(&request);
+            }
+            if (is_new && request.may_be_told()) || self.open.remove(&request.id).is_some() {
+                has_written |= request.answered && request.is_write();
+                if !request.answered && request.fault != Some(FaultKind::Disconnect) {
+                    self.open.insert(request.id, request.time);
+                }
+                self.kept.insert(request.id, request);
+            }
+        }
+        has_written
+    }
+
+    fn learn(&mut self, request: &Request) {
+        self.habits.apis.insert(request.api.clone());
+        if request.is_heartbeat() {
+            self.habits.is_member = true;
+            self.last_heartbeat = request.id;
+        }
+        for it in &request.partitions {
+            match &*request.api {
+                // A share consumer has no position, and counts as being at the end.
+                "Fetch" | "ShareFetch" => {
+                    let partition = TopicPartition::new(&*it.topic, it.partition);
+                    let position = it.offset.unwrap_or(i32::MAX.into());
+                    self.positions.insert(partition, position);
+                }
+                "Produce" => {
+                    let written = self.habits.written.entry(it.topic.clone()).or_default();
+                    *written += it.records.unwrap_or_default();
+                }
+                _ => {}
+            }
+        }
+        if let Some(group) = &request.group
+            && (request.is_commit() || request.api == "OffsetFetch")
+        {
+            if std::mem::take(&mut self.has_old_groups) {
+                self.groups.clear();
+            }
+            let topics = self.groups.entry(group.clone()).or_default();
+            topics.extend(request.topics.iter().cloned());
+        }
+        if request.is_write() {
+            let id = request.transactional_id.clone();
+            self.transactional_ids.extend(id);
+        }
+    }
+
+    /// The first request of `api` after the id `after` that a fault has met.
+    pub(crate) fn struck(&self, after: u64, api: &str) -> Option<&Request> {
+        let mut later = self.kept.range(after + 1..).map(|(_, request)| request);
+        later.find(|request| request.fault.is_some() && request.api == api)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_is_read_again_until_it_is_answered_and_counts_once() {
+        let produce = |answered, fault| Request {
+            id: 1,
+            api: "Produce".to_owned(),
+            partitions: vec![Offset {
+                topic: "out".to_owned(),
+                partition: 0,
+                offset: None,
+                records: Some(3),
+            }],
+            answered,
+            fault,
+            ..Request::default()
+        };
+        let mut log = Log::default();
+        assert!(!log.add(vec![produce(false, None)]));
+        assert!(log.wanted() == 1 && log.struck(0, "Produce").is_none());
+        assert!(log.add(vec![produce(true, Some(FaultKind::Fail))]));
+        assert!(
+            log.wanted() == 2
+                && log.struck(0, "Produce").is_some()
+                && log.struck(1, "Produce").is_none()
+        );
+        assert_eq!(log.habits.written["out"], 3);
+    }
+
+    #[test]
+    fn a_restart_replaces_the_groups_once_a_new_one_is_named() {
+        let naming = |id, group: &str| Request {
+            id,
+            api: "OffsetFetch".to_owned(),
+            group: Some(group.to_owned()),
+            ..Request::default()
+        };
+        let mut log = Log::default();
+        log.add(vec![naming(1, "old")]);
+        log.on_restart();
+        assert!(log.groups.keys().eq(["old"]));
+        log.add(vec![naming(2, "a"), naming(3, "b")]);
+        assert!(log.groups.keys().eq(["a", "b"]));
+    }
+}

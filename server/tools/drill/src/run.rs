@@ -1,0 +1,453 @@
+//! One run: a cluster, and the application, which is fed, watched and restarted while the drill waits.
+
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Result, ensure};
+use highwater_cluster_client::admin::TopicPartition;
+use highwater_diagnosis::text::duration;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::application::{Application, Finished, SHUTDOWN};
+use crate::arguments::DrillArguments;
+use crate::cluster::Cluster;
+use crate::input::{self, Input, PARTS};
+use crate::observer::{Ends, Observer};
+use crate::pace::{CLIENT_INTERVAL, Clock, Pace, Standing};
+use crate::requests::Log;
+use crate::story::Event;
+
+/// How often the output and the offsets are read when no request suggests a change.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Each exit adds this to the wait before the next start, up to [`MANY_EXITS`].
+const BACKOFF: Duration = Duration::from_millis(200);
+/// So many exits before the first fetch end a run.
+pub(crate) const FAILED_STARTS: usize = 5;
+/// After so many exits, new output is not progress: the application may repeat itself with each start.
+const MANY_EXITS: usize = 10;
+/// Writes beyond this many for each input record are not progress, unless they add new output.
+const MANY_WRITES: i64 = 10;
+
+/// Why a run has ended before its last step.
+#[derive(Debug)]
+pub(crate) enum Halt {
+    Stuck(String),
+    NotReached(&'static str),
+    Failed(anyhow::Error),
+}
+
+impl From<anyhow::Error> for Halt {
+    fn from(error: anyhow::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// Numbers that grow while the application works. Each is bounded, so that no wait lasts forever.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Progress {
+    fetched: i64,
+    written: i64,
+    output: usize,
+    committed: i64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    NotStarted,
+    Running,
+    RestartAt(Duration),
+    Stopped,
+}
+
+pub(crate) struct Run<'a> {
+    /// Declared before the cluster, so that it ends first.
+    pub(crate) application: Application,
+    pub(crate) cluster: Cluster,
+    pub(crate) arguments: &'a DrillArguments,
+    pub(crate) input: &'a Input,
+    pub(crate) log: Log,
+    pub(crate) events: Vec<Event>,
+    pub(crate) seen: Observer,
+    /// The result of `--check`, if it has run since the last progress.
+    pub(crate) check: Option<Finished>,
+    /// Its timing grows with what this run shows.
+    pub(crate) pace: Pace,
+    /// Whether an exit with an error ends the run.
+    pub(crate) must_not_crash: bool,
+    /// Whether the remaining input goes to an added partition.
+    pub(crate) has_new_partition: bool,
+    /// Whether a fault holds a request. An exit of the application drops it.
+    pub(crate) is_holding: bool,
+    pub(crate) fed_parts: usize,
+    pub(crate) ends: Ends,
+    phase: Phase,
+    clock: Clock,
+    progress: Progress,
+    progress_at: Duration,
+    /// The time of the last new output or input.
+    output_at: Duration,
+    committed_at: Option<Duration>,
+    looked_at: Duration,
+    /// Keeps a large output from being read all the time.
+    next_look: Instant,
+    checked_at: Duration,
+    has_news: bool,
+}
+
+impl<'a> Run<'a> {
+    /// Starts a cluster with the topics, and runs `--reset`.
+    pub(crate) async fn new(
+        arguments: &'a DrillArguments,
+        input: &'a Input,
+        pace: Pace,
+    ) -> Result<Self> {
+        let cluster = Cluster::start(arguments, &arguments.records).await?;
+        let mut existing =
+            Vec::from_iter(cluster.partitions().await?.into_iter().map(|it| it.topic));
+        let inputs = input.0.iter().map(|topic| (&topic.name, topic.partitions));
+        for (topic, partitions) in inputs.chain(arguments.output.iter().map(|name| (name, 1))) {
+            if !existing.contains(topic) {
+                let body = json!({ "topic": topic, "partitions": partitions });
+                cluster.call("create_topic", body).await?;
+                existing.push(topic.clone());
+            }
+        }
+        let application = Application::new(&arguments.command, &cluster.addresses)?;
+        if let Some(script) = &arguments.reset {
+            let reset = application.run("--reset", script, pace.patience()).await?;
+            ensure!(
+                reset.is_success,
+                "the command of --reset failed: {}",
+                reset.output.join(" ")
+            );
+        }
+        Ok(Self {
+            application,
+            cluster,
+            arguments,
+            input,
+            log: Log::default(),
+            events: Vec::new(),
+            seen: Observer::default(),
+            check: None,
+            pace,
+            must_not_crash: false,
+            has_new_partition: false,
+            is_holding: false,
+            fed_parts: 0,
+            ends: input.partitions().map(|it| (it, 0)).collect(),
+            phase: Phase::NotStarted,
+            clock: Clock::start(),
+            progress: Progress::default(),
+            progress_at: Duration::ZERO,
+            output_at: Duration::ZERO,
+            committed_at: None,
+            looked_at: Duration::ZERO,
+            next_look: Instant::now(),
+            checked_at: Duration::ZERO,
+            has_news: false,
+        })
+    }
+
+    pub(crate) fn note(&mut self, text: impl Into<String>) {
+        let time = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        self.events.push(Event {
+            after: self.log.last,
+            time: time.as_millis() as i64,
+            text: text.into(),
+        });
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        let is_at_end = |(partition, end)| self.log.positions.get(partition).unwrap_or(&0) >= end;
+        Standing {
+            quiet: self.clock.now() - self.progress_at,
+            is_fetched: self.ends.iter().all(is_at_end),
+            is_committed: self.seen.is_committed,
+        }
+    }
+
+    /// How many of the input's partitions the application has fetched from since it last started.
+    pub(crate) fn fetched_partitions(&self) -> usize {
+        let is_fetched = |partition: &&TopicPartition| self.log.positions.contains_key(partition);
+        self.ends.keys().filter(is_fetched).count()
+    }
+
+    /// Starts the application unless it has been started, and waits until it reads. Input that came earlier would be
+    /// skipped by a consumer that begins at the end.
+    pub(crate) async fn begin(&mut self) -> Result<(), Halt> {
+        if self.phase != Phase::NotStarted {
+            return Ok(());
+        }
+        self.application.start()?;
+        self.phase = Phase::Running;
+        // A job that finds its topic empty may exit without a fetch.
+        let has_looked = |run: &Self| {
+            let has_succeeded = run.application.exits.iter().any(|it| it.success());
+            has_succeeded && run.log.habits.apis.contains("ListOffsets")
+        };
+        let is_reading = |run: &Self| run.fetched_partitions() > 0 || has_looked(run);
+        let is_hopeless = |run: &Self| run.application.exits.len() >= FAILED_STARTS;
+        let patience = self.pace.patience();
+        self.wait_at_most(patience, |run| is_reading(run) || is_hopeless(run))
+            .await?;
+        if !is_reading(self) {
+            let why = if is_hopeless(self) {
+                format!("exited {FAILED_STARTS} times")
+            } else {
+                format!("ran for {}", duration(patience.as_millis() as u64))
+            };
+            return Err(Halt::Stuck(format!(
+                "the application {why} without reading the input; it must connect to KAFKA_BOOTSTRAP_SERVERS, \
+                 {{bootstrap}} or --port, and read the topic of --input"
+            )));
+        }
+        self.pace.timing.startup = self.pace.timing.startup.max(self.clock.now());
+        let reads_all = |run: &Self| run.fetched_partitions() == run.ends.len() || has_looked(run);
+        self.wait_at_most(CLIENT_INTERVAL, reads_all).await?;
+        Ok(())
+    }
+
+    /// Writes the next `count` parts of the input, as far as there are any.
+    pub(crate) async fn feed(&mut self, count: usize) -> Result<(), Halt> {
+        self.begin().await?;
+        let parts = self.fed_parts..PARTS.min(self.fed_parts + count);
+        self.fed_parts = parts.end;
+        for topic in &self.input.0 {
+            let records = &topic.records[input::share(topic.records.len(), parts.clone())];
+            let added = self.has_new_partition.then_some(topic.partitions);
+            for index in 0..=topic.partitions {
+                let own = records
+                    .iter()
+                    .filter(|it| added.unwrap_or(it.partition) == index);
+                let partition = TopicPartition::new(&*topic.name, index);
+                for (batch, count) in input::batches(&Vec::from_iter(own))? {
+                    let end = self.ends.entry(partition.clone()).or_default();
+                    self.cluster.produce(&partition, batch, *end).await?;
+                    *end += count;
+                    self.seen.is_committed = false;
+                }
+            }
+        }
+        (self.progress_at, self.output_at) = (self.clock.now(), self.clock.now());
+        (self.check, self.committed_at) = (None, None);
+        Ok(())
+    }
+
+    /// Waits until `is_so`, for as long as the application makes progress.
+    pub(crate) async fn wait(&mut self, is_so: impl Fn(&Self) -> bool) -> Result<(), Halt> {
+        while !is_so(self) {
+            if self.standing().quiet >= self.pace.patience() {
+                return Err(Halt::Stuck(self.stall()));
+            }
+            self.tick().await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until `is_so`, and returns false if `limit` passes first.
+    pub(crate) async fn wait_at_most(
+        &mut self,
+        limit: Duration,
+        is_so: impl Fn(&Self) -> bool,
+    ) -> Result<bool, Halt> {
+        let deadline = self.clock.now() + limit;
+        while !is_so(self) {
+            if self.clock.now() >= deadline {
+                return Ok(false);
+            }
+            self.tick().await?;
+        }
+        Ok(true)
+    }
+
+    /// Says where the application has stopped.
+    pub(crate) fn stall(&self) -> String {
+        let quiet = duration(self.standing().quiet.as_millis() as u64);
+        let position = |partition| self.log.positions.get(partition).copied();
+        let mut ends = self.ends.iter();
+        let place = match ends.find(|(it, end)| position(it).unwrap_or(0) < **end) {
+            Some((partition, end)) => match position(partition) {
+                Some(offset) => format!("at offset {offset} of {end} in {partition}"),
+                None => format!("without reading {partition}"),
+            },
+            None if self.seen.is_committed => "with the input committed".to_owned(),
+            None => "with the input fetched, but not committed".to_owned(),
+        };
+        format!("no progress for {quiet}, {place}")
+    }
+
+    pub(crate) async fn tick(&mut self) -> Result<(), Halt> {
+        self.clock.tick().await;
+        self.supervise().await?;
+        let is_due = self.has_news || self.clock.now() >= self.looked_at + LOOK_INTERVAL;
+        if is_due && Instant::now() >= self.next_look {
+            self.look().await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn read_log(&mut self) -> Result<()> {
+        let name = format!("requests?from={}", self.log.wanted());
+        let requests = self.cluster.list(&name, Value::Null, "requests").await?;
+        self.has_news |= self.log.add(requests);
+        Ok(())
+    }
+
+    pub(crate) async fn look(&mut self) -> Result<()> {
+        let (began, was_committed) = (Instant::now(), self.seen.is_committed);
+        let (cluster, log) = (&self.cluster, &self.log);
+        self.seen
+            .look(cluster, self.arguments, log, &self.ends)
+            .await?;
+        self.next_look = Instant::now() + began.elapsed().min(LOOK_INTERVAL);
+        (self.looked_at, self.has_news) = (self.clock.now(), false);
+        if self.seen.is_committed {
+            self.committed_at.get_or_insert(self.looked_at);
+        }
+        self.note_progress(was_committed);
+        Ok(())
+    }
+
+    fn note_progress(&mut self, was_committed: bool) {
+        let (now, old) = (self.clock.now(), self.progress);
+        let positions = self.ends.keys().filter_map(|it| self.log.positions.get(it));
+        let outputs = self.arguments.output.iter();
+        let written = outputs.filter_map(|it| self.log.habits.written.get(it));
+        let is_endless = self.application.exits.len() > MANY_EXITS
+            || (self.committed_at).is_some_and(|at| now > at + 5 * self.pace.timeout);
+        let new = Progress {
+            fetched: old.fetched.max(positions.sum()),
+            written: (written.sum::<i64>()).min(MANY_WRITES * self.input.count() as i64),
+            output: if is_endless {
+                old.output
+            } else {
+                self.seen.distinct()
+            },
+            committed: old.committed.max(self.seen.committed(&self.ends)),
+        };
+        if new == old {
+            return;
+        }
+        // A wait after the fault says nothing about the application.
+        if !self.has_new_partition && self.log.kept.values().all(|it| it.fault.is_none()) {
+            let timing = &mut self.pace.timing;
+            timing.duration = timing.duration.max(now);
+            timing.gap = timing.gap.max(now - self.progress_at);
+            if new.output > old.output {
+                timing.output_gap = timing.output_gap.max(now - self.output_at);
+                timing.has_late_output |= was_committed;
+                self.output_at = now;
+            }
+        }
+        (self.progress, self.progress_at, self.check) = (new, now, None);
+    }
+
+    /// Runs `--check` if the application seems to have finished, and it has not just been run.
+    pub(crate) async fn check_if_due(&mut self) -> Result<()> {
+        let now = self.standing();
+        let is_due = self.clock.now() >= self.checked_at + CHECK_INTERVAL;
+        if is_due && (now.is_committed || now.is_fetched) {
+            let had_failed = self.check.as_ref().is_some_and(|it| !it.is_success);
+            self.run_check().await?;
+            self.pace.timing.has_late_output |= had_failed && now.is_committed && self.is_checked();
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn run_check(&mut self) -> Result<()> {
+        if let Some(script) = &self.arguments.check {
+            let patience = self.pace.patience();
+            self.check = Some(self.application.run("--check", script, patience).await?);
+            self.checked_at = self.clock.now();
+        }
+        Ok(())
+    }
+
+    /// Whether `--check` has passed, or is not given.
+    pub(crate) fn is_checked(&self) -> bool {
+        self.arguments.check.is_none() || self.check.as_ref().is_some_and(|it| it.is_success)
+    }
+
+    /// Does what an orchestrator does, and reads the log.
+    async fn supervise(&mut self) -> Result<(), Halt> {
+        let exit = self.application.take_exit()?;
+        self.read_log().await?;
+        if let Some(status) = exit {
+            self.note(format!("the application ended ({status})"));
+            if self.must_not_crash && !status.success() {
+                return Err(Halt::Stuck(format!("the application ended ({status})")));
+            }
+            self.bury().await?;
+            if self.phase == Phase::Running {
+                let backoff = BACKOFF * self.application.exits.len().min(MANY_EXITS) as u32;
+                self.phase = Phase::RestartAt(self.clock.now() + backoff);
+            }
+        }
+        if matches!(self.phase, Phase::RestartAt(time) if time <= self.clock.now()) {
+            self.log.on_restart();
+            self.application.start()?;
+            self.phase = Phase::Running;
+            self.note("the application is started again");
+        }
+        Ok(())
+    }
+
+    /// Drops a dead process's held requests, and ends its sessions and transactions, which would otherwise keep its
+    /// successor waiting for their time-outs. A conflict means that there is nothing to end.
+    async fn bury(&mut self) -> Result<()> {
+        let cluster = &self.cluster;
+        if cluster.attempt("drop_requests", json!({})).await?.is_ok() {
+            cluster.call("clear_request_faults", json!({})).await?;
+        }
+        self.is_holding = false;
+        for group in cluster.groups().await? {
+            let body = json!({ "group": group.group });
+            cluster.attempt("expire_sessions", body).await?.ok();
+        }
+        for id in std::mem::take(&mut self.log.transactional_ids) {
+            let body = json!({ "transactional_id": id });
+            cluster.attempt("expire_transaction", body).await?.ok();
+        }
+        Ok(())
+    }
+
+    /// Sends SIGTERM or SIGKILL, and returns whether the application has ended within `limit`.
+    pub(crate) async fn signal(&mut self, signal: Signal, limit: Duration) -> Result<bool, Halt> {
+        if self.application.is_running() {
+            let name = if signal == Signal::TERM {
+                "SIGTERM"
+            } else {
+                "SIGKILL"
+            };
+            self.note(format!("the drill sends {name}"));
+            self.application.signal(signal);
+        }
+        self.await_exit(limit).await
+    }
+
+    async fn await_exit(&mut self, limit: Duration) -> Result<bool, Halt> {
+        self.wait_at_most(limit, |run| !run.application.is_running())
+            .await
+    }
+
+    /// Waits for the end of an application that has been sent SIGTERM, and kills it if it takes too long.
+    pub(crate) async fn await_shutdown(&mut self) -> Result<(), Halt> {
+        if !self.await_exit(SHUTDOWN + self.pace.timing.gap).await? {
+            self.signal(Signal::KILL, self.pace.patience()).await?;
+        }
+        Ok(())
+    }
+
+    /// Shuts the application down for good, so that it writes what it still has, and reads the result.
+    pub(crate) async fn stop(&mut self) -> Result<(), Halt> {
+        (self.phase, self.must_not_crash) = (Phase::Stopped, false);
+        self.cluster.call("clear_request_faults", json!({})).await?;
+        self.signal(Signal::TERM, Duration::ZERO).await?;
+        self.await_shutdown().await?;
+        self.look().await?;
+        Ok(self.run_check().await?)
+    }
+}

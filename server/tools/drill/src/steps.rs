@@ -1,0 +1,352 @@
+//! Performs the steps of a scenario.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use highwater_cluster_client::admin::TopicPartition;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::input::PARTS;
+use crate::pace::CLIENT_INTERVAL;
+use crate::reference::Reference;
+use crate::run::{FAILED_STARTS, Halt, Run};
+use crate::scenario::{Fault, Scenario, Step, Target};
+
+/// The broker that is killed, and the one that has the coordinators meanwhile.
+const LEADER: i32 = 2;
+const COORDINATOR: i32 = 1;
+/// Time for a client to act on a response.
+const REACTION: Duration = Duration::from_millis(500);
+/// How long a write stays held after SIGTERM, and how long a consumer has to find a new partition by itself.
+const SHORT_WAIT: Duration = Duration::from_secs(3);
+
+/// The requests that a target stands for in one application.
+struct Aim {
+    api: &'static str,
+    topics: Vec<String>,
+    when: &'static str,
+    /// The error with which the request is refused.
+    error: &'static str,
+}
+
+fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
+    let of = |api, error| Aim {
+        api,
+        topics: Vec::new(),
+        when: "before",
+        error,
+    };
+    let lacks = |reason| Err(Halt::NotReached(reason));
+    match (target, reference.habits.commit_api()) {
+        (Target::Write | Target::Work, _) if !reference.topics.is_empty() => Ok(Aim {
+            topics: reference.topics.clone(),
+            ..of("Produce", "TOPIC_AUTHORIZATION_FAILED")
+        }),
+        (Target::Write, _) => lacks("there is no --output with records"),
+        (Target::EndOfTransaction, _) if reference.habits.apis.contains("EndTxn") => {
+            Ok(of("EndTxn", "INVALID_TXN_STATE"))
+        }
+        (Target::EndOfTransaction, _) => lacks("the application uses no transactions"),
+        (Target::Commit | Target::Work, None) => lacks("the application commits no offsets"),
+        (Target::Commit, Some(api @ "TxnOffsetCommit")) => Ok(of(api, "ILLEGAL_GENERATION")),
+        (Target::Commit, Some(api)) => Ok(of(api, "REBALANCE_IN_PROGRESS")),
+        (Target::Work, Some(_)) => Ok(Aim {
+            when: "after",
+            ..aim(Target::Commit, reference)?
+        }),
+    }
+}
+
+/// Fails if the runs without faults show that the scenario's fault cannot happen to the application.
+pub(crate) fn check_reachable(scenario: &Scenario, reference: &Reference) -> Result<(), Halt> {
+    scenario.steps.iter().try_for_each(|step| match step {
+        Step::Strike(target, _) => aim(*target, reference).map(drop),
+        Step::Rebalance | Step::Evict if !reference.habits.is_member => {
+            Err(Halt::NotReached("the application joins no group"))
+        }
+        _ => Ok(()),
+    })
+}
+
+pub(crate) struct Performer<'r, 'a> {
+    pub(crate) run: &'r mut Run<'a>,
+    pub(crate) reference: &'r Reference,
+    /// The id of the last request before the fault.
+    pub(crate) mark: u64,
+}
+
+impl Performer<'_, '_> {
+    /// Performs the steps, and waits until the run can be judged.
+    pub(crate) async fn perform(&mut self, scenario: &Scenario) -> Result<(), Halt> {
+        for step in scenario.steps {
+            self.step(*step).await?;
+        }
+        let run = &mut *self.run;
+        run.feed(PARTS).await?;
+        loop {
+            run.check_if_due().await?;
+            let found = self.reference.expected.compare(&run.seen.output());
+            let is_complete = found.missing.is_empty() && run.is_checked();
+            if (run.pace).is_scenario_over(run.standing(), run.arguments.expect, is_complete) {
+                return Ok(());
+            }
+            run.tick().await?;
+        }
+    }
+
+    async fn step(&mut self, step: Step) -> Result<(), Halt> {
+        let run = &mut *self.run;
+        match step {
+            Step::WarmUp => run.warm_up().await,
+            Step::Strike(target, fault) => self.strike(target, fault).await,
+            Step::Feed => run.feed(1).await,
+            Step::Wait(time) => run.wait_at_most(time, |_| false).await.map(drop),
+            Step::AllowCommit => {
+                let is_over = |run: &Run<'_>| run.seen.is_committed || !run.is_holding;
+                // Without an output topic, the held request is the commit itself.
+                if run.pace.may_commit && !self.reference.topics.is_empty() {
+                    run.wait_at_most(run.pace.commit_interval(), is_over)
+                        .await?;
+                }
+                Ok(())
+            }
+            Step::Release => self.release().await,
+            Step::Fail(error) => {
+                self.require("release_requests", json!({ "error": error }))
+                    .await?;
+                self.release().await
+            }
+            // An application that has given up on the held request has died with its work in hand all the same.
+            Step::Kill if !run.is_holding => Ok(()),
+            Step::Kill => run
+                .signal(Signal::KILL, run.pace.patience())
+                .await
+                .map(drop),
+            Step::Terminate => {
+                self.require_hold()?;
+                if !self.run.signal(Signal::TERM, SHORT_WAIT).await? {
+                    self.release().await?;
+                    self.run.await_shutdown().await?;
+                }
+                Ok(())
+            }
+            Step::Rebalance => {
+                self.disturb_groups("rebalance_group", "begins a rebalance")
+                    .await
+            }
+            Step::Evict => {
+                self.disturb_groups("expire_sessions", "expires the session")
+                    .await
+            }
+            Step::AbortTransaction => {
+                let held = run.log.struck(self.mark, "EndTxn");
+                let id = held.and_then(|it| it.transactional_id.clone());
+                run.note("the drill lets the transaction time out");
+                self.require("expire_transaction", json!({ "transactional_id": id }))
+                    .await
+            }
+            Step::AddPartition => self.add_partition().await,
+            Step::PlaceLeaders => Ok(self.place_leaders().await?),
+            Step::KillLeader => self.kill_leader().await,
+        }
+    }
+
+    /// Makes a call that conflicts if the application has moved on.
+    async fn require(&self, name: &str, body: Value) -> Result<(), Halt> {
+        let answer = self.run.cluster.attempt(name, body).await?;
+        let late = |_| Halt::NotReached("the application gave up before the fault");
+        answer.map(drop).map_err(late)
+    }
+
+    fn require_hold(&self) -> Result<(), Halt> {
+        let exited = Halt::NotReached("the application exited before the fault");
+        self.run.is_holding.then_some(()).ok_or(exited)
+    }
+
+    async fn release(&mut self) -> Result<(), Halt> {
+        self.run.is_holding = false;
+        Ok(self
+            .run
+            .cluster
+            .call("clear_request_faults", json!({}))
+            .await?)
+    }
+
+    async fn arm(&self, aim: &Aim, fault: Fault) -> Result<()> {
+        let (name, mut body) = match fault {
+            Fault::LoseResponse => ("disconnect_requests", json!({ "when": "after" })),
+            Fault::Refuse => ("fail_requests", json!({ "error": aim.error })),
+            Fault::HoldOne => ("hold_requests", json!({ "when": aim.when })),
+            Fault::HoldAll => (
+                "hold_requests",
+                json!({ "when": aim.when, "count": i32::MAX }),
+            ),
+        };
+        body["api"] = aim.api.into();
+        let mut topics = Vec::from_iter(aim.topics.iter().map(Some));
+        topics.extend(topics.is_empty().then_some(None));
+        for topic in topics {
+            body["topic"] = json!(topic);
+            self.run.cluster.call(name, body.clone()).await?;
+        }
+        Ok(())
+    }
+
+    async fn strike(&mut self, target: Target, fault: Fault) -> Result<(), Halt> {
+        let aimed = aim(target, self.reference)?;
+        self.run.begin().await?;
+        self.mark = self.run.log.last;
+        // Some clients commit the same offsets again and again. The fault is meant for a commit of new work, so it is
+        // added while a write is held.
+        let follows_write = aimed.api == "OffsetCommit"
+            && !self.reference.topics.is_empty()
+            && self.run.fed_parts > 0;
+        if follows_write {
+            let mut write = aim(Target::Write, self.reference)?;
+            // The hold of a second topic would outlast the release.
+            write.topics.truncate(1);
+            self.arm(&write, Fault::HoldOne).await?;
+            self.feed_until_struck(&write).await?;
+        }
+        self.arm(&aimed, fault).await?;
+        if follows_write {
+            self.require("release_requests", json!({})).await?;
+            let (mark, run) = (self.mark, &mut *self.run);
+            let is_struck = |run: &Run<'_>| run.log.struck(mark, aimed.api).is_some();
+            run.wait(|run| is_struck(run) || run.pace.has_digested(run.standing()))
+                .await?;
+        }
+        self.feed_until_struck(&aimed).await?;
+        self.run.is_holding =
+            matches!(fault, Fault::HoldOne | Fault::HoldAll) && self.run.application.is_running();
+        Ok(())
+    }
+
+    async fn feed_until_struck(&mut self, aim: &Aim) -> Result<(), Halt> {
+        let (mark, run) = (self.mark, &mut *self.run);
+        let is_struck = |run: &Run<'_>| run.log.struck(mark, aim.api).is_some();
+        while !is_struck(run) {
+            run.feed(1).await?;
+            let is_last = run.fed_parts == PARTS;
+            let awaits_commit = is_last && aim.topics.is_empty();
+            run.wait(|run| is_struck(run) || run.pace.has_missed(run.standing(), awaits_commit))
+                .await?;
+            if is_last && !is_struck(run) {
+                return Err(Halt::NotReached(
+                    "no request met the fault; give more input",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the call `name` for each group with members, and holds the write until a member has heard of it.
+    async fn disturb_groups(&mut self, name: &str, what: &str) -> Result<(), Halt> {
+        self.require_hold()?;
+        let mut groups = self.run.cluster.groups().await?;
+        groups.retain(|group| !group.members.is_empty());
+        if groups.is_empty() {
+            return Err(Halt::NotReached("the application had left its group"));
+        }
+        for group in &groups {
+            self.require(name, json!({ "group": group.group })).await?;
+        }
+        let run = &mut *self.run;
+        run.read_log().await?;
+        run.note(format!("the drill {what}"));
+        let (last, exits) = (run.log.last, run.application.exits.len());
+        run.wait_at_most(CLIENT_INTERVAL, |run| run.log.last_heartbeat > last)
+            .await?;
+        run.wait_at_most(REACTION, |_| false).await?;
+        self.release().await?;
+        self.run.look().await?;
+        let has_rejoined = |run: &Run<'_>| {
+            let mut groups = run.seen.groups.iter();
+            run.application.exits.len() > exits
+                || groups.any(|group| group.stable && !group.members.is_empty())
+        };
+        self.run.wait(has_rejoined).await
+    }
+
+    /// Clients look for new partitions every five minutes by default, so the application is restarted to find it.
+    async fn add_partition(&mut self) -> Result<(), Halt> {
+        let run = &mut *self.run;
+        self.mark = run.log.last;
+        // A consumer that finds the partition at once must not learn its end before the records are there.
+        let hold = json!({ "api": "ListOffsets", "count": i32::MAX });
+        run.cluster.call("hold_requests", hold).await?;
+        let mut added = Vec::new();
+        for topic in &run.input.0 {
+            run.cluster.grow(&topic.name, topic.partitions + 1).await?;
+            added.push(TopicPartition::new(&*topic.name, topic.partitions));
+        }
+        run.has_new_partition = true;
+        run.feed(1).await?;
+        let names = Vec::from_iter(added.iter().map(ToString::to_string)).join(", ");
+        run.note(format!("the drill adds {names}, with records"));
+        self.release().await?;
+
+        let run = &mut *self.run;
+        let is_found = |run: &Run<'_>| added.iter().all(|it| run.log.positions.contains_key(it));
+        if run.wait_at_most(SHORT_WAIT, is_found).await? {
+            return Ok(());
+        }
+        run.signal(Signal::TERM, Duration::ZERO).await?;
+        run.await_shutdown().await?;
+        run.log.positions.clear();
+        let hopeless = run.application.exits.len() + FAILED_STARTS;
+        let has_started =
+            |run: &Run<'_>| run.fetched_partitions() > 0 || run.application.exits.len() >= hopeless;
+        run.wait_at_most(run.pace.patience(), has_started).await?;
+        if run.wait_at_most(CLIENT_INTERVAL, is_found).await? {
+            return Ok(());
+        }
+        Err(Halt::NotReached(
+            "the application does not read a new partition, even after a restart",
+        ))
+    }
+
+    async fn place_leaders(&self) -> Result<()> {
+        let Run {
+            cluster,
+            input,
+            arguments,
+            ..
+        } = &*self.run;
+        for it in cluster.partitions().await? {
+            let is_used = input.has(&it.topic) || arguments.output.contains(&it.topic);
+            let broker = if is_used { LEADER } else { COORDINATOR };
+            if it.leader.context("a partition has no leader")? != broker {
+                let body =
+                    json!({ "topic": it.topic, "partition": it.partition, "broker": broker });
+                cluster.call("move_leader", body).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the leader store the held write while its followers are cut off. It can acknowledge only `acks=1`.
+    async fn kill_leader(&mut self) -> Result<(), Halt> {
+        self.require_hold()?;
+        let cut = json!({ "broker": LEADER, "peer": "brokers" });
+        self.run.cluster.call("cut_link", cut).await?;
+        self.release().await?;
+        sleep(REACTION).await;
+        let (run, leader) = (&mut *self.run, json!({ "broker": LEADER }));
+        run.read_log().await?;
+        run.note("the drill kills the leader");
+        run.cluster.call("kill_broker", leader.clone()).await?;
+        run.cluster.call("heal_links", json!({})).await?;
+        // A topic may have no other replica, or need all three.
+        Ok(run.cluster.call("start_broker", leader).await?)
+    }
+}
+
+impl Run<'_> {
+    pub(crate) async fn warm_up(&mut self) -> Result<(), Halt> {
+        self.feed(1).await?;
+        self.wait(|run| run.pace.has_digested(run.standing())).await
+    }
+}

@@ -1,0 +1,240 @@
+//! Compares a run's output with the reference, and decides. Nothing here does I/O or knows the time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use clap::ValueEnum;
+use serde::Serialize;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Guarantee {
+    /// No record is lost; duplicates are only counted
+    AtLeastOnce,
+    /// No record is lost or doubled, as a read_committed consumer sees the output
+    ExactlyOnce,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Verdict {
+    Passed,
+    Lost,
+    Doubled,
+    Reordered,
+    CheckFailed,
+    Stuck,
+    /// The output cannot be compared with the reference, or the drill itself has failed.
+    NotJudged,
+    FaultNotReached,
+}
+
+impl Verdict {
+    /// Whether the application has been shown to break its promise.
+    pub(crate) fn is_broken(self) -> bool {
+        matches!(
+            self,
+            Self::Lost | Self::Doubled | Self::Reordered | Self::CheckFailed
+        )
+    }
+
+    pub(crate) fn needs_explaining(self) -> bool {
+        !matches!(self, Self::Passed | Self::FaultNotReached)
+    }
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Passed => "passed",
+            Self::Lost => "lost",
+            Self::Doubled => "doubled",
+            Self::Reordered => "reordered",
+            Self::CheckFailed => "check failed",
+            Self::Stuck => "stuck",
+            Self::NotJudged => "not judged",
+            Self::FaultNotReached => "fault not reached",
+        })
+    }
+}
+
+/// An output record, as far as the comparison sees it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(crate) struct Item {
+    pub(crate) topic: String,
+    pub(crate) id: String,
+}
+
+/// An item in an output. An output lists each partition in the order of its offsets.
+#[derive(Debug, Clone)]
+pub(crate) struct Delivery {
+    pub(crate) item: Item,
+    pub(crate) partition: i32,
+    /// The record's key as JSON.
+    pub(crate) key: String,
+}
+
+/// The output that a run should have.
+#[derive(Debug, Default)]
+pub(crate) struct Expected {
+    /// Without the duplicates that only one of the two runs without faults had.
+    items: Vec<Item>,
+    /// The topics and keys whose order is judged.
+    pub(crate) ordered: BTreeSet<(String, String)>,
+}
+
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct Comparison {
+    pub(crate) missing: Vec<Item>,
+    /// An entry for each copy too many.
+    pub(crate) duplicates: Vec<Item>,
+    /// The first deliveries that came after a later record of their key.
+    pub(crate) reordered: Vec<Item>,
+    /// What the reference does not have.
+    pub(crate) unexpected: Vec<Item>,
+}
+
+fn counts<'a>(items: impl Iterator<Item = &'a Item>) -> BTreeMap<&'a Item, usize> {
+    let mut counts = BTreeMap::new();
+    items.for_each(|item| *counts.entry(item).or_default() += 1);
+    counts
+}
+
+/// Takes one from the count of `item`, if any is left.
+fn take(counts: &mut BTreeMap<&Item, usize>, item: &Item) -> bool {
+    let count = counts.get_mut(item).filter(|count| **count > 0);
+    count.map(|count| *count -= 1).is_some()
+}
+
+/// The topics and keys that have an order, because their records are in one partition.
+pub(crate) fn keys_in_one_partition(output: &[Delivery]) -> BTreeSet<(String, String)> {
+    let mut places = BTreeMap::<_, BTreeSet<_>>::new();
+    for it in output {
+        let key = (it.item.topic.clone(), it.key.clone());
+        places.entry(key).or_default().insert(it.partition);
+    }
+    places.retain(|_, partitions| partitions.len() == 1);
+    places.into_keys().collect()
+}
+
+impl Expected {
+    /// What two runs without faults agree on, or `None` if one has a record that the other lacks.
+    pub(crate) fn of(first: &[Delivery], second: &[Delivery]) -> Option<Self> {
+        let [all, mut left] = [first, second].map(|it| counts(it.iter().map(|it| &it.item)));
+        if !all.keys().eq(left.keys()) {
+            return None;
+        }
+        let items = first.iter().map(|it| &it.item);
+        Some(Self {
+            items: items.filter(|it| take(&mut left, it)).cloned().collect(),
+            ordered: BTreeSet::new(),
+        })
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.items.len()
+    }
+
+    /// How many records look like an earlier one.
+    pub(crate) fn ambiguous(&self) -> usize {
+        self.items.len() - counts(self.items.iter()).len()
+    }
+
+    pub(crate) fn compare(&self, output: &[Delivery]) -> Comparison {
+        let mut comparison = Comparison::default();
+        let mut due = counts(self.items.iter());
+        let mut strange = Vec::new();
+        for Delivery { item, .. } in output {
+            if !due.contains_key(item) {
+                strange.push(item);
+            } else if !take(&mut due, item) {
+                comparison.duplicates.push(item.clone());
+            }
+        }
+        // A record in another output topic, such as one for dead letters, has been delivered.
+        let mut elsewhere = BTreeMap::<&str, Vec<&Item>>::new();
+        for item in strange {
+            elsewhere.entry(&item.id).or_default().push(item);
+        }
+        for item in self.items.iter().filter(|it| take(&mut due, it)) {
+            if elsewhere.get_mut(&*item.id).and_then(Vec::pop).is_none() {
+                comparison.missing.push(item.clone());
+            }
+        }
+        comparison.unexpected = elsewhere.into_values().flatten().cloned().collect();
+        comparison.reordered = self.reordered(output);
+        comparison
+    }
+
+    fn reordered(&self, output: &[Delivery]) -> Vec<Item> {
+        if self.ordered.is_empty() {
+            return Vec::new();
+        }
+        let mut ranks = BTreeMap::new();
+        for (rank, item) in self.items.iter().enumerate() {
+            ranks.entry(item).or_insert(rank);
+        }
+        let keys = &self.ordered & &keys_in_one_partition(output);
+        let mut highest = BTreeMap::from_iter(keys.into_iter().map(|key| (key, 0)));
+        let mut late = Vec::new();
+        for Delivery { item, key, .. } in output {
+            // The rank is removed, so that only the first delivery counts.
+            if let Some(rank) = ranks.remove(item)
+                && let Some(highest) = highest.get_mut(&(item.topic.clone(), key.clone()))
+            {
+                late.extend((rank < *highest).then(|| item.clone()));
+                *highest = rank.max(*highest);
+            }
+        }
+        late
+    }
+}
+
+/// How far a scenario has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Course {
+    /// The fault has happened, and the whole input has been written.
+    Completed,
+    /// The application did not do what the fault needs. A part of the input may be unwritten.
+    FaultNotReached,
+    /// The application made no progress before the last step. A part of the input may be unwritten.
+    TimedOut,
+}
+
+/// What is known of a run besides its output.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Evidence {
+    pub(crate) course: Course,
+    /// The whole input has been written and committed, so the application will not read any of it again.
+    pub(crate) is_committed: bool,
+    pub(crate) has_check_failed: bool,
+    /// The application has written to a topic that the drill does not read, and that it left alone without faults.
+    pub(crate) has_other_output: bool,
+}
+
+pub(crate) fn verdict(guarantee: Guarantee, found: &Comparison, evidence: Evidence) -> Verdict {
+    let is_exact = guarantee == Guarantee::ExactlyOnce;
+    let (missing, unexpected) = (found.missing.len(), found.unexpected.len());
+    // Each unexpected record may be a missing one with other content, such as another timestamp.
+    let is_short = missing > unexpected && !evidence.has_other_output;
+    if is_short && evidence.is_committed {
+        Verdict::Lost
+    } else if is_exact && !found.duplicates.is_empty() {
+        Verdict::Doubled
+    } else if !found.reordered.is_empty() {
+        Verdict::Reordered
+    } else if evidence.has_check_failed && evidence.is_committed {
+        Verdict::CheckFailed
+    } else if evidence.course == Course::FaultNotReached {
+        Verdict::FaultNotReached
+    } else if is_short || evidence.has_check_failed || evidence.course == Course::TimedOut {
+        Verdict::Stuck
+    } else if missing > 0 || (is_exact && unexpected > 0) {
+        Verdict::NotJudged
+    } else {
+        Verdict::Passed
+    }
+}
+
+#[cfg(test)]
+mod tests;

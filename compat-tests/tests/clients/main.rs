@@ -7,6 +7,7 @@ mod codec_matrix;
 mod confluent;
 mod connect;
 mod consumer_protocol;
+mod drill;
 mod durability;
 mod groups;
 mod groups_taken_over;

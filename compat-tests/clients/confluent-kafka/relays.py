@@ -1,0 +1,134 @@
+"""Applications for the tests of `highwater drill`. The argument names one; each copies `in` to `out` or to a file."""
+
+import json
+import os
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
+
+SERVERS = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+# A consumer that is busy with a batch hears of a rebalance sooner.
+GROUP = {"group.id": "relay", "heartbeat.interval.ms": 200, "enable.auto.commit": False}
+
+
+def subscribed(reset: str = "earliest", **callbacks: Any) -> Consumer:
+    consumer = Consumer({**SERVERS, **GROUP, "auto.offset.reset": reset})
+    consumer.subscribe(["in"], **callbacks)
+    return consumer
+
+
+def take(consumer: Consumer) -> list[Message]:
+    while True:
+        if batch := [message for message in consumer.consume(10, 0.1) if not message.error()]:
+            return batch
+
+
+def send(producer: Producer, batch: list[Message]) -> bool:
+    """Returns whether all records were acknowledged."""
+    errors = []
+    for message in batch:
+        producer.produce("out", message.value(), message.key(), on_delivery=lambda error, _: errors.append(error))
+    producer.flush()
+    return not any(errors)
+
+
+def transactional() -> Producer:
+    producer = Producer({**SERVERS, "transactional.id": "relay"})
+    producer.init_transactions()
+    return producer
+
+
+def transact(consumer: Consumer, producer: Producer) -> None:
+    batch = take(consumer)
+    offsets = [TopicPartition("in", *it) for it in {it.partition(): it.offset() + 1 for it in batch}.items()]
+    group = consumer.consumer_group_metadata()
+    producer.begin_transaction()
+    send(producer, batch)
+    producer.send_offsets_to_transaction(offsets, group)
+    producer.commit_transaction()
+
+
+def exactly_once() -> None:
+    """Correct: exits on any error."""
+    producer, consumer = transactional(), subscribed()
+    while True:
+        transact(consumer, producer)
+
+
+def no_rewind() -> None:
+    """After a failed transaction, reads on with a new producer."""
+    producer, consumer = transactional(), subscribed()
+    while True:
+        try:
+            transact(consumer, producer)
+        except KafkaException:
+            producer = transactional()
+
+
+def careless() -> None:
+    """Commits first, starts at the end, and does not care what becomes of its writes."""
+    producer, consumer = Producer({**SERVERS, "acks": 1, "retries": 0}), subscribed("latest")
+    while True:
+        batch = take(consumer)
+        consumer.commit(asynchronous=False)
+        send(producer, batch)
+
+
+def pipelining() -> None:
+    """Has several writes in flight, without idempotence."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while True:
+        for message in take(consumer):
+            producer.produce("out", message.value(), message.key())
+        if producer.flush(0.1) == 0:
+            consumer.commit(asynchronous=False)
+
+
+def forgetful() -> None:
+    """When its partitions are revoked, commits its position and drops its queue."""
+    queue: list[Message] = []
+
+    def on_revoke(consumer: Consumer, _: list[TopicPartition]) -> None:
+        consumer.commit(asynchronous=False)
+        queue.clear()
+
+    producer, consumer = Producer(SERVERS), subscribed(on_revoke=on_revoke)
+    while True:
+        queue.extend(consumer.consume(100, 0.05))
+        if queue and send(producer, [queue.pop(0)]) and not queue:
+            consumer.commit(asynchronous=False)
+
+
+def hanging() -> None:
+    """Neither loses a failed write nor recovers from it."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while send(producer, take(consumer)):
+        consumer.commit(asynchronous=False)
+    print("giving up")
+    time.sleep(3600)
+
+
+def stamping() -> None:
+    """Correct, with the time in each record."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while True:
+        for message in take(consumer):
+            producer.produce("out", json.dumps({"name": message.value().decode(), "at": time.time_ns()}))
+        producer.flush()
+        consumer.commit(asynchronous=False)
+
+
+def storing() -> None:
+    """Appends to a file, and commits afterwards."""
+    consumer = subscribed()
+    while True:
+        rows = b"".join(message.value() + b"\n" for message in take(consumer))
+        with Path(os.environ["TMPDIR"], "rows").open("ab") as file:
+            file.write(rows)
+        consumer.commit(asynchronous=False)
+
+
+globals()[sys.argv[1]]()

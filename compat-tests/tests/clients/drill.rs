@@ -1,0 +1,288 @@
+//! `highwater drill` on applications with confluent-kafka (`clients/confluent-kafka/relays.py`): a correct one passes
+//! every scenario, and every scenario finds the bug that it is meant for.
+
+use std::fs;
+use std::process::Command;
+
+use compat_tests::cache::{client_sources, workspace_root};
+use compat_tests::clients::Client;
+use compat_tests::highwater::binary;
+use compat_tests::process::{ManagedProcess, eventually};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::LIMIT;
+
+fn python() -> String {
+    let client = Client::ConfluentKafka.command().unwrap();
+    client.get_program().to_str().unwrap().to_owned()
+}
+
+/// The command up to `--`, in a folder that has 24 records for the topic `in`.
+fn command(options: &[&str]) -> (Command, TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let line = |n| {
+        format!(
+            "{}\n",
+            json!({"key": format!("k{}", n % 3), "value": format!("v{n}")})
+        )
+    };
+    fs::write(
+        folder.path().join("in.jsonl"),
+        String::from_iter((0..24).map(line)),
+    )
+    .unwrap();
+    let mut command = Command::new(binary().unwrap());
+    command.args(["drill", "--input", "in.jsonl"]).args(options);
+    command.arg("--").current_dir(&folder);
+    (command, folder)
+}
+
+fn report(mut command: Command) -> Value {
+    let output = command.output().unwrap();
+    let report: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    assert_eq!(report["exit_code"], output.status.code().unwrap());
+    report
+}
+
+fn drill_with(relay: &str, options: &[&str]) -> Value {
+    let (mut command, _folder) = command(&[options, &["--json"]].concat());
+    let script = client_sources("confluent-kafka").join("relays.py");
+    command.arg(python()).arg(script).arg(relay);
+    report(command)
+}
+
+/// Runs the scenarios of `expected`, which are separated by spaces, and requires their verdicts.
+#[track_caller]
+fn drill(relay: &str, options: &str, expected: &[(&str, &str)], exit_code: i32) -> Value {
+    let mut options = Vec::from_iter(options.split(' '));
+    let mut verdicts = Vec::new();
+    for (scenarios, verdict) in expected {
+        for scenario in scenarios.split(' ') {
+            options.extend(["--scenario", scenario]);
+            verdicts.push((scenario, *verdict));
+        }
+    }
+    let report = drill_with(relay, &[&options[..], &["--output", "out"]].concat());
+    for (scenario, verdict) in verdicts {
+        assert_eq!(
+            row(&report, scenario)["verdict"],
+            verdict,
+            "{scenario} in {report:#}"
+        );
+    }
+    assert_eq!(report["exit_code"], exit_code, "{report:#}");
+    report
+}
+
+#[track_caller]
+fn row<'a>(report: &'a Value, scenario: &str) -> &'a Value {
+    let mut rows = report["scenarios"].as_array().unwrap().iter();
+    let row = rows.find(|row| row["scenario"] == scenario);
+    row.unwrap_or_else(|| panic!("no {scenario} in {report:#}"))
+}
+
+#[test]
+fn a_correct_application_of_confluent_kafka_meets_every_fault_and_passes() {
+    let options = "--output out --expect exactly-once --ordered --topic in:2 --topic out:2";
+    let report = drill_with("exactly_once", &Vec::from_iter(options.split(' ')));
+    let rows = report["scenarios"].as_array().unwrap();
+    assert_eq!(rows.len(), 13, "{report:#}");
+    assert!(
+        rows.iter().all(|row| row["verdict"] == "passed"),
+        "{report:#}"
+    );
+    assert_eq!(report["exit_code"], 0);
+}
+
+#[test]
+fn an_early_commit_of_confluent_kafka_loses_records() {
+    let lost = "retriable-error sigkill sigterm new-partition killed-leader";
+    let expected = [(lost, "lost"), ("aborted-transaction", "fault_not_reached")];
+    drill("careless", "--expect at-least-once", &expected, 1);
+}
+
+#[test]
+fn reading_on_after_a_failed_transaction_of_confluent_kafka_loses_records() {
+    let lost = "refused-commit refused-first-commit aborted-transaction";
+    drill("no_rewind", "--expect exactly-once", &[(lost, "lost")], 1);
+}
+
+#[test]
+fn dropping_a_queue_in_a_rebalance_of_confluent_kafka_loses_records() {
+    drill(
+        "forgetful",
+        "--expect at-least-once",
+        &[("rebalance", "lost")],
+        1,
+    );
+}
+
+#[test]
+fn confluent_kafka_without_idempotence_doubles_and_reorders() {
+    let expected = [
+        ("lost-ack sigkill-before-commit", "doubled"),
+        ("retriable-error", "reordered"),
+    ];
+    drill(
+        "pipelining",
+        "--expect exactly-once --ordered",
+        &expected,
+        1,
+    );
+}
+
+#[test]
+fn a_time_out_of_confluent_kafka_is_stuck_and_no_broken_promise() {
+    let report = drill(
+        "hanging",
+        "--expect at-least-once --timeout 10",
+        &[("final-error", "stuck")],
+        2,
+    );
+    let output = &row(&report, "final-error")["failure"]["application_output"];
+    assert!(
+        output.as_array().unwrap().contains(&json!("giving up")),
+        "{report:#}"
+    );
+}
+
+#[test]
+fn timestamps_in_the_output_of_confluent_kafka_need_an_id() {
+    let report = drill("stamping", "--expect at-least-once", &[], 2);
+    let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
+    assert!(
+        detail.contains("differ in value.at") && detail.ends_with("--id value.name"),
+        "{detail}"
+    );
+
+    let expected = [("sigkill-before-commit", "passed")];
+    let report = drill(
+        "stamping",
+        "--expect at-least-once --id value.name",
+        &expected,
+        0,
+    );
+    assert_ne!(report["scenarios"][0]["duplicates"], 0);
+}
+
+#[test]
+fn a_check_judges_what_confluent_kafka_stores_elsewhere() {
+    let check = r#"echo "rows: $(wc -l <"$TMPDIR/rows")"; [ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#;
+    let options = "--expect exactly-once --jobs 2 --scenario sigkill --scenario sigkill-before-commit --check";
+    let report = drill_with(
+        "storing",
+        &Vec::from_iter(options.split(' ').chain([check])),
+    );
+    assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
+    let doubled = row(&report, "sigkill-before-commit");
+    assert_eq!(doubled["verdict"], "check_failed", "{report:#}");
+    assert_eq!(doubled["failure"]["check_output"], json!(["rows: 30"]));
+}
+
+#[test]
+fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
+    let arguments = "drill --input orders=orders.jsonl --output invoices --expect at-least-once --scenario final-error";
+    let output = Command::new(binary().unwrap())
+        .args(arguments.split(' '))
+        .args(["--", &python(), "billing.py"])
+        .current_dir(workspace_root().join("examples/drill"))
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    let readme = fs::read_to_string(workspace_root().join("README.md")).unwrap();
+    for label in [
+        "final-error: lost",
+        "  Fault:",
+        "  Missing:",
+        "  Often:",
+        "  Remedy:",
+    ] {
+        let line = text.lines().find(|line| line.starts_with(label));
+        assert!(
+            line.is_some_and(|line| readme.contains(line)),
+            "{label} in {text}"
+        );
+    }
+    assert!(
+        text.contains("TOPIC_AUTHORIZATION_FAILED  <- the fault"),
+        "{text}"
+    );
+    assert!(text.contains(&format!("{arguments} -- ")), "{text}");
+}
+
+/// These need no client. Their names put them into the same part of CI as the others.
+mod without_confluent_kafka {
+    use super::*;
+
+    const OPTIONS: [&str; 5] = ["--output", "out", "--expect", "at-least-once", "--json"];
+
+    #[test]
+    fn an_application_that_never_reads_cannot_be_judged() {
+        let (mut command, _folder) = command(&OPTIONS);
+        command.args([
+            "sh",
+            "-c",
+            "test {bootstrap} = $KAFKA_BOOTSTRAP_SERVERS && echo same; exit 3",
+        ]);
+        let report = report(command);
+        assert_eq!(report["exit_code"], 2);
+        let row = row(&report, "no-fault");
+        assert!(
+            row["detail"]
+                .as_str()
+                .unwrap()
+                .contains("exited 5 times without reading"),
+            "{row}"
+        );
+        assert_eq!(row["failure"]["application_output"][0], "same");
+    }
+
+    #[test]
+    fn a_malformed_input_is_named() {
+        let (mut command, folder) = command(&OPTIONS);
+        fs::write(folder.path().join("in.jsonl"), "{\"value\": 1}\n{oops\n").unwrap();
+        command.arg("true");
+        let report = report(command);
+        assert_eq!(report["exit_code"], 2);
+        assert!(
+            report["error"].as_str().unwrap().contains("in.jsonl"),
+            "{report}"
+        );
+    }
+
+    #[test]
+    fn no_process_outlives_an_interrupted_or_killed_drill() {
+        for (signal, code) in [(Signal::INT, Some(130)), (Signal::KILL, None)] {
+            let (mut command, folder) = command(&OPTIONS);
+            let script = "trap '' INT TERM; sleep 600 & echo $$ $! >new; mv new started; wait";
+            command
+                .args(["sh", "-c", script])
+                .env("TMPDIR", folder.path());
+            let path = folder.path();
+            let mut drill = ManagedProcess::spawn(command, &path.join("log"), path).unwrap();
+            let started = eventually(LIMIT, "the start", || {
+                fs::read_to_string(path.join("started")).ok()
+            });
+            drill.signal(signal).unwrap();
+            assert_eq!(drill.wait(LIMIT).unwrap().code(), code);
+
+            // A process that nobody reaps has no command line.
+            let is_alive =
+                |pid: &str| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| !it.is_empty());
+            let has_cluster = || {
+                let mut names = fs::read_dir(path)
+                    .unwrap()
+                    .map(|it| it.unwrap().file_name());
+                names.any(|name| name.to_string_lossy().starts_with("highwater-cluster-"))
+            };
+            let is_over = || !started.split_whitespace().any(is_alive) && !has_cluster();
+            eventually(LIMIT, "the end of all processes", || {
+                is_over().then_some(())
+            });
+        }
+    }
+}

@@ -208,7 +208,7 @@ fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
         );
     }
     assert!(
-        text.contains("TOPIC_AUTHORIZATION_FAILED  <- the fault"),
+        text.contains("INVALID_RECORD  <- the fault"),
         "{text}"
     );
     assert!(text.contains(&format!("{arguments} -- ")), "{text}");

@@ -1,6 +1,7 @@
 //! A `highwater test-cluster` process, and the calls that the drill makes to it.
 
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _};
+use std::ops::RangeInclusive;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -26,6 +27,8 @@ const SETTINGS: [&str; 2] = [
     // A busy machine must not add faults of its own. A killed broker is noticed by its closed connection.
     "broker.session.timeout.ms=120000",
 ];
+/// Later versions name a topic by its id.
+const PRODUCE_BY_NAME: RangeInclusive<i16> = 3..=12;
 /// The HTTP status of a call that the cluster's state does not allow.
 const CONFLICT: &str = "409";
 /// How often, and at which interval, a query is tried while a leader or a coordinator is moving.
@@ -189,7 +192,7 @@ impl Cluster {
     }
 
     pub(crate) async fn groups(&self) -> Result<Vec<Group>> {
-        self.list("groups", json!({}), "groups").await
+        self.list("groups", Value::Null, "groups").await
     }
 
     /// What a `read_committed` consumer gets, by partition and offset.
@@ -212,7 +215,10 @@ impl Cluster {
         let batches = [(to.partition, batch.build()?)];
         let request = requests::produce(&to.topic, batches, -1, REQUEST_TIMEOUT_MS);
         let written = self.admin.retry("produce", async || {
-            let response = self.admin.try_node(leader, &request).await?;
+            let client = self.admin.client(leader).await?;
+            let (_, response) = client
+                .call_within(PRODUCE_BY_NAME, |_| request.clone())
+                .await?;
             let mut results = (response.responses.iter()).flat_map(|it| &it.partition_responses);
             results.try_fold(-1, |_, it| {
                 KafkaError::check(it.error_code, None).map(|()| it.base_offset)

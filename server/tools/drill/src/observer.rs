@@ -136,7 +136,8 @@ async fn with_own_topics(cluster: &Cluster, log: &Log, input: &Ends) -> Result<E
 /// Whether each partition of `input` has a group, and every group has committed the `ends` of its topics.
 fn is_committed(groups: &[Group], log: &Log, input: &Ends, ends: &Ends) -> bool {
     // Some clients demand a group id from a consumer that never uses it.
-    let is_used = |group: &&Group| !group.members.is_empty() || !group.offsets.is_empty();
+    let is_used =
+        |group: &&Group| log.habits.joined.contains(&group.group) || !group.offsets.is_empty();
     let mut readers = Vec::new();
     for group in groups.iter().filter(is_used) {
         readers.extend(log.groups.get(&group.group).map(|topics| (group, topics)));
@@ -167,6 +168,9 @@ mod tests {
             if name != "earlier" {
                 log.groups.insert(name.to_owned(), ["in".to_owned()].into());
             }
+            log.habits
+                .joined
+                .extend((members > 0).then(|| name.to_owned()));
             let offsets = offset.map(|it| json!({"topic": "in", "partition": 0, "offset": it}));
             let (members, offsets) = (vec![0; members], Vec::from_iter(offsets));
             let group =

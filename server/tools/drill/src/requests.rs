@@ -59,7 +59,8 @@ pub(crate) struct Habits {
     pub(crate) apis: BTreeSet<String>,
     /// The number of records sent to each topic.
     pub(crate) written: BTreeMap<String, i64>,
-    pub(crate) is_member: bool,
+    /// The groups of which it has been a member.
+    pub(crate) joined: BTreeSet<String>,
 }
 
 impl Habits {
@@ -124,7 +125,7 @@ impl Log {
     fn learn(&mut self, request: &Request) {
         self.habits.apis.insert(request.api.clone());
         if request.is_heartbeat() {
-            self.habits.is_member = true;
+            self.habits.joined.extend(request.group.clone());
             self.last_heartbeat = request.id;
         }
         for it in &request.partitions {

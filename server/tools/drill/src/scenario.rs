@@ -177,7 +177,7 @@ pub(crate) static SCENARIOS: [Scenario; 13] = {
         },
         Scenario {
             name: "final-error",
-            fault: "A write fails with TOPIC_AUTHORIZATION_FAILED, which clients do not retry.",
+            fault: "A write fails with INVALID_RECORD, which clients do not retry.",
             steps: &[WarmUp, Strike(Write, Refuse)],
             if_lost: UNCHECKED,
             if_doubled: REPLAYED,

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use crate::input::PARTS;
 use crate::pace::CLIENT_INTERVAL;
 use crate::reference::Reference;
+use crate::requests::FaultKind;
 use crate::run::{FAILED_STARTS, Halt, Run};
 use crate::scenario::{Fault, Scenario, Step, Target};
 
@@ -42,7 +43,7 @@ fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
     match (target, reference.habits.commit_api()) {
         (Target::Write | Target::Work, _) if !reference.topics.is_empty() => Ok(Aim {
             topics: reference.topics.clone(),
-            ..of("Produce", "TOPIC_AUTHORIZATION_FAILED")
+            ..of("Produce", "INVALID_RECORD")
         }),
         (Target::Write, _) => lacks("there is no --output with records"),
         (Target::EndOfTransaction, _) if reference.habits.apis.contains("EndTxn") => {
@@ -63,7 +64,7 @@ fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
 pub(crate) fn check_reachable(scenario: &Scenario, reference: &Reference) -> Result<(), Halt> {
     scenario.steps.iter().try_for_each(|step| match step {
         Step::Strike(target, _) => aim(*target, reference).map(drop),
-        Step::Rebalance | Step::Evict if !reference.habits.is_member => {
+        Step::Rebalance | Step::Evict if reference.habits.joined.is_empty() => {
             Err(Halt::NotReached("the application joins no group"))
         }
         _ => Ok(()),
@@ -119,6 +120,9 @@ impl Performer<'_, '_> {
                 self.release().await
             }
             // An application that has given up on the held request has died with its work in hand all the same.
+            Step::Kill if !run.is_holding && run.application.exits.is_empty() => {
+                self.require_hold()
+            }
             Step::Kill if !run.is_holding => Ok(()),
             Step::Kill => run
                 .signal(Signal::KILL, run.pace.patience())
@@ -161,7 +165,7 @@ impl Performer<'_, '_> {
     }
 
     fn require_hold(&self) -> Result<(), Halt> {
-        let exited = Halt::NotReached("the application exited before the fault");
+        let exited = Halt::NotReached("the request was over before the fault");
         self.run.is_holding.then_some(()).ok_or(exited)
     }
 
@@ -219,8 +223,9 @@ impl Performer<'_, '_> {
                 .await?;
         }
         self.feed_until_struck(&aimed).await?;
-        self.run.is_holding =
-            matches!(fault, Fault::HoldOne | Fault::HoldAll) && self.run.application.is_running();
+        let struck = self.run.log.struck(self.mark, aimed.api);
+        let is_held = struck.is_some_and(|it| it.fault == Some(FaultKind::Hold) && !it.answered);
+        self.run.is_holding = is_held && self.run.application.is_running();
         Ok(())
     }
 

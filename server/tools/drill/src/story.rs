@@ -61,7 +61,10 @@ fn describe(request: &Request) -> String {
 
 /// The requests around the fault, which came after the request `mark`, and the events.
 pub(crate) fn tell(requests: &BTreeMap<u64, Request>, events: &[Event], mark: u64) -> Vec<Line> {
-    let is_routine = |it: &&Request| it.api.ends_with("Heartbeat") && it.error.is_none();
+    let is_routine = |it: &&Request| match it.error.as_deref() {
+        None => it.api.ends_with("Heartbeat"),
+        Some(error) => error == "MEMBER_ID_REQUIRED",
+    };
     let mut all = Vec::from_iter(requests.values().filter(|it| !is_routine(it)));
     // Of a series of requests with the same outcome, the first stands for all. For commits, the offsets count too.
     all.dedup_by(|next, first| {

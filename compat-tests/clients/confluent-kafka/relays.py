@@ -111,6 +111,13 @@ def hanging() -> None:
     time.sleep(3600)
 
 
+def uncommitted() -> None:
+    """Starts at the end each time."""
+    producer, consumer = Producer(SERVERS), subscribed("latest")
+    while True:
+        send(producer, take(consumer))
+
+
 def stamping() -> None:
     """Correct, with the time in each record."""
     producer, consumer = Producer(SERVERS), subscribed()

@@ -150,6 +150,20 @@ fn a_time_out_of_confluent_kafka_is_stuck_and_no_broken_promise() {
 }
 
 #[test]
+fn confluent_kafka_without_commits_loses_what_a_restart_does_not_read() {
+    let expected = [
+        ("final-error", "lost"),
+        ("refused-commit", "fault_not_reached"),
+    ];
+    drill(
+        "uncommitted",
+        "--expect at-least-once --timeout 10",
+        &expected,
+        1,
+    );
+}
+
+#[test]
 fn timestamps_in_the_output_of_confluent_kafka_need_an_id() {
     let report = drill("stamping", "--expect at-least-once", &[], 2);
     let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
@@ -207,10 +221,7 @@ fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
             "{label} in {text}"
         );
     }
-    assert!(
-        text.contains("INVALID_RECORD  <- the fault"),
-        "{text}"
-    );
+    assert!(text.contains("INVALID_RECORD  <- the fault"), "{text}");
     assert!(text.contains(&format!("{arguments} -- ")), "{text}");
 }
 

@@ -152,6 +152,15 @@ async fn try_scenario(
         }
         (verdict, found) = judge(&run, reference, course);
     }
+    // Without commits, only a restart shows whether the application would read the missing records again.
+    if verdict == Verdict::Stuck && course == Course::Completed && !run.pace.may_commit {
+        if let Err(Halt::Failed(error)) = run.start_once_more().await {
+            return Err(error);
+        }
+        if run.resumes_at_end() {
+            (verdict, found) = judge(&run, reference, course);
+        }
+    }
     let reason = match verdict {
         Verdict::Stuck | Verdict::FaultNotReached => Some(reason),
         Verdict::NotJudged => Some(match other_output(&run, reference) {
@@ -179,7 +188,7 @@ fn judge(run: &Run<'_>, reference: &Reference, course: Course) -> (Verdict, Comp
     let found = reference.expected.compare(&run.seen.output());
     let evidence = Evidence {
         course,
-        is_committed: run.fed_parts == PARTS && run.seen.is_committed,
+        has_moved_on: run.fed_parts == PARTS && (run.seen.is_committed || run.resumes_at_end()),
         has_check_failed: !run.is_checked(),
         has_other_output: other_output(run, reference).is_some(),
     };

@@ -8,8 +8,8 @@
 //! # Why a slow application does not fail
 //!
 //! A fault is tied to a request, and not to the clock. Time decides only how long the drill waits (`pace`), and a
-//! time-out alone is never a failure. A record counts as lost only if the application has committed the whole input, so
-//! that it will not read the record again, and has then been shut down without writing it.
+//! time-out alone is never a failure. A record counts as lost only if the application will not read it again, because
+//! it has committed the whole input or resumes at its end, and has been shut down without writing it.
 
 mod application;
 mod arguments;

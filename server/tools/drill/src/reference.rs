@@ -213,7 +213,7 @@ impl Reference {
             let found = reference.expected.compare(output);
             let evidence = Evidence {
                 course: Course::Completed,
-                is_committed: true,
+                has_moved_on: true,
                 has_check_failed: false,
                 has_other_output: false,
             };

@@ -81,6 +81,8 @@ pub(crate) struct Log {
     pub(crate) habits: Habits,
     /// The latest fetch offsets since the application last started.
     pub(crate) positions: BTreeMap<TopicPartition, i64>,
+    /// The lowest of those offsets.
+    pub(crate) lowest: BTreeMap<TopicPartition, i64>,
     /// The topics whose offsets each group has asked for or committed, since the application last started.
     pub(crate) groups: BTreeMap<String, BTreeSet<String>>,
     /// Set from a restart until the application names a group, which may have a new name.
@@ -97,6 +99,7 @@ impl Log {
 
     pub(crate) fn on_restart(&mut self) {
         self.positions.clear();
+        self.lowest.clear();
         self.open.clear();
         self.has_old_groups = true;
     }
@@ -134,6 +137,8 @@ impl Log {
                 "Fetch" | "ShareFetch" => {
                     let partition = TopicPartition::new(&*it.topic, it.partition);
                     let position = it.offset.unwrap_or(i32::MAX.into());
+                    let lowest = self.lowest.entry(partition.clone()).or_insert(position);
+                    *lowest = it.offset.unwrap_or_default().min(*lowest);
                     self.positions.insert(partition, position);
                 }
                 "Produce" => {

@@ -441,6 +441,22 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    /// Starts the application after [`stop`](Self::stop), lets it find its position, and stops it again.
+    pub(crate) async fn start_once_more(&mut self) -> Result<(), Halt> {
+        self.log.on_restart();
+        self.application.start()?;
+        let is_decided = |run: &Self| run.fetched_partitions() > 0 || !run.application.is_running();
+        self.wait_at_most(self.pace.patience(), is_decided).await?;
+        self.wait_at_most(CLIENT_INTERVAL, |_| false).await?;
+        self.stop().await
+    }
+
+    /// Whether an application that commits no offsets has skipped the whole input since it last started.
+    pub(crate) fn resumes_at_end(&self) -> bool {
+        let is_skipped = |(partition, end)| self.log.lowest.get(partition).unwrap_or(&0) >= end;
+        !self.pace.may_commit && self.ends.iter().all(is_skipped)
+    }
+
     /// Shuts the application down for good, so that it writes what it still has, and reads the result.
     pub(crate) async fn stop(&mut self) -> Result<(), Halt> {
         (self.phase, self.must_not_crash) = (Phase::Stopped, false);

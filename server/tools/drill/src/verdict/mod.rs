@@ -205,8 +205,8 @@ pub(crate) enum Course {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Evidence {
     pub(crate) course: Course,
-    /// The whole input has been written and committed, so the application will not read any of it again.
-    pub(crate) is_committed: bool,
+    /// The application will not read any of the input again: it has committed all of it, or resumes at its end.
+    pub(crate) has_moved_on: bool,
     pub(crate) has_check_failed: bool,
     /// The application has written to a topic that the drill does not read, and that it left alone without faults.
     pub(crate) has_other_output: bool,
@@ -217,13 +217,13 @@ pub(crate) fn verdict(guarantee: Guarantee, found: &Comparison, evidence: Eviden
     let (missing, unexpected) = (found.missing.len(), found.unexpected.len());
     // Each unexpected record may be a missing one with other content, such as another timestamp.
     let is_short = missing > unexpected && !evidence.has_other_output;
-    if is_short && evidence.is_committed {
+    if is_short && evidence.has_moved_on {
         Verdict::Lost
     } else if is_exact && !found.duplicates.is_empty() {
         Verdict::Doubled
     } else if !found.reordered.is_empty() {
         Verdict::Reordered
-    } else if evidence.has_check_failed && evidence.is_committed {
+    } else if evidence.has_check_failed && evidence.has_moved_on {
         Verdict::CheckFailed
     } else if evidence.course == Course::FaultNotReached {
         Verdict::FaultNotReached

@@ -4,12 +4,12 @@ use super::*;
 
 const COMMITTED: Evidence = Evidence {
     course: Course::Completed,
-    is_committed: true,
+    has_moved_on: true,
     has_check_failed: false,
     has_other_output: false,
 };
 const UNCOMMITTED: Evidence = Evidence {
-    is_committed: false,
+    has_moved_on: false,
     ..COMMITTED
 };
 
@@ -54,7 +54,7 @@ fn the_same_records_pass_in_any_order_of_the_keys() {
 }
 
 #[test]
-fn a_missing_record_is_lost_only_if_the_input_is_committed() {
+fn a_missing_record_is_lost_only_if_the_input_has_moved_on() {
     assert_eq!(verdicts("a1 a2 b2", COMMITTED), [Lost; 2]);
     assert_eq!(verdicts("a1 a2 b2", UNCOMMITTED), [Stuck; 2]);
     assert_eq!(verdicts("a1 a1 a2 b2", COMMITTED), [Lost; 2]);

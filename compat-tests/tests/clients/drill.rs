@@ -212,7 +212,7 @@ fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
         "final-error: lost",
         "  Fault:",
         "  Missing:",
-        "  Often:",
+        "  Likely:",
         "  Remedy:",
     ] {
         let line = text.lines().find(|line| line.starts_with(label));

@@ -163,7 +163,7 @@ impl Failure {
             .iter()
             .map(|it| format!("{:5.2} s  {}", it.ms as f64 / 1000.0, it.text));
         section("Requests:", &Vec::from_iter(story))?;
-        section("Often:", &Vec::from_iter(self.cause.map(str::to_owned)))?;
+        section("Likely:", &Vec::from_iter(self.cause.map(str::to_owned)))?;
         section("Remedy:", &Vec::from_iter(self.remedy.map(str::to_owned)))?;
         let text = |finding: &Value, field| finding[field].as_str().unwrap_or_default().to_owned();
         let findings = self

@@ -85,7 +85,13 @@ impl Performer<'_, '_> {
             self.step(*step).await?;
         }
         let run = &mut *self.run;
-        run.feed(PARTS).await?;
+        // The last part waits until the application has recovered, so that even one that has skipped records commits.
+        if run.fed_parts < PARTS {
+            run.feed(PARTS - 1 - run.fed_parts).await?;
+            run.wait(|run| run.pace.has_digested(run.standing()))
+                .await?;
+            run.feed(1).await?;
+        }
         loop {
             run.check_if_due().await?;
             let found = self.reference.expected.compare(&run.seen.output());

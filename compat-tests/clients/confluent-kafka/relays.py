@@ -80,11 +80,14 @@ def careless() -> None:
 def pipelining() -> None:
     """Has several writes in flight, without idempotence."""
     producer, consumer = Producer(SERVERS), subscribed()
+    has_work = False
     while True:
-        for message in take(consumer):
+        for message in consumer.consume(10, 0.1):
             producer.produce("out", message.value(), message.key())
-        if producer.flush(0.1) == 0:
+            has_work = True
+        if has_work and producer.flush(0.05) == 0:
             consumer.commit(asynchronous=False)
+            has_work = False
 
 
 def forgetful() -> None:

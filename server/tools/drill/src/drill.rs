@@ -56,7 +56,7 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
     let jobs = jobs(arguments)?.min(chosen.len());
     let input = Input::read(arguments).await?;
     report.input_records = input.count();
-    let mut reference = match Reference::take(arguments, &input, jobs > 1).await? {
+    let mut reference = match Box::pin(Reference::take(arguments, &input, jobs > 1)).await? {
         Ok(reference) => reference,
         Err(row) => {
             report.scenarios.push(*row);

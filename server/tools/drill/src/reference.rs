@@ -189,7 +189,9 @@ impl Reference {
             return Ok(Err(row));
         };
         pace.timing = first.timing.slowest(second.timing);
-        pace.may_commit = second.habits.commit_api().is_some();
+        let mut habits = second.habits;
+        habits.apis.extend(first.habits.apis);
+        pace.may_commit = habits.commit_api().is_some();
         let has_records = |topic: &&String| first.output.iter().any(|it| it.item.topic == **topic);
         let mut reference = Self {
             expected,
@@ -199,7 +201,7 @@ impl Reference {
                 .filter(has_records)
                 .cloned()
                 .collect(),
-            habits: second.habits,
+            habits,
             pace,
             can_run_side_by_side,
             has_strict_check,

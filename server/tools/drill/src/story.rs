@@ -66,11 +66,7 @@ pub(crate) fn tell(requests: &BTreeMap<u64, Request>, events: &[Event], mark: u6
         Some(error) => error == "MEMBER_ID_REQUIRED",
     };
     let mut all = Vec::from_iter(requests.values().filter(|it| !is_routine(it)));
-    // Of a series of requests with the same outcome, the first stands for all. For commits, the offsets count too.
-    all.dedup_by(|next, first| {
-        (&next.api, &next.error, next.fault) == (&first.api, &first.error, first.fault)
-            && (!next.is_commit() || describe(next) == describe(first))
-    });
+    all.dedup_by_key(|it| describe(it));
     let fault = all.iter().position(|it| it.id > mark && it.fault.is_some());
     let fault = fault.unwrap_or_else(|| all.partition_point(|it| it.id <= mark));
     let end = all.len().min(fault + REQUESTS_AFTER);

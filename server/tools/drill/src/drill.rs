@@ -16,7 +16,7 @@ use crate::steps::{Performer, check_reachable};
 use crate::verdict::{Comparison, Course, Evidence, Verdict, verdict};
 
 /// A scenario mostly waits.
-const JOBS_PER_CORE: usize = 4;
+const JOBS_PER_CORE: usize = 6;
 
 /// One line on a terminal, which is rewritten as the drill goes on, and erased at its end.
 struct Status;

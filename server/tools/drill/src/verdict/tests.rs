@@ -54,7 +54,7 @@ fn the_same_records_pass_in_any_order_of_the_keys() {
 }
 
 #[test]
-fn a_missing_record_is_lost_only_if_the_input_has_moved_on() {
+fn a_missing_record_is_lost_only_if_the_application_has_moved_on() {
     assert_eq!(verdicts("a1 a2 b2", COMMITTED), [Lost; 2]);
     assert_eq!(verdicts("a1 a2 b2", UNCOMMITTED), [Stuck; 2]);
     assert_eq!(verdicts("a1 a1 a2 b2", COMMITTED), [Lost; 2]);

@@ -13,7 +13,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/docker.md", "docker compose up ", "the same; `demonstrations` of the `docker` suite starts this cluster"),
     ("docs/docker.md", "docker run -d --name secured ", "the same; `images` of the `docker` suite gives a container these variables"),
     ("docs/docker.md", "docker exec secured ", "the same; that test runs this tool in the container"),
-    ("docs/drill.md", "", "it needs an application; `drill` of the `clients` suite runs the example, and each option"),
+    ("docs/drill.md", "", "it needs an application; `relay_drills` of the `clients` suite runs the example, `--id` and `--check`"),
     ("docs/groups.md", "highwater consumer-groups $group ", "it needs a Streams application; the `clients` suite follows these steps with one"),
     ("docs/groups.md", "highwater streams-groups $group ", "the same"),
     ("docs/kubernetes.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),

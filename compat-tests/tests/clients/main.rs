@@ -14,6 +14,7 @@ mod groups_taken_over;
 mod java_tools;
 mod kcat;
 mod produce_consume;
+mod relay_drills;
 mod share_groups;
 mod streams;
 mod support;
